@@ -1,3 +1,3 @@
-// For those who add and remove nodes. A node that is alone starts without these modules.
+// Entry point for planning membership changes. It is separate so that a standalone node starts without these modules.
 export { joinsOf, loneTopology, planChanges } from './rebalance/change-plan.js'
 export { type Copying, copiesLeft, hasWantedOwners } from './rebalance/move-progress.js'

@@ -1,4 +1,4 @@
-// What the server needs of the cluster. This entry promises nothing: any release may change it.
+// Internal exports for the server. This entry point has no stability guarantee: any release may change it.
 
 import { gates } from './port/protocol.js'
 

@@ -16,14 +16,12 @@ const promisedName = 'acceptor-promised'
 const acceptedName = 'acceptor-accepted'
 
 /**
- * One voter of the register: it promises to ignore lower ballots, and accepts values. After the acceptor of CASPaxos
- * (Rystsov, 2018).
+ * The CASPaxos acceptor (Rystsov, 2018) of one voter: promises to ignore lower ballots, accepts values, and stores
+ * both. `Coordination` passes it each prepare and accept request.
  *
- * Durability: an answer reports what was just written. It may be sent only when the store's `ticket`, read after the
- * call, is durable.
- *
- * Crash window: if the voter crashes before an answer is sent, nobody relies on that promise. If the promise is durable
- * all the same, the voter only refuses more than it must.
+ * A response reports what was just written, so it may be sent only once the store's LSN (`ticket`), read after the
+ * call, is durable. If the voter crashes before responding, no proposer relies on that promise. A promise that is
+ * durable anyway only makes the voter reject more than necessary.
  */
 export class Acceptor {
   readonly #store: ReplicaStore
@@ -33,7 +31,8 @@ export class Acceptor {
   #value: Uint8Array
 
   /**
-   * @throws CASKADE_CORRUPTION, CASKADE_IO, MalformedFrameError: a voter that cannot read its promises must not vote
+   * @throws CASKADE_CORRUPTION, CASKADE_IO or MalformedFrameError if the stored state is unreadable. The node must then
+   * not vote.
    */
   constructor(store: ReplicaStore, self: MemberNumber) {
     this.#store = store
@@ -46,12 +45,12 @@ export class Acceptor {
     this.#promised = compareBallots(ballot, promised) > 0 ? ballot : promised
   }
 
-  /** The value accepted last; empty if none. It is not necessarily chosen. */
+  /** The most recently accepted value, or empty if there is none. It is not necessarily chosen. */
   get accepted(): Uint8Array {
     return this.#value
   }
 
-  /** @throws what the store throws; then no answer may be sent */
+  /** @throws if the store rejects the write. No response may be sent in that case. */
   prepare({ ballot }: PrepareMessage): PromiseMessage {
     if (compareBallots(ballot, this.#promised) > 0) {
       this.#store.putMeta(promisedName, encodePromised(ballot))
@@ -60,7 +59,7 @@ export class Acceptor {
     return { ...this.#response(ballot), acceptedAt: this.#acceptedAt, value: this.#value }
   }
 
-  /** @throws what the store throws; then no answer may be sent */
+  /** @throws if the store rejects the write. No response may be sent in that case. */
   accept({ ballot, value }: AcceptMessage): AcceptedMessage {
     if (compareBallots(ballot, this.#promised) >= 0 && compareBallots(ballot, this.#acceptedAt) !== 0) {
       const copy = new Uint8Array(value)

@@ -1,9 +1,9 @@
 import type { MemberNumber } from '../port/identity.js'
 
 /**
- * The number of one attempt to change or read the register. Higher ballots win. No two attempts ever have the same
- * ballot: `counter` begins again at 0 when the proposer's process restarts, but `boot` counts the starts, and is
- * durable before the process sends anything.
+ * Paxos proposal number of one attempt to change or read the register. Higher ballots win. Ballots are unique:
+ * `counter` restarts at 0 with the proposer's process, but `boot` counts process starts and is durable before the
+ * process sends anything.
  */
 export interface Ballot {
   readonly counter: number
@@ -11,9 +11,9 @@ export interface Ballot {
   readonly boot: number
 }
 
-/** Lower than the ballot of every attempt. */
+/** A ballot that is lower than that of any attempt. */
 export const noBallot: Ballot = { counter: 0, member: 0, boot: 0 }
 
-/** Negative if `a` is lower. */
+/** Orders ballots by counter, member and boot number. The result is negative if `a` is lower. */
 export const compareBallots = (a: Ballot, b: Ballot): number =>
   a.counter - b.counter || a.member - b.member || a.boot - b.boot

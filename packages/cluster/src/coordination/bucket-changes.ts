@@ -28,9 +28,11 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
 }
 
 /**
- * Nodes learn of a topology at different times, so `n`, `r` and `w` change in two steps. This one gives the bucket
- * quorums that meet both the old and the wanted ones, and starts a move of every partition, usually to the same owners.
- * In a move all owners learn of the epoch and pull from each other. Then `endAlterations` sets the wanted values.
+ * Changes a bucket's settings. Nodes learn of a topology at different times, so `n`, `r` and `w` change in two steps.
+ *
+ * This first step sets quorums that intersect both the old and the requested ones, and starts a move of every
+ * partition, usually to the same replicas. The move makes all replicas learn the epoch and pull from each other.
+ * `endAlterations` then sets the requested values.
  */
 export function alterBucket(topology: Topology, name: string, change: Partial<BucketOptions>): Topology {
   const bucket = topology.buckets.find((each) => each.name === name)
@@ -55,7 +57,7 @@ export function alterBucket(topology: Topology, name: string, change: Partial<Bu
 
 export const isAltering = ({ buckets }: Topology): boolean => buckets.some(({ change }) => change !== undefined)
 
-/** When no move is left, buckets that are being altered get their wanted values. */
+/** Gives buckets that are being altered their requested `n`, `r` and `w`, once all moves have finished. */
 export function endAlterations(topology: Topology): Topology {
   if (topology.moves.length > 0 || !isAltering(topology)) return topology
   const buckets = topology.buckets.map(({ change, ...bucket }) => {
@@ -65,7 +67,10 @@ export function endAlterations(topology: Topology): Topology {
   return markReplicasChanged({ ...topology, buckets })
 }
 
-/** Requests in flight start again, and owners refuse those of earlier epochs. */
+/**
+ * Marks all partitions as changed in the next epoch, so that requests in flight restart and replicas reject requests
+ * from earlier epochs.
+ */
 const markReplicasChanged = (topology: Topology): Topology => ({
   ...topology,
   changedAt: topology.claim.map(() => topology.epoch + 1),

@@ -6,7 +6,7 @@ import { topologyLimits } from './topology-limits.js'
 
 export interface SetCatalog {
   readonly type: 'setCatalog'
-  /** The revision that it replaces. 0: there is no catalog yet. */
+  /** The catalog revision that this change replaces, or 0 if there is no catalog yet. */
   readonly revision: number
   readonly value: Catalog
 }

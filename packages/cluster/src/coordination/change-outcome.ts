@@ -13,8 +13,8 @@ export type ChangeRefusalCode =
   | 'CASKADE_UPGRADE_NEEDED'
 
 /**
- * The topology does not allow the change. Thrown only inside the pure change functions; `changeTopology` catches it and
- * returns an outcome.
+ * Thrown when the topology does not allow a change. It never leaves the pure change functions: `changeTopology` catches
+ * it and returns an outcome.
  */
 export class ChangeRefusal extends Error {
   override readonly name = 'ChangeRefusal'
@@ -28,6 +28,6 @@ export class ChangeRefusal extends Error {
 
 export type ChangeOutcome =
   | { readonly status: 'changed'; readonly topology: Topology }
-  /** The topology already is as requested, for example because the change was repeated. */
+  /** The topology is already as requested, for example because the change was retried. */
   | { readonly status: 'unchanged' }
   | { readonly status: 'refused'; readonly code: ChangeRefusalCode; readonly message: string }

@@ -5,9 +5,11 @@ import { changeTopology, type TopologyChange } from './topology-change.js'
 import type { ChangeResult } from './topology-change-request.js'
 
 /**
- * Makes one change. It applies the change to the newest known topology and sets the result by compare-and-set. If
- * another change was faster, it applies the change again, to that one's topology. It ends when the result is set, or
- * when the change is refused by a topology at least as new as the request.
+ * Compare-and-set loop for one topology change, started by `Coordination`. It applies the change to the newest known
+ * topology and proposes the result. After a conflict, it reapplies the change to the winning topology.
+ *
+ * The run ends when the result is chosen, when a topology at least as new as the request refuses the change, or at the
+ * deadline.
  */
 export class ChangeRun implements RegisterReply {
   readonly #register: Register
@@ -15,9 +17,9 @@ export class ChangeRun implements RegisterReply {
   readonly #id: ChangeId
   readonly #deadlineMs: number
   readonly #done: (result: ChangeResult, now: Now) => void
-  /** A topology with this change was proposed. It may be chosen even if all later attempts fail. */
+  /** Whether a topology containing this change was proposed, so that it may be chosen despite the failure. */
   #proposed = false
-  /** The topology was read after the change was requested, so a refusal is final. */
+  /** Whether the register was read after the change was requested, which makes a refusal final. */
   #hasFreshRead = false
 
   constructor(

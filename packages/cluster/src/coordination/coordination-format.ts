@@ -7,8 +7,8 @@ import { type Ballot, noBallot } from './ballot.js'
 import { topologyLimits } from './topology-limits.js'
 
 /*
- * docs/cluster/peer-formats.md: messages of the register and for distributing topologies, and the voter's state
- * on disk.
+ * Encoding of the consensus register's messages, the messages that distribute topologies, and the voter's state on
+ * disk. See docs/cluster/peer-formats.md.
  */
 
 const etcdBytesMax = 255
@@ -29,8 +29,8 @@ export const coordinationType = {
 } as const
 
 /**
- * The receiver ignores the message unless it is `voter`: a node that lost its data has a new member number, and its old
- * promises are gone.
+ * Paxos prepare request. The receiver ignores it unless its own member number is `voter`, because a node that lost its
+ * data has a new member number and has forgotten its promises.
  */
 export interface PrepareMessage {
   readonly voter: MemberNumber
@@ -46,7 +46,9 @@ export interface AcceptedMessage {
   readonly voter: MemberNumber
   /** The ballot of the request. */
   readonly ballot: Ballot
-  /** Equal to `ballot` if the voter agrees. Higher if it refuses because it has promised a higher ballot. */
+  /**
+   * The voter's highest promised ballot: equal to `ballot` if the voter agrees, and higher if it rejects the request.
+   */
   readonly promised: Ballot
 }
 
@@ -57,19 +59,20 @@ export interface PromiseMessage extends AcceptedMessage {
 }
 
 export interface JoinMessage {
+  /** Id of the joining node's data directory (see `Member.life`). */
   readonly life: string
-  /** The newest incarnation of this node that it was told of; 0 if none. */
+  /** The newest incarnation of the joining node that the node knows of, or 0 if none. */
   readonly after: number
-  /** The etcd that the node would use. Empty: none. */
+  /** Name of the etcd that the joining node is configured to use, or empty if none. */
   readonly etcd: string
   readonly host: string
   readonly zone: string
   readonly address: string
-  /** The member whose place this node takes. */
+  /** The member that the joining node replaces. */
   readonly replaces?: number | undefined
 }
 
-/** Refuses a node that wants to join. It should not ask again, unless `incarnation` is newer than the one it knew. */
+/** Rejects a join request. The node should retry only if `incarnation` is newer than the one it knew. */
 export interface JoinRefusedMessage {
   readonly code: string
   readonly message: string
@@ -77,7 +80,10 @@ export interface JoinRefusedMessage {
   readonly incarnation: number
 }
 
-/** The sender has found no usable topology in this etcd, and knows none after this epoch. The answer repeats it. */
+/**
+ * Reports that the sender found no usable topology in this etcd, and knows no topology newer than `epoch`. A node that
+ * agrees echoes the message.
+ */
 export interface KeyLostMessage {
   readonly round: number
   readonly epoch: number
@@ -141,7 +147,7 @@ export const decodePromise = (body: Uint8Array): PromiseMessage =>
     value: reader.longBytes(),
   }))
 
-/** The epoch of the sender's topology: it asks for a newer one. */
+/** Encodes a request for a topology newer than `epoch`, which is the sender's. */
 export const encodeFetch = (epoch: number): Uint8Array => written((writer) => writer.u53(epoch))
 export const decodeFetch = (body: Uint8Array): number => read(body, (reader) => reader.u53())
 
@@ -178,8 +184,8 @@ export const decodeJoinRefused = (body: Uint8Array): JoinRefusedMessage =>
   }))
 
 /**
- * The voter's state on disk. Acceptance: the magic `CPA1`, the ballot, the value. Promise: the magic `CPP1`, the
- * ballot.
+ * Magic numbers of the voter's state on disk. An acceptance is `CPA1`, the ballot and the value. A promise is `CPP1`
+ * and the ballot.
  */
 const acceptedMagic = 0x31415043
 const promisedMagic = 0x31505043

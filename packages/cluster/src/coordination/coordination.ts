@@ -31,14 +31,14 @@ import type { ChangeResult } from './topology-change-request.js'
 import { TopologyExchange } from './topology-exchange.js'
 import { decodeTopology } from './topology-format.js'
 
-/** The most changes of one node that may wait at the same time. */
+/** Maximum number of pending topology changes on one node. */
 const changesMax = 256
-/** The deadline for the join of another node. That node asks again by itself. */
+/** Timeout of the topology change for another node's join request. That node retries by itself. */
 const joinTimeoutMs = 10_000
 
 export interface CoordinationDeps {
   readonly identity: NodeIdentity
-  /** The number of this process start. It must be durable, and never used before. */
+  /** The boot number, which counts process starts. It must be durable, and never reused. */
   readonly boot: number
   readonly topology: Topology
   readonly store: ReplicaStore
@@ -46,39 +46,43 @@ export interface CoordinationDeps {
   readonly sink: NodeSink
   readonly random: () => number
   readonly config: ProposerConfig
-  /** Needed if the topology names an etcd. */
+  /** Required if the topology is stored in etcd. */
   readonly etcdKey?: EtcdKey | undefined
   /** Called with each newer topology, in order. */
   readonly adopt: (topology: Topology, now: Now) => void
 }
 
 /**
- * A voter that has accepted a topology, but has not heard that one of its epoch was chosen, reads the register after
- * this time, or up to twice as late.
+ * Delay before a voter reads the register, if it has accepted a topology but has not learned that one of that epoch was
+ * chosen. Jitter makes the delay up to twice as long.
  */
 const checkAcceptedMs = 3000
 
-/** For reads whose only purpose is that the proposer learns the chosen topology. */
+/** Discards the result of a read that only serves to make the proposer learn the chosen topology. */
 const ignoredReply: RegisterReply = { done() {}, conflict() {}, failed() {} }
 
 /**
- * A node's part in the agreement on the topology. It proposes changes, distributes topologies, and votes if it is a
- * voter.
+ * Runs the topology consensus on one node. It owns the node's `Register` client, its `Acceptor` and its
+ * `TopologyExchange`, and routes coordination messages and join requests to them. `CoordinatedNode` drives it with
+ * messages, timers and change requests.
+ *
+ * Only chosen topologies are adopted, in epoch order. A vote counts only once it is durable, even for the local
+ * proposer.
  */
 export class Coordination implements ColdReceiver {
   readonly #deps: CoordinationDeps
   readonly #acceptor: Acceptor | undefined
-  /** One of the next two. */
+  /** Either `#proposer` or `#etcd`, depending on where the topology is stored. */
   readonly #register: Register
   readonly #proposer: Proposer | undefined
   readonly #etcd: EtcdRegister | undefined
   readonly #exchange: TopologyExchange
-  /** Answers of this node's acceptor to its own proposer, delivered when their ticket is durable. */
+  /** Responses from the local acceptor to the local proposer. Each is delivered once its LSN is durable. */
   readonly #localResponses: { readonly lsn: number; readonly type: number; readonly body: Uint8Array }[] = []
   readonly #joining = new Set<string>()
   /** The epoch of the topology that this voter accepted last. */
   #acceptedEpoch = 0
-  /** When to read the register because of it. */
+  /** When to read the register to learn whether `#acceptedEpoch` was chosen. Infinite if no read is needed. */
   #checksAtMs = Number.POSITIVE_INFINITY
   #pendingChanges = 0
 
@@ -118,7 +122,7 @@ export class Coordination implements ColdReceiver {
     return this.#exchange.topology
   }
 
-  /** See `EtcdRegister.problem`. */
+  /** Why etcd is unusable, or `undefined` if it works or the cluster does not use it. */
   get etcdProblem(): string | undefined {
     return this.#etcd?.problem
   }
@@ -133,8 +137,9 @@ export class Coordination implements ColdReceiver {
   }
 
   /**
-   * A topology that this voter has accepted may have been chosen and acknowledged by a proposer that crashed together
-   * with all nodes that knew of it. Reading the register makes the chosen topology take effect.
+   * Reads the register if this voter has accepted a topology that is not known to be chosen. The proposer may have
+   * acknowledged that topology and then crashed, along with all nodes that knew of it. The read makes the chosen
+   * topology take effect.
    */
   #checkAccepted(now: Now): void {
     if (this.#acceptedEpoch <= this.topology.epoch) this.#checksAtMs = Number.POSITIVE_INFINITY
@@ -145,7 +150,7 @@ export class Coordination implements ColdReceiver {
     }
   }
 
-  /** Delivers the answers that have become durable. Returns whether there were any. */
+  /** Delivers the local acceptor's responses that have become durable. Returns whether there were any. */
   onDurable(now: Now): boolean {
     const { durableTicket: durableLsn } = this.#deps.store
     let delivered = false
@@ -161,7 +166,7 @@ export class Coordination implements ColdReceiver {
     this.#exchange.onNewerEpoch(from, epoch, now)
   }
 
-  /** Calls `done` once with the result, possibly before this method returns. */
+  /** Starts a topology change. Calls `done` once with the result, possibly before returning. */
   change(
     change: TopologyChange,
     id: ChangeId,
@@ -194,7 +199,10 @@ export class Coordination implements ColdReceiver {
     else this.#exchange.receive(from, type, body, now)
   }
 
-  /** A voter that cannot read its promises does not vote. It must be replaced. */
+  /**
+   * Loads the acceptor. Returns `undefined` if its promises are unreadable: the voter then stops voting, and must be
+   * replaced.
+   */
   #openAcceptor(): Acceptor | undefined {
     const { store, identity, sink } = this.#deps
     try {
@@ -242,8 +250,8 @@ export class Coordination implements ColdReceiver {
   }
 
   /**
-   * A node that is not a member asks to join. The id of the change is the node's `life`, so that repeated requests make
-   * one member.
+   * Handles a join request from a non-member. The change id is the node's data directory id (`life`), so that retries
+   * create only one member.
    */
   #onJoinRequest(from: NodeId, body: Uint8Array, now: Now): void {
     const { life, after, etcd, host, zone, address, replaces } = decodeJoin(body)

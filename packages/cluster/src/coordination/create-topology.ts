@@ -9,7 +9,7 @@ import { initialConfigs } from './partition-config-changes.js'
 import { desiredReplicas, pairOf } from './two-nodes.js'
 import { chooseVoters } from './voter-policy.js'
 
-/** What a node says about itself when it asks to join. */
+/** The identity, failure domains and address of a node that joins or founds a cluster. */
 export interface NewNode {
   readonly id: NodeId
   readonly host: string
@@ -18,27 +18,25 @@ export interface NewNode {
 }
 
 export interface NewCluster {
-  /** The first members, with the numbers 1, 2, … Their `life` is `firstLife`. */
+  /** The founding members, which get the numbers 1, 2, … and `firstLife` as their data directory id. */
   readonly nodes: readonly NewNode[]
   readonly partitions: number
   readonly buckets?: readonly Bucket[]
   readonly settings?: Settings
-  /** The partitions are strong ones too: each has a leader. */
+  /** Whether the cluster also has strong partitions, each with a leader. */
   readonly strong?: boolean
-  /** See `Topology.etcd`. */
+  /** Name of the etcd that stores the topology (see `Topology.etcd`). */
   readonly etcd?: string | undefined
-  /** Default: the highest protocol of this program. */
+  /** The cluster protocol. Defaults to the highest that this release supports. */
   readonly protocol?: number | undefined
-  /** Of the store whose records the cluster begins with. */
+  /** The catalog of the standalone store whose records the cluster starts with. */
   readonly catalog?: Catalog | undefined
 }
 
+/** The data directory id (`Member.life`) of all founding members. */
 export const firstLife = '0'.repeat(16)
 
-/**
- * The topology of epoch 1. The same arguments give the same value, so that each of the first nodes can make it by
- * itself.
- */
+/** Creates the topology of epoch 1. The result is deterministic, so each founding node can compute it independently. */
 export function createTopology({
   nodes,
   partitions,

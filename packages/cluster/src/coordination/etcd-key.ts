@@ -1,27 +1,36 @@
 import type { Now } from '../port/now.js'
 
-/** What is in the key after a request, or why that is not known. */
+/** The content of the etcd key after a request, or the reason why the request failed. */
 export type KeyResponse = KeyContent | { readonly failure: string }
 
 export interface KeyContent {
-  /** Of the etcd that has answered: see `Topology.etcd`. */
+  /** Name of the etcd that responded (see `Topology.etcd`). */
   readonly name: string
-  /** `undefined`: there is no such key. */
+  /** The key's value, or `undefined` if the key does not exist. */
   readonly value: Uint8Array | undefined
 }
 
 export type KeyCallback = (response: KeyResponse, now: Now) => void
 
-/** The key of one cluster in etcd. Requests are linearizable. Each is answered once, after the call has returned. */
+/**
+ * The etcd key that stores one cluster's topology. Requests are linearizable. Each request's callback is called once,
+ * asynchronously.
+ */
 export interface EtcdKey {
-  /** See `Topology.etcd`. Known at least if the node is no member yet. */
+  /** Name of the etcd (see `Topology.etcd`). It is always known while the node is not a member yet. */
   readonly name: string | undefined
   read(reply: KeyCallback): void
-  /** Sets or removes the key if it has the expected value. After a failure that may still happen. */
+  /**
+   * Compare-and-swap: sets the key to `next` if it has the value `expected`, where `undefined` means absent. A swap
+   * that reports a failure may still take effect.
+   */
   swap(expected: Uint8Array | undefined, next: Uint8Array | undefined, reply: KeyCallback): void
 }
 
-/** Why a node with the register `own` cannot be in a cluster with that one. `undefined` is the built-in register. */
+/**
+ * Returns the error message for a node whose etcd (`own`) differs from its cluster's. `undefined` stands for the
+ * built-in register.
+ */
 export function registerMismatchMessage(cluster: string | undefined, own: string | undefined): string {
   if (cluster === undefined)
     return 'the nodes of this cluster keep its topology themselves: start this one without --etcd'

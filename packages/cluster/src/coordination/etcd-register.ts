@@ -15,30 +15,31 @@ export interface EtcdRegisterDeps {
   readonly send: SendCold
   readonly random: () => number
   readonly event: NodeSink['event']
-  /** It is the topology of its epoch. */
+  /** Called with a topology that is known to be the chosen one for its epoch. */
   readonly chosen: (topology: Topology, now: Now) => void
 }
 
-/** So often the key is read without a request: to notice that etcd is away, and changes that no node has told of. */
+/** Interval of background reads of the key, which detect etcd outages and changes that no peer has announced. */
 const checkMs = 1000
 const retryMs = 250
-/** If etcd was away for so long, it may have been restored from a backup. */
+/** Outage duration after which etcd may have been restored from a backup. */
 const longOutageMs = 3000
 
 /**
- * The register in a key of etcd: docs/cluster/topology.md. One request is under way at a time.
+ * The `Register` that stores the topology in an etcd key, used by `Coordination` instead of `Proposer`. At most one
+ * etcd request is in flight. See docs/cluster/topology.md.
  *
- * The key counts only if it has a topology that names this etcd, and is at least as new as the one that this node knows.
- * Otherwise nothing is changed until it has been written again: see `KeyLossPoll`. A new cluster gets its key in that way too.
+ * The key is usable only if its topology names this etcd and is at least as new as the one this node knows. Otherwise,
+ * changes wait until the key has been rewritten (see `KeyLossPoll`). A new cluster creates its key the same way.
  */
 export class EtcdRegister implements Register {
   readonly #deps: EtcdRegisterDeps
   /** The newest topology that is known to be chosen. */
   #known: Topology
   #waiting: RegisterOperation[] = []
-  /** From the latest answer. `undefined`: the request has failed. */
+  /** The key's content in the latest response, or `undefined` if that request failed. */
   #content: KeyContent | undefined
-  /** The topology in it, if it counts. */
+  /** The topology in `#content`, if it is usable. */
   #stored: Topology | undefined
   #lossPoll: KeyLossPoll | undefined
   #givenUp: readonly MemberNumber[] = []
@@ -54,7 +55,7 @@ export class EtcdRegister implements Register {
     this.#deps = deps
   }
 
-  /** Why this node cannot change the topology now. */
+  /** Why this node currently cannot change the topology, or `undefined` if it can. */
   get problem(): string | undefined {
     return this.#problem
   }
@@ -118,17 +119,21 @@ export class EtcdRegister implements Register {
       change.proposed = true
       this.#write(change.value)
     }
-    // An etcd that is full answers reads. Only a write tells whether that is over.
+    // After a failed write, probe with a write that changes nothing. A full etcd still serves reads, so only a write
+    // shows that it has recovered.
     else if (stored !== undefined && this.#failedWrites > 0) this.#write(stored)
     else this.#deps.key.read(this.#callbackFor(false))
   }
 
-  /** `undefined` removes the key. */
+  /** Writes the topology if the key is unchanged since the last response. `undefined` deletes the key. */
   #write(topology: Topology | undefined): void {
     this.#deps.key.swap(this.#content!.value, topology && encodeTopology(topology), this.#callbackFor(true))
   }
 
-  /** The answer says nothing about what this node learns or is asked while it is under way. */
+  /**
+   * Marks a request as in flight, and returns its callback. The response is evaluated against the topology and the
+   * reads known at this point, because it may predate any that arrive later.
+   */
   #callbackFor(isWrite: boolean): KeyCallback {
     const [known, requested] = [this.#known, [...this.#waiting]]
     this.#isRequestInFlight = true
@@ -140,21 +145,22 @@ export class EtcdRegister implements Register {
     }
   }
 
-  // Answers
+  // Responses
 
   #onFailure(reason: string, isWrite: boolean, { monotonicMs }: Now): void {
     this.#content = undefined
     this.#stored = undefined
     this.#lossPoll = undefined
     this.#unreachableSinceMs = Math.min(this.#unreachableSinceMs, monotonicMs)
-    // A write goes to one endpoint only. The next one may work.
+    // Retry immediately after the first failed write: it went to only one endpoint, and the next endpoint may work.
     const isFirst = isWrite && this.#failedWrites === 1
     this.#checksAtMs = isFirst ? 0 : monotonicMs + retryMs
     if (!isFirst) this.#report(`etcd cannot be used (${reason})`)
   }
 
   #onResponse(content: KeyContent, known: Topology, requested: readonly RegisterOperation[], now: Now): void {
-    // This node may be as far behind as the backup. Meanwhile one that knows more removes the key.
+    // After a long outage, etcd may hold a restored backup, and this node may be just as stale. Delay writes, so that a
+    // node with a newer topology can delete the key first.
     if (now.monotonicMs - this.#unreachableSinceMs >= longOutageMs) this.#writesAtMs = now.monotonicMs + checkMs
     this.#unreachableSinceMs = Number.POSITIVE_INFINITY
     this.#checksAtMs = now.monotonicMs + checkMs
@@ -165,7 +171,7 @@ export class EtcdRegister implements Register {
     else if (stored.epoch > known.epoch || sameTopology(stored, known)) this.#onTopologyFound(stored, requested, now)
     else {
       this.#report(`etcd has gone back to an older topology (epoch ${stored.epoch}, after ${known.epoch})`)
-      // So that no node that is behind too changes it.
+      // Delete the stale key, so that another outdated node cannot build on it.
       this.#write(undefined)
     }
   }
@@ -213,7 +219,10 @@ export class EtcdRegister implements Register {
 const withEtcdName = (etcd: string, topology: Topology): Topology =>
   topology.etcd === etcd ? topology : { ...topology, etcd, epoch: topology.epoch + 1, previousVoters: topology.voters }
 
-/** A topology that names another etcd is a copy, whose original may have changed. */
+/**
+ * Decodes the key's topology. Returns `undefined` if it is absent or malformed, or if it names another etcd, in which
+ * case it is a copy whose original may have changed.
+ */
 function topologyIn({ name, value }: KeyContent): Topology | undefined {
   try {
     const topology = value && decodeTopology(value)

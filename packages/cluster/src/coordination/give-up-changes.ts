@@ -7,20 +7,21 @@ import { restoreShares, retarget } from './member-changes.js'
 import { ascending } from './partition-config-changes.js'
 
 /**
- * The cluster goes on without members that are lost, also where they were a majority. This may lose acknowledged writes.
- * It is only safe after the steps in docs/cluster/topology.md: no survivor may hear from these members any more.
+ * Forced reconfiguration: the cluster continues without lost members, even where they were a majority. This may lose
+ * acknowledged writes. It is safe only after the steps in docs/cluster/topology.md, which fence the lost members at
+ * every survivor.
  */
 export interface GiveUp {
   readonly type: 'giveUp'
   readonly members: readonly MemberNumber[]
-  /** What the survivors have. */
+  /** Status of the survivors' replicas. */
   readonly copies: readonly PartitionCopy[]
 }
 
-/** A strong partition that cannot go on by its rules. */
+/** A strong partition that cannot recover without a forced reconfiguration. */
 export interface BlockedPartition {
   readonly partition: number
-  /** The newest copy that is left. Absent: there is none. */
+  /** The best surviving replica, or `undefined` if no data survives. */
   readonly best: PartitionCopy | undefined
   /** The highest term that a survivor knows of. */
   readonly term: number
@@ -33,8 +34,9 @@ export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]
   members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)
 
 /**
- * The sets of which a majority must answer in place of a majority of `voters`. If too many of those are lost, each survivor
- * must answer. So every value is found that any survivor has accepted.
+ * Returns the quorum sets that replace `voters` after a give-up. A majority of each set must respond. If the voters
+ * have lost their majority, each survivor forms its own set, so the proposer finds every value that any survivor has
+ * accepted.
  */
 export function votersWithout(topology: Topology, voters: readonly MemberNumber[], lost: readonly MemberNumber[]) {
   return keepsMajority(voters, lost) ? [voters] : survivorsOf(topology, lost).map((member) => [member])
@@ -47,10 +49,10 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
     const surviving = byPartition[partition]!
     const hasLeader = surviving.some(({ leads }) => leads)
     const withoutIntactLog = hasLeader ? [] : surviving.filter(({ whole }) => !whole).map(({ member }) => member)
-    // Rule 13 would wait for a lost owner.
+    // A configuration is blocked if leader recovery would wait for a lost replica (rule 13).
     const isBlocked = ({ owners }: PartitionConfig) =>
       owners.some((replica) => lost.includes(replica)) && !keepsMajority(owners, [...lost, ...withoutIntactLog])
-    // A higher term comes from a topology that only lost members know.
+    // A survivor's term exceeds the topology's if it came from a newer topology that only lost members know.
     const term = Math.max(configs.at(-1)!.term, ...surviving.map((copy) => copy.term))
     if (!configs.some(isBlocked) && term === configs.at(-1)!.term) return []
     const [best] = surviving.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
@@ -58,7 +60,7 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
   })
 }
 
-/** As in rule 14. */
+/** Sorts replicas best first: undamaged ones, then by highest last term, then by longest journal (rule 14). */
 const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
   Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number
 
@@ -67,7 +69,10 @@ export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber
   return hasEligibleMember ? undefined : 'no node would be left that may own partitions'
 }
 
-/** Partitions that are not blocked lose nothing: their lost owners are replaced by the usual steps. */
+/**
+ * Marks the lost members as `leaving`, and forces a new configuration on each blocked partition. Other partitions lose
+ * no data: ordinary reconfiguration replaces their lost replicas.
+ */
 export function giveUp(topology: Topology, change: GiveUp): Topology {
   const lost = change.members
   const refusal = giveUpRefusal(topology, lost)
@@ -82,7 +87,10 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
   return { ...next, rows, ...claimWithout(next, lost) }
 }
 
-/** The row replaces all earlier ones, so its leader waits for no lost owner. */
+/**
+ * Returns the forced configuration of a blocked partition. It replaces all earlier configurations, so its leader waits
+ * for no lost replica.
+ */
 function firstConfig(
   { rows, target }: Topology,
   { partition, best, term }: BlockedPartition,
@@ -93,7 +101,10 @@ function firstConfig(
   return { term: term + 1, leader, owners: ascending([...new Set([leader, ...before])]), settled: false }
 }
 
-/** The same for multi-master partitions: a move could not end without a majority of the old and of the new owners. */
+/**
+ * Forces the reconfiguration of multi-master partitions that have lost a majority. An ordinary move cannot finish
+ * without majorities of both the old and the new replicas.
+ */
 function claimWithout(topology: Topology, lost: readonly MemberNumber[]) {
   const claim = [...topology.claim]
   const changedAt = [...(topology.changedAt ?? claim.map(() => 1))]

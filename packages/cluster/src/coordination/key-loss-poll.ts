@@ -4,16 +4,16 @@ import type { Topology } from '../port/topology.js'
 import { coordinationType, decodeKeyLost, encodeKeyLost, type KeyLostMessage } from './coordination-format.js'
 
 /**
- * One round of asking all members whether etcd has lost the topology for them too. If all agree, nobody knows a newer one
- * and nobody uses another etcd, so this node may write its own there. A majority would not do: a single node may have
- * made the latest change.
+ * One round of asking all members whether they also find no usable topology in etcd. If all agree, no member has a
+ * newer topology or uses another etcd, so this node may write its own topology to the key. A majority is not enough,
+ * because only one node may know of the latest change.
  */
 export class KeyLossPoll {
   readonly #request: KeyLostMessage
   readonly #send: SendCold
   readonly #unconfirmed = new Map<NodeId, MemberNumber>()
 
-  /** Asks at once. `round`: 32 random bits. */
+  /** Sends the requests immediately. `round` is a random 32-bit id that the responses echo. */
   constructor(topology: Topology, etcd: string, round: number, self: NodeId, send: SendCold) {
     this.#request = { round, epoch: topology.epoch, etcd }
     this.#send = send
@@ -22,7 +22,7 @@ export class KeyLossPoll {
     for (const id of this.#unconfirmed.keys()) send(id, coordinationType.keyLost, encodeKeyLost(this.#request), false)
   }
 
-  /** The members that have not agreed. */
+  /** The members that have not agreed yet. */
   get unconfirmed(): MemberNumber[] {
     return [...this.#unconfirmed.values()]
   }

@@ -2,7 +2,10 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Member } from '../port/topology.js'
 import { votersWanted } from './voter-policy.js'
 
-/** The first voters before protocol 9. Founders that run different releases must compute the same ones, so this never changes. */
+/**
+ * Chooses the initial voters for protocols before 9. The algorithm must never change, because founders that run
+ * different releases must compute the same voters.
+ */
 export function legacyFirstVoters(members: readonly Member[]): MemberNumber[] {
   const chosen: Member[] = []
   const onHost = (member: Member): number => chosen.filter(({ host }) => host === member.host).length

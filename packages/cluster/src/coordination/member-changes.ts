@@ -21,11 +21,11 @@ import { pairOf } from './two-nodes.js'
 import { chooseVoters, voterCandidates } from './voter-policy.js'
 
 /**
- * Adds a member with a new member number. If the node id is known with another `life`, the node has lost its data. Then
- * the old member is set to `leaving`, and its partitions move, because the new member does not have their data.
+ * Adds a member with a new member number. If the node id is already known with another data directory id (`life`), the
+ * node has lost its data: its old member becomes `leaving`, and that member's partitions move.
  *
- * `knownIncarnation` is a compare-and-set on the incarnation. It refuses a delayed request from a life of the node that has ended
- * since; otherwise it would replace the node's present member.
+ * `knownIncarnation` acts as a compare-and-set on the incarnation. It rejects a delayed request from a data directory
+ * that has since been lost, which would otherwise replace the node's current member.
  */
 export function join(
   topology: Topology,
@@ -65,8 +65,8 @@ export function newestIncarnation({ members }: Topology, id: NodeId): number {
 }
 
 /**
- * Moves the member's partitions to others, whether it is alive or dead. Until they have moved, it counts as their
- * owner.
+ * Starts moving a live or dead member's partitions to other members. The member remains their replica until they have
+ * moved.
  */
 export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 'drained' = 'leaving'): Topology {
   if (['leaving', as].includes(memberOf(topology, number).state)) return topology
@@ -76,14 +76,17 @@ export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 
   return retarget(left)
 }
 
-/** A member that is drained or out gets its share of the partitions again. */
+/** Gives a member that is drained or out its share of the partitions again. */
 export function refill(topology: Topology, number: MemberNumber): Topology {
   const { state } = memberOf(topology, number)
   if (state === 'leaving') throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${number} is being removed`)
   return state === 'drained' || state === 'out' ? restoreShares(topology, [number]) : topology
 }
 
-/** They keep the partitions that they still have. */
+/**
+ * Sets the members back to `joining`, and restores their share of the partitions. They keep the partitions that they
+ * still hold.
+ */
 export function restoreShares(topology: Topology, numbers: readonly MemberNumber[]): Topology {
   const members = withState(topology.members, numbers, 'joining')
   const joining = members.filter(({ state }) => state === 'joining').map(({ number }) => number)
@@ -91,8 +94,8 @@ export function restoreShares(topology: Topology, numbers: readonly MemberNumber
 }
 
 /**
- * One member joins and another leaves in one epoch, so that each partition moves once: from the old member to the new
- * one, where placement allows it.
+ * Adds one member and retires another in the same epoch, so that each partition moves only once: from the old member to
+ * the new one, where placement allows it.
  */
 export function replace(topology: Topology, number: MemberNumber, node: NewNode, life: string): Topology {
   if (topology.members.some((each) => each.id === node.id && each.life === life)) return topology
@@ -102,7 +105,7 @@ export function replace(topology: Topology, number: MemberNumber, node: NewNode,
 
 type Addresses = Pick<Member, 'address' | 'clientAddresses'>
 
-/** Absent `clientAddresses` are not compared. */
+/** Whether the member already has these addresses. Client addresses are compared only if they are given. */
 export function hasAddresses(member: Member, { address, clientAddresses: wanted }: Addresses): boolean {
   const known = member.clientAddresses
   if (member.address !== address) return false
@@ -113,12 +116,12 @@ export function hasAddresses(member: Member, { address, clientAddresses: wanted 
 const samePorts = (a: ClientPorts | undefined, b: ClientPorts | undefined) =>
   a?.resp === b?.resp && a?.http === b?.http && a?.clusterClient === b?.clusterClient
 
-/** What the topology can hold of them: protocol 5 has no TLS addresses. */
+/** Returns the client addresses that the topology can store. Protocol 5 has no TLS addresses. */
 export function storableAddresses(topology: Topology, { tls, ...plain }: ClientAddresses): ClientAddresses {
   return tls === undefined || protocolOf(topology) < gates.tlsAddresses.protocol ? plain : { ...plain, tls }
 }
 
-/** A node tells its addresses for the first time, or has restarted with others. */
+/** Records a member's addresses, when it first announces them or has restarted with different ones. */
 export function readdress(topology: Topology, number: MemberNumber, addresses: Addresses): Topology {
   if (hasAddresses(memberOf(topology, number), addresses)) return topology
   const { address, clientAddresses } = addresses
@@ -129,7 +132,7 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
   }
 }
 
-/** Computes anew which members should own which partitions. Moves that are under way continue. */
+/** Recomputes the target placement. Moves in progress continue. */
 export function retarget(
   topology: Topology,
   returning: readonly MemberNumber[] = [],
@@ -142,14 +145,14 @@ export function retarget(
 export function withTarget(topology: Topology, target: Claim): Topology {
   const { claim, rows, buckets, moves, epoch } = topology
   if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
-  // There are no records of multi-master buckets, so the claim needs no moves.
+  // Without multi-master buckets there are no records to move, so the claim changes to the target immediately.
   const changedAt = target.map((replicas, i) =>
     sameMembers(replicas, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
   )
   return { ...topology, target, claim: target, changedAt }
 }
 
-/** Joining members that own all they should become `up`. */
+/** Promotes joining members to `up` once they hold all their target partitions. */
 export function promoteJoining(topology: Topology): Topology {
   const isAwaitingData = (number: MemberNumber) =>
     topology.target.some((wanted, i) => wanted.includes(number) && !holdsAllRecords(topology, i, number))
@@ -159,25 +162,28 @@ export function promoteJoining(topology: Topology): Topology {
 }
 
 /**
- * Fills up the voters, replaces those that leave, and spreads them over hosts and zones.
- * `isUrgent`: those that leave will never vote again.
+ * Adds missing voters, replaces departing ones, and spreads the voters over hosts and zones. `isUrgent` means that the
+ * departing voters are lost, and will never vote again.
  */
 export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const { members, voters: before } = topology
   const all = voterCandidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
-  // `markOut` has chosen them, and knew who is alive.
+  // While a member is out, keep the voters unless the new ones are better spread. `markOut` chose them, and only it
+  // knew which members were alive.
   const areEligible = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
   if (areEligible && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
     return topology
-  // Of three voters one may end. So one that is replaced goes on voting until its successor can.
+  // Three voters tolerate one failure, so a voter that is being replaced keeps voting until its successor is eligible.
   const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
-  // No member is up if all of them are being replaced. Then the old voters stay too.
+  // No member is eligible if all members are being replaced. The old voters stay in that case too.
   return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
 }
 
-/** Whether a majority of `voters` survives the loss of any zone or machine, and one of `before` does not. */
+/**
+ * Whether a majority of `voters` survives the loss of any one zone or machine, whereas a majority of `before` does not.
+ */
 function isBetterSpread(
   members: readonly Member[],
   voters: readonly MemberNumber[],
@@ -192,7 +198,7 @@ function isBetterSpread(
   return (now.zones > 0 && then.zones === 0) || (now.machines > 0 && then.machines === 0)
 }
 
-/** Leaving members that own nothing and do not vote become `removed`. */
+/** Marks leaving members as `removed` once they hold no partitions and do not vote. */
 export function removeDeparted(topology: Topology): Topology {
   const { voters, rows, claim, moves } = topology
   const isNeeded = (number: MemberNumber) =>

@@ -4,21 +4,23 @@ import { endAlterations, isAltering } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 
 /**
- * The steps of a move. Each takes one epoch:
+ * The steps of a multi-master partition move. Each takes one epoch:
  *
- * - `start`: writes go to the old and the new owners, reads to the old ones.
- * - `advance`: reads go to the new owners, writes still to both.
- * - `finish`: the new owners remain.
- * - `abort`, from either phase: the old owners remain. They have received every write. While a bucket is being
- *   altered, each partition must complete a move, so it starts again at once.
+ * - `start`: writes go to the old and the new replicas, and reads to the old ones.
+ * - `advance`: reads go to the new replicas, and writes still go to both.
+ * - `finish`: the new replicas remain.
+ * - `abort`, from either phase: the old replicas remain, having received every write. While a bucket is being altered,
+ *   each partition must complete a move, so the move restarts immediately.
  *
  * Several partitions can take the same step in one epoch.
  */
 export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
 
 /**
- * A proposal can be delayed. If a move has begun again after the epoch `readyAt`, it may be in the same phase although its
- * owners have not pulled anything yet, so the step is refused.
+ * Applies a move step to the partitions. `readyAt` is the epoch in which their replicas were ready for the step.
+ *
+ * A delayed proposal is refused if a move has changed since `readyAt`: a restarted move may be in the same phase
+ * although its replicas have pulled nothing yet.
  */
 export function applyMoveStep(
   topology: Topology,
@@ -54,7 +56,7 @@ export function applyMoveStep(
   return endAlterations({ ...topology, claim, changedAt, moves: ascending })
 }
 
-/** Partitions whose owners differ from the target and that are not moving yet, ascending. */
+/** Returns the partitions whose replicas differ from the target and that are not moving yet, in ascending order. */
 export function movesWanted({ claim, target, moves }: Topology): number[] {
   const moving = new Set(moves.map(({ partition }) => partition))
   const wanted: number[] = []

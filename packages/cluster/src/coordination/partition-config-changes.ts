@@ -8,27 +8,28 @@ import { ChangeRefusal } from './change-outcome.js'
 
 interface ConfigStepBase {
   readonly partition: number
-  /** The term of the latest row that the proposer knows. */
+  /** The term of the latest configuration that the proposer knows. */
   readonly term: number
 }
 
-/** The leader of the row has finished recovery. Older rows are not needed any more. */
+/** Settles a configuration: its leader has finished recovery, so older configurations are dropped. */
 export interface SettleStep extends ConfigStepBase {
   readonly settled: true
 }
 
-/** Adds a row with the next term. */
+/** Adds a configuration with the next term. */
 export interface AppointStep extends ConfigStepBase {
   readonly leader: MemberNumber
-  /** Absent: as before. */
+  /** The new replicas. If absent, they stay the same. */
   readonly owners?: readonly MemberNumber[]
 }
 
 export type ConfigStep = SettleStep | AppointStep
 
 /**
- * A step is ignored if there is a later row than its proposer knew, or if it names a member that has been removed since.
- * So several members may propose steps at the same time.
+ * Applies configuration steps to strong partitions. A step is ignored if the partition has a newer configuration than
+ * its proposer knew, or if it names a member that has since been removed. Several members can therefore propose steps
+ * concurrently.
  */
 export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[]): Topology {
   const present = new Set(topology.members.filter(({ state }) => state !== 'removed').map(({ number }) => number))
@@ -51,8 +52,8 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
 }
 
 /**
- * Of the rows since the settled one, those with the same owners as the new one are left out: they say nothing more.
- * Because of `isValidNextReplicaSet`, at most three rows remain.
+ * Appends the next configuration. Unsettled configurations with the same replicas are redundant, and are dropped.
+ * Together with `isValidNextReplicaSet`, this leaves at most three configurations.
  */
 function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: AppointStep): PartitionConfigs {
   const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)
@@ -65,7 +66,7 @@ function appoint(configs: PartitionConfigs, { partition, term, leader, owners }:
   return [...configs.filter((each) => each.settled || !sameMembers(each.owners, next)), config]
 }
 
-/** The first rows. Each member leads about as many partitions as any other. */
+/** Returns the configurations of term 1, with leadership spread about evenly over the members. */
 export function initialConfigs(claim: Claim, copysetRing: readonly MemberNumber[] = []): PartitionConfigs[] {
   const leaders = hasPreferredLeaders(claim, copysetRing)
     ? preferredLeaders(claim, copysetRing)
@@ -74,7 +75,7 @@ export function initialConfigs(claim: Claim, copysetRing: readonly MemberNumber[
   return claim.map((replicas, i) => [{ term: 1, leader: leaders[i]!, owners: ascending(replicas), settled: false }])
 }
 
-/** An insertion sort: the lists are so short that `sort` takes several times as long. */
+/** Returns a sorted copy. Uses insertion sort, because `sort` takes several times as long on such short lists. */
 export function ascending(members: readonly MemberNumber[]): MemberNumber[] {
   const sorted = members.slice()
   for (let i = 1; i < sorted.length; i++)

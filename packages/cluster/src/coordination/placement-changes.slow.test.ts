@@ -11,7 +11,7 @@ import { initialConfigs } from './partition-config-changes.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
-/** The host and the zone of the node with an index. */
+/** Maps a node's index to its host and zone. */
 type Shape = (index: number) => readonly [host: number, zone: number]
 
 const hex = (n: number) => n.toString(16).padStart(16, '0')
@@ -30,7 +30,7 @@ function found(shape: Shape, count: number, { partitions = 1024, replicas = 3, p
   return createTopology({ nodes, partitions, protocol, settings: { ...defaultSettings, replicas }, strong: true })
 }
 
-/** Makes the changes at once, and completes their moves. */
+/** Applies the changes together, and completes their moves. */
 function changed(topology: Topology, ...changes: TopologyChange[]): Topology {
   const next = changes.reduce((before, change) => {
     const outcome = changeTopology(before, change, hex(before.epoch))
@@ -51,7 +51,7 @@ const sharesOf = ({ members, partitions, settings }: Topology) =>
   fairShares(members.filter(isPlaced), partitions, settings.replicas)
 const copysets = ({ rows }: Topology) => new Set(rows.map(([config]) => config!.owners.join())).size
 
-/** Adds nodes together, and checks that at most twice their shares move. */
+/** Adds nodes together, and checks that at most twice their fair shares of partitions move. */
 function grown(before: Topology, shape: Shape, count = 1): Topology {
   const indexes = range(before.nextMember - 1, before.nextMember - 1 + count)
   const after = changed(before, ...indexes.map((i) => joinOf(shape, i)))
@@ -80,7 +80,7 @@ function checkReplicas(topology: Topology): void {
   }
 }
 
-/** Checks that leaderships are even, and with how many others a node exchanges blocks. */
+/** Checks that leadership is balanced, and the mean and maximum number of peers that a node replicates with. */
 function checkPeers({ rows }: Topology, meanMax: number, most: number): void {
   const links = rows.flatMap(([config]) =>
     config!.owners.filter((replica) => replica !== config!.leader).map((replica) => [replica, config!.leader].sort()),
@@ -228,7 +228,7 @@ describe('a cluster of release 0.2.0', () => {
   const digest = (topology: Topology) =>
     createHash('sha256').update(encodeTopology(topology)).digest('hex').slice(0, 16)
 
-  // Commit e2f16eff computed these digests.
+  // These digests were computed by commit e2f16eff.
   test('gets the same topologies from this program until its protocol is raised', () => {
     expect(digest(released)).toBe('73d9707ae020ab3b')
     expect(digest(changed(released, joinOf(flat, 10), { type: 'leave', member: 2 }))).toBe('973d1714f66ac2fc')

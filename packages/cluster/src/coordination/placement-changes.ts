@@ -4,13 +4,16 @@ import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { holdersOf, isPlaced, type Topology } from '../port/topology.js'
 
-/** A new member takes the place of an old one. */
+/** A new member (`to`) that takes over an old member's (`from`) position in the placement. */
 export interface Replacement {
   readonly from: MemberNumber
   readonly to: MemberNumber
 }
 
-/** The target and the circle for the present members and settings. `returning`: members that get their share again. */
+/**
+ * Computes the target placement and the copyset ring (`circle`) for the current members and settings. `returning` lists
+ * the members that get their share back.
+ */
 export function placementOf(
   topology: Topology,
   returning: readonly MemberNumber[],
@@ -29,7 +32,7 @@ export function placementOf(
   const targetMembers = new Set(topology.target.flat())
   const { circle, target } = nextPlacement(placed, settings.replicas, {
     circle: previousRing,
-    // `targetWithHeld` lists the copies that a return makes unnecessary last.
+    // Truncating drops the replicas that returning members make unnecessary, because `targetWithHeld` lists them last.
     target: topology.target.map((replicas) =>
       withReplacement(
         returning.length > 0
@@ -41,7 +44,7 @@ export function placementOf(
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
     retired: previousRing.filter((number) => states.get(number) === 'leaving' && !targetMembers.has(number)).length,
   })
-  // A member that may return keeps its place, behind the same neighbour.
+  // A member that is out or drained may return, so it keeps its ring position after the same neighbour.
   const fullRing = [...circle]
   for (const [i, number] of previousRing.entries())
     if (states.get(number) === 'out' || states.get(number) === 'drained')

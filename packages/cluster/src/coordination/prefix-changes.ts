@@ -3,14 +3,19 @@ import { type BucketOptions, checkOptions, createBucket } from './bucket-changes
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
-/** Which keys are in which bucket: docs/cluster/multi-master.md#creating-and-deleting-a-bucket. */
+/**
+ * A change to the key prefixes that define buckets. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ */
 export type PrefixStep = { readonly prefix: string } & (
-  | /** Without `options` the bucket is strong, and active at once. */
+  | /** Creates a bucket. Without `options`, it is strong and immediately active. */
   { readonly step: 'create'; readonly ttlMs: number; readonly options: BucketOptions | undefined }
   | { readonly step: 'expire'; readonly ttlMs: number }
-  /** A strong bucket is gone at once. */
+  /** Starts deleting a multi-master bucket. A strong bucket is removed immediately. */
   | { readonly step: 'delete' }
-  /** Ends the creation or deletion that began in the epoch `since`. Does nothing if it has ended already. */
+  /**
+   * Finishes the creation or deletion that began in epoch `since`, unless it has already finished. `stays` makes the
+   * bucket active; otherwise it is removed.
+   */
   | { readonly step: 'end'; readonly since: number; readonly stays: boolean }
 )
 
@@ -48,11 +53,17 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
   return { ...next, prefixes: [...prefixes, { prefix, multiMaster, ttlMs, state, since: topology.epoch + 1 }] }
 }
 
-/** Whether the bucket was made for a prefix, which names it by a number, and that prefix was deleted. */
+/**
+ * Whether the bucket belonged to a prefix that has been deleted. Buckets that were created for a prefix have numeric
+ * names.
+ */
 export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
   /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
-/** A `Bucket` outlives its prefix, so that its tombstones are repaired and collected. Another prefix can use it again. */
+/**
+ * Finds or creates an unused `Bucket` with these options for a new prefix. A `Bucket` outlives its prefix, so that its
+ * tombstones are repaired and collected, and another prefix can then reuse it.
+ */
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
   checkOptions(topology, options)
   const settings = ({ n, r, w, resolution }: BucketOptions) => JSON.stringify([n, r, w, resolution])

@@ -10,14 +10,14 @@ import { decodeTopology, encodeTopology, sameTopology } from './topology-format.
 import { VoterReports } from './voter-reports.js'
 
 export interface ProposerConfig {
-  /** Voters that have not answered are asked again after this time. */
+  /** Interval at which a request is resent to the voters that have not responded. */
   readonly resendIntervalMs: number
-  /** An attempt without a majority ends after this time, and another one begins with a higher ballot. */
+  /** Timeout of one attempt. Without a majority by then, a new attempt starts with a higher ballot. */
   readonly attemptMs: number
   /**
-   * After a lost race the proposer waits for a random time. The upper limit of that time is `backoffMinMs`, or twice
-   * the duration of the attempt if that is longer. It doubles with each further loss, up to `backoffMaxMs`. After
-   * a change by another node it is short again.
+   * After being preempted by a higher ballot, the proposer backs off for a random time. The upper bound starts at
+   * `backoffMinMs`, or at twice the attempt's duration if that is longer, and doubles with each further preemption up
+   * to `backoffMaxMs`. A change by another node resets the bound.
    */
   readonly backoffMinMs: number
   readonly backoffMaxMs: number
@@ -30,18 +30,18 @@ export const defaultProposerConfig: ProposerConfig = {
   backoffMaxMs: 3000,
 }
 
-/** The outputs of a proposer. They must not call it back before they return. */
+/** The outputs of a proposer. These callbacks must not re-enter the proposer. */
 export interface ProposerSink {
   prepare(voter: Member, ballot: Ballot): void
   accept(voter: Member, ballot: Ballot, value: Uint8Array): void
-  /** All majorities that the value needs have accepted it. It is the topology of its epoch. */
+  /** Called when all required majorities have accepted the topology, which makes it the chosen one for its epoch. */
   chosen(topology: Topology, now: Now): void
 }
 
 type VoterSet = readonly MemberNumber[]
 
 interface Operation extends RegisterOperation {
-  /** Only of a read. */
+  /** The voters' reports since the operation began. Present only for a read. */
   readonly reports?: VoterReports
 }
 
@@ -54,7 +54,10 @@ interface Attempt {
   /** The newest value that any voter reported as accepted, if it is newer than the base. */
   newest: Topology | undefined
   newestAt: Ballot
-  /** Set in the second phase: the value to be accepted, by a majority of each of `acceptSets`. */
+  /**
+   * The value proposed in the accept phase, which a majority of each of `acceptSets` must accept. `undefined` in the
+   * prepare phase.
+   */
   proposal: Topology | undefined
   bytes: Uint8Array
   acceptSets: VoterSet[]
@@ -63,20 +66,19 @@ interface Attempt {
 }
 
 /**
- * The register, kept by the voters of the cluster. The protocol is CASPaxos (Rystsov 2018): Paxos in which each attempt
- * first learns the current value and then proposes the next one. A node runs its operations one after the other. Nodes
- * race with each other, and the loser waits for a random time.
+ * The CASPaxos proposer (Rystsov 2018): the `Register` whose value is stored by the cluster's voters. Each attempt
+ * first learns the current value and then proposes the next one. `Coordination` feeds it operations and responses. A
+ * node runs its operations one at a time, and backs off for a random time if another node preempts it.
  *
- * The value itself names its voters and the previous ones. A value that changes the voters must be accepted by a
- * majority of both, so that a proposer that knows either set learns of it. If a proposer finds an accepted value that
- * may not be chosen yet, it completes that one before it proposes its own.
+ * Each value names its own voters and the previous ones. A value that changes the voters must be accepted by a majority
+ * of both sets, so that a proposer that knows either set finds it. A proposer that finds an accepted value which may
+ * not be chosen yet completes that value before proposing its own.
  *
- * Among the values that voters report, the highest epoch counts, then the highest ballot. The ballot alone would be
- * wrong: a voter that was away for some epochs can have an old value with a high ballot. The proof is in
- * docs/cluster/topology.md.
+ * Accepted values are ordered by epoch first and ballot second. Ordering by ballot alone would be wrong, because a
+ * voter that missed some epochs can hold an old value with a high ballot. The proof is in docs/cluster/topology.md.
  */
 export class Proposer implements Register {
-  /** How often an attempt lost against a higher ballot. */
+  /** Number of attempts that were preempted by a higher ballot. */
   preemptions = 0
   readonly failureReason = 'too few voters answered'
   readonly #self: { readonly member: MemberNumber; readonly boot: number }
@@ -126,19 +128,23 @@ export class Proposer implements Register {
   }
 
   /**
-   * A newer topology was received from another node. An attempt in its first phase begins again, because it may be
-   * asking voters that have been replaced.
+   * Takes a chosen topology that arrived from another node. An attempt in its prepare phase restarts, because it may be
+   * waiting for voters that have been replaced.
    */
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#base.epoch) return
-    // The race is over. With long pauses, this node would also lose the next one against the winner.
+    // Reset the backoff, since the contended epoch is decided. With a long backoff, this node would also lose the next
+    // epoch to the same winner.
     this.#backoffExponent = 0
     this.#base = topology
     if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#startAttempt(now)
     this.#endReportedReads(now)
   }
 
-  /** No survivor hears from these members any more, and none knows a newer topology than this node: see `GiveUp`. */
+  /**
+   * Stops waiting for members that were given up. All survivors must have fenced them, and no survivor may have a newer
+   * topology than this node (see `GiveUp`).
+   */
   continueWithout(members: readonly MemberNumber[], now: Now): void {
     this.#givenUp = [...this.#givenUp, ...members]
     if (this.#attempt !== undefined) this.#startAttempt(now)
@@ -156,7 +162,10 @@ export class Proposer implements Register {
     this.#endReportedReads(now)
   }
 
-  /** See `VoterReports`. A read whose own attempt still runs goes on, because it may be completing a value. */
+  /**
+   * Completes the reads for which a majority of voters has reported nothing newer than `#base` (see `VoterReports`). A
+   * read whose own attempt is running continues, because it may be completing an accepted value.
+   */
   #endReportedReads(now: Now): void {
     const base = this.#base
     const sets = this.#quorumSets([base.voters])
@@ -219,12 +228,14 @@ export class Proposer implements Register {
   #startAttempt(now: Now): void {
     const { value } = this.#waiting[0]!
     if (value !== undefined && value.epoch <= this.#base.epoch) {
-      // The voters need not be asked, and others can use the register.
+      // The value's epoch is already decided. Reply without contacting the voters, which leaves the register free for
+      // other proposers.
       this.#attempt = undefined
       this.#completeOperation(this.#base, now)
       return
     }
-    // An accepted value must be completed. If its voters were dead already, it would block all later ones.
+    // Also require promises from the proposed voters. An accepted value must be completed, so a value whose voters are
+    // dead would block all later changes.
     const nextVoters = value?.epoch === this.#base.epoch + 1 ? [value.voters] : []
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
@@ -243,7 +254,7 @@ export class Proposer implements Register {
     this.#sendRequests(attempt, now)
   }
 
-  /** Sends the request of the present phase to all voters that have not answered. */
+  /** Sends the current phase's request to all voters that have not responded. */
   #sendRequests(attempt: Attempt, now: Now): void {
     this.#resendAtMs = now.monotonicMs + this.#config.resendIntervalMs
     const { ballot, proposal, bytes } = attempt
@@ -255,8 +266,8 @@ export class Proposer implements Register {
   }
 
   /**
-   * Handles a value that a voter has accepted. If it is the newest so far, its voters and their predecessors must
-   * promise too.
+   * Handles a value that a voter reports as accepted. If the value is the newest so far, majorities of its voters and
+   * of its previous voters must promise too.
    */
   #considerAccepted(attempt: Attempt, value: Topology, at: Ballot): void {
     if (value.epoch <= attempt.base.epoch) return
@@ -277,7 +288,7 @@ export class Proposer implements Register {
     const { value } = this.#waiting[0]!
     const { base, newest } = attempt
     if (newest !== undefined) {
-      // This value may not be chosen yet. It must be, before another one is based on it.
+      // Complete the accepted value first. It may not be chosen yet, and must be before another value builds on it.
       attempt.proposal = newest
       attempt.acceptSets = [newest.previousVoters, newest.voters]
     } else if (value !== undefined && value.epoch === base.epoch + 1) {
@@ -306,7 +317,7 @@ export class Proposer implements Register {
     this.#completeOperation(topology, now)
   }
 
-  /** Answers the first operation, and begins the next one. */
+  /** Replies to the first queued operation, and starts the next one. */
   #completeOperation(topology: Topology, now: Now): void {
     const { value, reply } = this.#waiting.shift()!
     if (value === undefined || sameTopology(topology, value)) reply.done(topology, now)
@@ -314,7 +325,7 @@ export class Proposer implements Register {
     if (this.#waiting.length > 0 && this.#attempt === undefined) this.#startAttempt(now)
   }
 
-  /** When no operation is waiting, the next one begins at once and with short pauses. */
+  /** Clears the backoff once the queue is empty, so that the next operation starts immediately. */
   #resetBackoff(): void {
     this.#backoffExponent = 0
     this.#retryAtMs = 0
@@ -332,7 +343,7 @@ export class Proposer implements Register {
   }
 }
 
-/** The voters in any of the sets that have not answered. */
+/** Returns the voters in any of the sets that have not responded. */
 function votersOf(
   { base, newest }: Attempt,
   sets: readonly VoterSet[],

@@ -6,11 +6,14 @@ import { ChangeRefusal } from './change-outcome.js'
 export interface RaiseProtocol {
   readonly type: 'raiseProtocol'
   readonly protocol: number
-  /** The members that speak it, and whose directories no older program opens any more. */
+  /** The members that support the protocol, and whose data directories older releases can no longer open. */
   readonly ready: readonly MemberNumber[]
 }
 
-/** A member that has joined since the others were asked may run an old program, so it makes the change fail. */
+/**
+ * Raises the cluster protocol. The change is refused unless all members are `ready`, because a member that joined after
+ * the readiness check may run an old release.
+ */
 export function raiseProtocol(topology: Topology, { protocol, ready }: RaiseProtocol): Topology {
   if (!Number.isInteger(protocol) || protocol > highestProtocol)
     throw new ChangeRefusal(

@@ -7,20 +7,21 @@ import { ChangeRefusal } from './change-outcome.js'
 import { memberOf, restoreShares, withTarget } from './member-changes.js'
 import { chooseVoters, voterCandidates } from './voter-policy.js'
 
-/* docs/cluster/placement.md#automatic-re-replication */
+/* Topology changes for automatic re-replication. See docs/cluster/placement.md#automatic-re-replication. */
 
-/** The partitions of these dead members get new copies. */
+/** Marks dead members as out, so that their partitions are re-replicated to other members. */
 export interface MarkOut {
   readonly type: 'markOut'
   readonly members: readonly MemberNumber[]
-  /** All that are dead. They get no copies. */
+  /** All members that are currently dead. They get no new replicas. */
   readonly dead: readonly MemberNumber[]
-  /** Nor do these, whose disks have no room. */
+  /** Members whose disks have no free space. They get no new replicas. */
   readonly full?: readonly MemberNumber[]
-  /** Milliseconds since 1970. */
+  /** Time of the change, in milliseconds since 1970. */
   readonly atMs: number
 }
 
+/** Gives members that were marked out their share of the partitions again. */
 export interface TakeBack {
   readonly type: 'takeBack'
   readonly members: readonly MemberNumber[]
@@ -29,16 +30,16 @@ export interface TakeBack {
 export interface Maintenance {
   readonly type: 'maintenance'
   readonly members: readonly MemberNumber[]
-  /** Milliseconds since 1970. 0 ends it. */
+  /** End of the maintenance window, in milliseconds since 1970. 0 ends the maintenance. */
   readonly untilMs: number
 }
 
-/** After so long without being marked out, the count of a member begins again. */
+/** A member's outage count restarts after this time without being marked out. */
 const outageResetMs = 7 * 24 * 3600 * 1000
 const timesMax = 255
 const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 0 }
 
-/** Another change may have come first. Members that no longer qualify are left as they are. */
+/** Marks the members as out. Members that no longer qualify, because another change came first, are left unchanged. */
 export function markOut(topology: Topology, { members, dead, full = [], atMs }: MarkOut): Topology {
   requireProtocol(topology)
   let next = topology
@@ -65,11 +66,11 @@ function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): To
   )
   const livingFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
   const voters = chooseVoters(eligible, livingFirst, topology)
-  // `renewVoters` has the rule for too few.
+  // With fewer than three voters, leave the decision to `renewVoters`.
   return voters.length < 3 ? topology : { ...topology, voters }
 }
 
-/** Not those that an operator has drained or removed meanwhile. */
+/** Restores the members that are still out, skipping any that an operator has drained or removed meanwhile. */
 export function takeBack(topology: Topology, { members }: TakeBack): Topology {
   const out = members.filter((number) => memberOf(topology, number).state === 'out')
   return out.length === 0 ? topology : restoreShares(topology, out)

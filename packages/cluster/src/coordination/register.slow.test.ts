@@ -14,15 +14,16 @@ const options = { n: 1, r: 1, w: 1, resolution: lww }
 interface Scenario {
   readonly nodes: number
   readonly changes: number
-  /** Pause between two changes. */
+  /** Maximum pause between two changes. */
   readonly gapMaxMs: number
-  /** About how often node 1 loses its disk. */
+  /** Expected number of times that node 1 loses its disk. */
   readonly wipes: number
   readonly faults: Faults
 }
 
 /**
- * Nodes race to create buckets and to change the voters, with faults. Then the faults end and one more change is made.
+ * Runs a scenario in which nodes race to create buckets and change the voters under faults. Then the faults stop, and
+ * one more change is made.
  */
 function run(seed: number, { nodes, changes, gapMaxMs, wipes, faults }: Scenario) {
   const world = new CoordinationWorld(seed, nodes, faults)
@@ -33,7 +34,7 @@ function run(seed: number, { nodes, changes, gapMaxMs, wipes, faults }: Scenario
     if (world.random(3) > 0) world.change(node, { type: 'createBucket', name: `b${i}`, options }, 3000)
     else {
       const voters = Array.from({ length: nodes }, (_, each) => each + 1).filter(() => world.random(2) === 0)
-      // If only node 1 loses its disk, a single voter without data must not be a majority.
+      // With wipes, use at least three voters, so that a majority survives the loss of node 1's disk.
       if (voters.length > (wipes > 0 ? 2 : 0)) world.change(node, { type: 'setVoters', voters }, 3000)
     }
   }
@@ -103,7 +104,7 @@ test('earlier lost races do not delay a change that comes after the faults', () 
   expect(violations(run(-1889851412, found))).toEqual([])
 })
 
-/** A proposer whose only voter does not answer by itself. */
+/** Creates a proposer whose only voter never responds, so that the test can supply the responses. */
 function lonelyProposer() {
   const nodes = [{ id: 'node1', host: 'host', zone: 'zone', address: 'address' }]
   const topology = createTopology({ nodes, partitions: 1 })
@@ -143,10 +144,10 @@ test('a read that ends after a lost race leaves no pause for the next operation'
   expect(requested.map(({ counter }) => counter)).toEqual([1, 10])
 })
 
-/** A change that changes nothing. */
+/** A no-op change, which only reads the register. */
 const read = { type: 'rows', steps: [] } as const
 
-/** Node 1 reads again and again, while all others change the topology as often as they can. */
+/** Node 1 reads repeatedly, while all other nodes change the topology as fast as they can. */
 function readsBesideChanges(seed: number, nodes: number, faults: Faults) {
   const world = new CoordinationWorld(seed, nodes, faults)
   const latest: ObservedChange[] = []

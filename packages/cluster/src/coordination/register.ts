@@ -3,45 +3,46 @@ import type { Now } from '../port/now.js'
 import type { Topology } from '../port/topology.js'
 
 /**
- * Holds the current topology. It is changed only by compare-and-set on the epoch, and is linearizable: at most one
- * value is chosen per epoch, and a read that begins after a value was chosen returns that one or a later one.
+ * The consensus register that holds the current topology. It changes only by compare-and-set on the epoch, and is
+ * linearizable: at most one value is chosen per epoch, and a read that begins after a value was chosen returns that
+ * value or a later one.
  *
- * A state machine: each call is answered once through `reply`, at once or after a later input. The implementations are
- * `Proposer` and `EtcdRegister`.
+ * The implementations, `Proposer` and `EtcdRegister`, are state machines. Each operation gets exactly one callback
+ * through `reply`, either synchronously or after a later input.
  */
 export interface Register {
-  /** These members were given up, and no answer of them is waited for any more. */
+  /** Stops waiting for responses from these members, which were given up. */
   continueWithout(members: readonly MemberNumber[], now: Now): void
   readonly wakeAtMs: number
   /** Why calls fail, for error messages. */
   readonly failureReason: string
   onTimer(now: Now): void
-  /** Another node has told of this chosen value. */
+  /** Takes a chosen value that another node has reported. */
   learn(topology: Topology, now: Now): void
-  /** The newest value. */
+  /** Reads the newest chosen value. */
   read(deadlineMs: number, reply: RegisterReply, now: Now): void
   /** Sets `value` if the epoch is still `value.epoch - 1`. */
   compareAndSet(value: Topology, deadlineMs: number, reply: RegisterReply, now: Now): void
 }
 
 export interface RegisterReply {
-  /** The value that was read or set. */
+  /** The operation succeeded. `topology` is the value that was read or set. */
   done(topology: Topology, now: Now): void
   /**
-   * Another value was chosen for this epoch or for a later one: `topology`, which need not be the newest one. If its
-   * epoch is later than the requested one, the requested value may have been chosen in between.
+   * The compare-and-set lost: `topology` was chosen for the requested epoch or a later one, and is not necessarily the
+   * newest value. If its epoch is later, the requested value may have been chosen in between.
    */
   conflict(topology: Topology, now: Now): void
-  /** There was no answer before the deadline. If `uncertain`, the value may have been set or may still be set. */
+  /** The operation timed out. If `uncertain`, the value may have been set, or may still be set. */
   failed(uncertain: boolean, now: Now): void
 }
 
-/** A call that has no answer yet. */
+/** A pending read or compare-and-set. */
 export interface RegisterOperation {
-  /** `undefined` for a read. */
+  /** The value to set, or `undefined` for a read. */
   readonly value: Topology | undefined
   readonly deadlineMs: number
   readonly reply: RegisterReply
-  /** The value was sent. From then on it may be chosen. */
+  /** Whether the value has been sent, after which it may be chosen. */
   proposed: boolean
 }

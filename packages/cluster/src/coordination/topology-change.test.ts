@@ -25,7 +25,7 @@ const refusal = (topology: Topology, change: TopologyChange) => {
   return outcome.status === 'refused' ? outcome.code : outcome.status
 }
 
-/** Makes all moves that are needed, step by step. */
+/** Completes all pending moves, step by step. */
 function allMoved(topology: Topology): Topology {
   let now = topology
   for (let wanted = movesWanted(now); wanted.length > 0; wanted = movesWanted(now)) {

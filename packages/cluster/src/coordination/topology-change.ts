@@ -27,14 +27,14 @@ import { voterCandidates } from './voter-policy.js'
 
 export type TopologyChange =
   /**
-   * `after`: the newest incarnation that the joining node knows of itself. The join is refused if there is a newer one.
-   * Absent: not checked.
+   * Adds a node. `life` is its data directory id. `after`, if given, is the newest incarnation that the node knows of
+   * itself, and the join is refused if the topology has a newer one.
    */
   | { readonly type: 'join'; readonly node: NewNode; readonly life: string; readonly after?: number }
   | { readonly type: 'leave'; readonly member: MemberNumber }
-  /** The member gives away its partitions but stays, or gets its share again. */
+  /** `drain` moves all partitions off a member without removing it. `refill` restores its share. */
   | { readonly type: 'drain' | 'refill'; readonly member: MemberNumber }
-  /** The member is dead and will not return with its data. */
+  /** Removes a member that is dead and will not return with its data. */
   | { readonly type: 'remove'; readonly member: MemberNumber }
   | { readonly type: 'replace'; readonly member: MemberNumber; readonly node: NewNode; readonly life: string }
   | {
@@ -48,14 +48,17 @@ export type TopologyChange =
   | ({ readonly type: 'prefix' } & PrefixStep)
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
-  /** `readyAt`: the epoch in which the owners were ready for the step. See `applyMoveStep`. */
+  /**
+   * Advances multi-master moves. `readyAt` is the epoch in which the replicas were ready for the step (see
+   * `applyMoveStep`).
+   */
   | {
       readonly type: 'moves'
       readonly step: MoveStep
       readonly partitions: readonly number[]
       readonly readyAt?: number
     }
-  /** Leaders and owners of strong partitions. */
+  /** Changes the configurations (leader and replicas) of strong partitions. */
   | { readonly type: 'rows'; readonly steps: readonly ConfigStep[] }
   | MarkOut
   | TakeBack
@@ -65,8 +68,8 @@ export type TopologyChange =
   | SetCatalog
 
 /**
- * Computes the next topology, or why the change is refused. A pure function. Changes of members recompute the whole
- * claim; all others take O(partitions).
+ * Computes the next topology, or the reason why the change is refused. This is a pure function. Membership changes
+ * recompute the entire placement, and all other changes take O(partitions).
  */
 export function changeTopology(topology: Topology, change: TopologyChange, id: ChangeId): ChangeOutcome {
   if (topology.recentChanges.includes(id)) return { status: 'unchanged' }
@@ -143,8 +146,8 @@ function apply(topology: Topology, change: TopologyChange): Topology {
 }
 
 /**
- * Any set of voters may follow any other, because majorities of the old and the new ones must accept the change: see
- * docs/cluster/topology.md.
+ * Replaces the voters. Any set may follow any other, because majorities of both the old and the new voters must accept
+ * the change. See docs/cluster/topology.md.
  */
 function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topology {
   const voters = [...new Set(wanted)].sort((a, b) => a - b)
@@ -177,7 +180,10 @@ function setSettings(topology: Topology, change: Partial<Settings>): Topology {
   return replicas === topology.settings.replicas ? changed : retarget(changed)
 }
 
-/** A deleted bucket may have a larger `n`: it has only tombstones, on as many owners as there are. */
+/**
+ * Refuses a replication factor below any bucket's `n`. Deleted buckets are exempt: they hold only tombstones, on
+ * however many replicas there are.
+ */
 function checkBucketsFit(topology: Topology, replicas: number): void {
   const bucket = topology.buckets.find((each) => each.n > replicas && !isDeleted(topology, each))
   if (bucket === undefined) return

@@ -9,12 +9,16 @@ import { coordinationType, decodeFetch, encodeFetch } from './coordination-forma
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
 const metaName = 'topology'
-/** If a peer does not answer a fetch, it is asked again after this time, when its next frame arrives. */
+/** Timeout of a topology fetch. After it, the next frame with a newer epoch triggers another fetch. */
 const fetchAgainMs = 250
-/** How many peers are notified of a new epoch. Each of them notifies as many again. */
+/** Number of peers that each node notifies when it learns a new topology. */
 const helloFanout = 4
 
-/** Reads the topology from this node's disk. @throws CASKADE_CORRUPTION, CASKADE_IO, MalformedFrameError */
+/**
+ * Reads the topology from this node's disk, or returns `undefined` if none is stored.
+ *
+ * @throws CASKADE_CORRUPTION, CASKADE_IO or MalformedFrameError if it is unreadable.
+ */
 export function storedTopology(store: Pick<ReplicaStore, 'getMeta'>): Topology | undefined {
   const bytes = store.getMeta(metaName)
   return bytes === undefined ? undefined : decodeTopology(bytes)
@@ -25,9 +29,11 @@ export function storeTopology(store: ReplicaStore, topology: Topology): void {
 }
 
 /**
- * Brings chosen topologies to all nodes. Each frame carries the epoch of its sender, and a node that sees a higher one
- * fetches the topology from there. A node that gets a new topology sends a `hello` (an empty message, for the epoch in
- * its frame) to a few others, so that even an idle cluster has it after O(log n) hops.
+ * Holds a node's newest chosen topology for `Coordination`, stores it, and spreads it to the other nodes.
+ *
+ * Each frame carries its sender's epoch, and a node that sees a higher epoch fetches the topology from that sender. A
+ * node that learns a new topology sends an empty `hello` to a few peers, whose frame header announces the epoch. Even
+ * an idle cluster therefore has the topology after O(log n) hops.
  */
 export class TopologyExchange implements ColdReceiver {
   readonly #self: NodeId
@@ -61,7 +67,7 @@ export class TopologyExchange implements ColdReceiver {
     return this.#topology
   }
 
-  /** Called when a frame of `from` has a higher epoch. */
+  /** Fetches the topology from a peer whose frame carried a higher epoch. */
   onNewerEpoch(from: NodeId, epoch: number, now: Now): void {
     if (epoch <= this.#topology.epoch) return
     if (epoch <= this.#fetchingEpoch && now.monotonicMs < this.#fetchedAtMs + fetchAgainMs) return
@@ -80,7 +86,10 @@ export class TopologyExchange implements ColdReceiver {
     this.#send(node, coordinationType.topology, this.#bytes)
   }
 
-  /** The topology must be chosen, not merely accepted. Older ones are ignored. */
+  /**
+   * Stores, adopts and announces a topology, unless it is not newer than the current one. It must be chosen, not merely
+   * accepted.
+   */
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#topology.epoch) return
     this.#topology = topology
@@ -94,7 +103,10 @@ export class TopologyExchange implements ColdReceiver {
     }
   }
 
-  /** If the disk is full, the node goes on without storing it, and fetches the topology again after a restart. */
+  /**
+   * Stores the topology. If the disk is full, the node continues without storing it, and fetches it again after a
+   * restart.
+   */
   #persist(): void {
     try {
       this.#store.putMeta(metaName, this.#bytes)

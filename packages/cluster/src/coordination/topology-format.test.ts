@@ -91,7 +91,7 @@ test('each of a series of topologies has the same bytes and the same value as wi
   }
   const inSeries = series.map(encodeTopology)
   const values = inSeries.map((bytes) => structuredClone(decodeTopology(bytes)))
-  // Copies share nothing, so they are written anew.
+  // Clones share no arrays with the cached topology, so they are encoded from scratch.
   expect(series.map((each) => encodeTopology(structuredClone(each)))).toEqual(inSeries)
   expect(values.map(encodeTopology)).toEqual(inSeries)
   expect(values.map(({ rows }) => rows)).toEqual(series.map(({ rows }) => rows))
@@ -128,7 +128,7 @@ test('golden: the rows of strong partitions follow at the end', () => {
   const bytes = encodeTopology(strong)
   expect(Buffer.from(bytes).toString('hex').slice(golden.length)).toBe(
     [
-      '01 0700000000000000 01 00 00', // count; term, settled, owners as in the claim, leader
+      '01 0700000000000000 01 00 00', // count; term, settled, replicas as in the claim, leader
       '02 0200000000000000 01 00 00  0400000000000000 00 02 01000000 02000000 01',
     ]
       .join('')

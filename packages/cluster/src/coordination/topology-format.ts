@@ -14,56 +14,58 @@ import { ascending } from './partition-config-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
 /*
- * docs/cluster/peer-formats.md#topology-format
+ * Binary encoding of the topology. See docs/cluster/peer-formats.md#topology-format. Version 1, for protocol 5:
  *
- *   u32 magic "CPT1" | u32 CRC-32 of the rest | u53 epoch | u32 next member | u8 replicas | u32 movesMax | members |
- *   claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes | rows |
- *   prefixes
+ *    u32 magic "CPT1" | u32 CRC-32 of the rest | u53 epoch | u32 next member | u8 replicas | u32 movesMax | members |
+ *    claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes | rows |
+ *    prefixes
  *
- * That is version 1, for protocol 5: rows and prefixes may be absent. Version 2, "CPT2", is for all later protocols:
+ * `rows` are the partition configurations. In version 1, rows and prefixes may be absent. Version 2, "CPT2", is for all
+ * later protocols:
  *
- *   … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol | the catalog, if there is one
+ *    … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol | the catalog, if there is one
  */
 export const topologyMagic = 0x31545043
 const topologyMagic2 = 0x32545043
 export const topologyBytesMax = 4 << 20
-/** Added to the number of replicas if the name of an etcd follows it. */
+/** Flag in the replication factor byte: the name of an etcd follows. */
 const withEtcd = 128
-/** Added to it if the circle follows the members, since protocol 8. */
+/** Flag in the replication factor byte, since protocol 8: the copyset ring follows the members. */
 const withCopysetRing = 64
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
-/** Added to the state of a member. */
+/** Flag in a member's state byte: client addresses follow. */
 const withClientAddresses = 128
-/** Added too, only in version 2. */
+/** Flag in a member's state byte, in version 2 only: TLS client addresses follow. */
 const withTlsAddresses = 64
-/** The same, since protocol 7. */
+/** Flag in a member's state byte, since protocol 7: the outage history follows. */
 const withOutages = 32
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
-/** A topology, its bytes, and where their long parts are. */
+/** A topology with its encoding, and the positions of the large sections that the next topology can reuse. */
 interface EncodedTopology {
   readonly topology: Topology
   readonly bytes: Uint8Array
-  /** From the number of partitions to `changedAt`. */
+  /** The encoded section from the partition count through `changedAt`. */
   readonly placement: Uint8Array
-  /** By partition, and one more for the end. */
+  /** Byte offset of each partition's configurations, followed by the end offset of the last. */
   readonly configStarts: Uint32Array
 }
 
-/** The parts of a topology that say where partitions are and should be. */
+/** The topology fields that describe the current and the target placement. */
 type Placement = Pick<Topology, 'partitions' | 'claim' | 'target' | 'moves' | 'changedAt'>
 
 /*
- * What was encoded and decoded last. A node gets the same topology from each voter and once more when it is chosen, and
- * stores and sends it several times. And most topologies differ from the one before in a few rows. All else is taken from
- * that one: otherwise each epoch would hold up the node for milliseconds, and leave thousands of lists as garbage.
+ * Caches of the last encoded and the last decoded topology. A node receives the same topology from each voter and again
+ * when it is chosen, and stores and sends it several times. Most topologies also differ from their predecessor in only
+ * a few partition configurations, so the rest is reused. Otherwise each epoch would stall the node for milliseconds and
+ * leave thousands of arrays as garbage.
  */
 let encoded: EncodedTopology | undefined
 let decoded: EncodedTopology | undefined
 
-/** Canonical: two topologies have the same bytes exactly if they are equal. */
+/** Encodes a topology. The encoding is canonical: two topologies have the same bytes if and only if they are equal. */
 export function encodeTopology(topology: Topology): Uint8Array {
   if (decoded?.topology === topology) encoded = decoded
   if (encoded?.topology !== topology) encoded = write(topology, encoded)
@@ -83,7 +85,7 @@ function write(topology: Topology, last: EncodedTopology | undefined): EncodedTo
     writer.u32(0)
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
-    // Readers of an earlier protocol would refuse it.
+    // Omit the copyset ring before protocol 8, whose readers would reject it.
     const copysetRing = protocolOf(topology) >= gates.copysets.protocol ? topology.circle : undefined
     writer.u8(
       topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (copysetRing ? withCopysetRing : 0),
@@ -140,7 +142,10 @@ function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, 
   for (let i = 0; i < partitions; i++) writer.u53(changedAt?.[i] ?? 1)
 }
 
-/** `before` has the same claim. */
+/**
+ * Writes the configurations of all partitions, copying the bytes of unchanged ones from `before`, which must have the
+ * same claim.
+ */
 function writeAllConfigs(
   writer: ByteWriter,
   { rows, claim }: Topology,
@@ -192,7 +197,8 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   )
   const knownMembers = new Set(members.map(({ number }) => number))
   const copysetRing = (flagged & withCopysetRing) !== 0 && { circle: readCopysetRing(reader, knownMembers) }
-  // What was valid then is valid now.
+  // Reuse unchanged sections of the last topology without validating them again. They are still valid if the epoch has
+  // not decreased and all its members are still listed.
   const before =
     last !== undefined &&
     last.topology.epoch <= epoch &&
@@ -211,7 +217,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   atLeast(reader, voters.length, 1, 'voters')
   const recentChanges = list(reader, reader.u8(), topologyLimits.recentChanges, readHex)
   const configStarts = new Uint32Array(partitions + 1)
-  // Absent in a cluster without strong partitions.
+  // A cluster without strong partitions has no configurations.
   const hasConfigs = isVersion1 ? reader.remaining > 0 : readHasConfigs(reader, partitions)
   const rows = hasConfigs ? readAllConfigs(reader, claim, knownMembers, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
@@ -442,7 +448,9 @@ const readPrefix = (reader: ByteReader): BucketPrefix => ({
   since: reader.u53(),
 })
 
-/** `claimReplicas`: the owners in the claim. They are not repeated here. */
+/**
+ * Writes one partition's configurations. A replica list that equals the claim's (`claimReplicas`) is written as empty.
+ */
 function writeConfigs(writer: ByteWriter, configs: PartitionConfigs, claimReplicas: readonly MemberNumber[]): void {
   writer.u8(configs.length)
   for (const { term, leader, owners, settled } of configs) {

@@ -1,4 +1,4 @@
-/** Limits on the contents of a topology. One received from a peer is checked against them while it is decoded. */
+/** Limits on the contents of a topology. The decoder checks every topology against them. */
 export const topologyLimits = {
   /** Members that are not `removed`. */
   members: 1024,
@@ -8,12 +8,12 @@ export const topologyLimits = {
   prefixes: 256,
   replicas: 15,
   voters: 7,
-  /** As JSON. */
+  /** Size of the catalog as JSON. */
   catalogBytes: 1 << 20,
   recentChanges: 64,
   moves: 16384,
-  /** Of a partition. */
+  /** Configurations per partition. */
   rows: 3,
-  /** Bytes of the name of a bucket, of a host, a zone or an address. */
+  /** Length of a bucket name, host, zone or address, in bytes. */
   name: 255,
 } as const

@@ -3,7 +3,7 @@ import type { Member } from '../port/topology.js'
 import { legacyFirstVoters } from './legacy-voters.js'
 import { chooseVoters } from './voter-policy.js'
 
-/** One letter for each member. */
+/** Builds members from a string, with one letter per member naming its host or zone. */
 const onHosts = (hosts: string) => [...hosts].map((host, i) => ({ number: i + 1, host, zone: '' }) as Member)
 const inZones = (zones: string) => [...zones].map((zone, i) => ({ number: i + 1, host: `${i}`, zone }) as Member)
 
@@ -35,7 +35,7 @@ test('when one of five voters leaves, three of the four stay, in different zones
 
 test('founders with an older protocol choose the voters of release 0.3.0', () => {
   expect(legacyFirstVoters(inZones('aaaaaabc'))).toEqual([1, 2, 3, 7, 8])
-  // That release takes hosts of the same name in two zones for one host.
+  // Release 0.3.0 treats hosts with the same name in two zones as one host.
   const sameNames = onHosts('1100').map((member, i) => ({ ...member, zone: 'ab'[i % 2]! }))
   expect(legacyFirstVoters(sameNames)).toEqual([1, 2, 4])
 })

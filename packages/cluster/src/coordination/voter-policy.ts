@@ -4,7 +4,7 @@ import { isReplicaOfAny } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { Member, Topology } from '../port/topology.js'
 
-/* Which members vote: docs/cluster/topology.md#voters. */
+/* Chooses which members vote in the consensus register. See docs/cluster/topology.md#voters. */
 
 const votersMax = 5
 
@@ -16,17 +16,20 @@ export const votersWanted = (members: number): number =>
   members >= votersMax ? votersMax : members >= 3 ? 3 : Math.min(members, 1)
 
 /**
- * The members that can be voters: those that are up, and joining ones that own a strong partition already. A node that is
- * about to join learns its member number only after the change is chosen, so it could not vote on that change. And it may
- * never start. An owner runs: it has got everything from the leader.
+ * Returns the members that can be voters: those that are up, and joining members that are already replicas of a strong
+ * partition. Such a replica is known to be running, because it has caught up with its leader.
+ *
+ * Other joining nodes are excluded. A node learns its member number only after its join is chosen, so it could not vote
+ * on that change, and it may never start.
  */
 export function voterCandidates({ members, rows }: Pick<Topology, 'members' | 'rows'>): Member[] {
   return members.filter(({ number, state }) => state === 'up' || (state === 'joining' && isReplicaOfAny(rows, number)))
 }
 
 /**
- * Chooses voters that are spread over hosts and zones as far as `eligible` allows. Present voters stay unless they exceed
- * these limits; those that come first in `voters` are preferred. Empty if nobody is eligible.
+ * Chooses voters that are spread over hosts and zones as far as `eligible` allows. Current voters stay unless they
+ * exceed the limits per host and zone, and earlier entries of `voters` are preferred. The result is empty if no member
+ * is eligible.
  */
 export function chooseVoters(
   eligible: readonly Member[],
@@ -34,7 +37,8 @@ export function chooseVoters(
   topology: Pick<Topology, 'protocol' | 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // Only an administrator sets more than five. Earlier releases would undo a reduction at their next change.
+  // Do not reduce the number of voters if it is above five, which only an administrator can set, or if the protocol is
+  // below 9, because earlier releases would undo a reduction at their next change.
   const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
   const count = mayReduce
     ? voterCount(eligible, topology.settings.replicas)
@@ -42,7 +46,10 @@ export function chooseVoters(
   return pick([present, eligible], count, spreadLimitsOf(eligible, count))
 }
 
-/** Three voters are better than five if only three survive the loss of a zone or host, unless five replicas need five. */
+/**
+ * Returns the number of voters to choose. Three are preferred over five if only three keep a majority after the loss of
+ * a zone or host, unless the replication factor is at least five.
+ */
 function voterCount(eligible: readonly Member[], replicas: number): number {
   const wanted = votersWanted(eligible.length)
   if (wanted < votersMax || replicas >= votersMax) return wanted
@@ -50,7 +57,7 @@ function voterCount(eligible: readonly Member[], replicas: number): number {
   return (three.perZone === 1 && five.perZone > 2) || (three.perHost === 1 && five.perHost > 2) ? 3 : votersMax
 }
 
-/** Takes members from one pool after the other, each from the host and zone with the fewest voters so far. */
+/** Picks voters from the pools in order, each time from the host and zone with the fewest voters so far. */
 function pick(
   pools: readonly (readonly Member[])[],
   count: number,

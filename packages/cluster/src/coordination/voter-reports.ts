@@ -3,21 +3,21 @@ import type { PromiseMessage } from './coordination-format.js'
 import { decodeTopology } from './topology-format.js'
 
 /**
- * The epochs that voters have accepted, as they told since a read began. A refusal tells it as well as a promise.
+ * The accepted epochs that voters have reported since a read began. Rejections report them just as promises do.
  *
- * A majority of the voters of epoch e has accepted any chosen topology of epoch e + 1. So if a majority of them reports
- * no epoch above e, none was chosen when the read began, and the read can end without winning a race.
+ * Any chosen topology of epoch e + 1 was accepted by a majority of the voters of epoch e. If a majority of those voters
+ * reports no epoch above e, none had been chosen when the read began, so the read can finish without winning a ballot.
  */
 export class VoterReports {
   readonly #counterBefore: number
   readonly #epochs = new Map<MemberNumber, number>()
 
-  /** `counterBefore`: no ballot that the proposer has used so far has a higher counter. */
+  /** `counterBefore` is at least the counter of every ballot that the proposer used before the read began. */
   constructor(counterBefore: number) {
     this.#counterBefore = counterBefore
   }
 
-  /** The message answers a ballot of this process. */
+  /** Records the accepted epoch in a voter's response. The response must be to a ballot of this process. */
   record({ voter, ballot, value }: PromiseMessage): void {
     if (ballot.counter <= this.#counterBefore || this.#epochs.has(voter)) return
     this.#epochs.set(voter, value.length === 0 ? 0 : decodeTopology(value).epoch)

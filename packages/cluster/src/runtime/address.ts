@@ -1,3 +1,4 @@
+/** A TCP endpoint: a host name or IP address, and a port. */
 export interface Address {
   readonly host: string
   readonly port: number
@@ -5,7 +6,7 @@ export interface Address {
 
 export const addressText = ({ host, port }: Address): string => `${host.includes(':') ? `[${host}]` : host}:${port}`
 
-/** `undefined`: it is no address. */
+/** Parses `HOST:PORT` or `[IPV6]:PORT`. Returns `undefined` if the text has neither form. */
 export function addressFrom(text: string): Address | undefined {
   const deps = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text)
   return deps === null ? undefined : { host: deps[1] ?? deps[2]!, port: Number(deps[3]) }

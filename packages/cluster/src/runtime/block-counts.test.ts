@@ -12,7 +12,7 @@ const fail = (error: unknown) => {
   throw error
 }
 
-/** Three nodes with the real log and store. Member 1 leads all partitions. */
+/** Starts three nodes with the real log and store. Member 1 leads all partitions. */
 async function start() {
   const now = { monotonicMs: 0, wallMs: 1_800_000_000_000 }
   const counts = { answers: 0, messages: [0, 0, 0] }

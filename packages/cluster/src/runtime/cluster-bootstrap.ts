@@ -6,24 +6,30 @@ import { type Address, addressFrom } from './address.js'
 import { discoverNodes } from './join-list.js'
 import type { PeerTransport } from './peer-transport.js'
 
-/** Between two rounds of questions. */
+/** Pause between two discovery rounds. */
 const retryMs = 250
-/** A member calls the address of another one at least so often. */
+/**
+ * Minimum time that a new node listens before it founds a cluster. An existing member probes the address of a missing
+ * member at least this often.
+ */
 const listenMs = 2000
-/** So long after its last call, a member keeps this node from founding a cluster. */
+/** Time for which a probe from an existing member keeps this node from founding a cluster. */
 const callerTtlMs = 10_000
 
 export interface ClusterBootstrapDeps {
   readonly transport: PeerTransport
   readonly join: readonly Address[]
   readonly nodeInfo: NewNodeInfo
-  /** Resolves when the promise survives a power cut. */
+  /** Stores the founding promise. Resolves once it is fsynced. */
   persistPromise(promise: FoundingPlan): Promise<void>
   waits(reason: string): void
   event(name: string, details: Readonly<Record<string, string>>): void
 }
 
-/** Runs the steps of `nextStartStep` for a node that is no member, until it knows its cluster. */
+/**
+ * Discovers whether a non-member node should found a new cluster or join an existing one, for `ClusterFinder`. It
+ * probes the join addresses in rounds, and carries out the steps that `nextStartStep` decides on.
+ */
 export class ClusterBootstrap {
   #nodeInfo: NewNodeInfo
   readonly #deps: ClusterBootstrapDeps
@@ -47,7 +53,10 @@ export class ClusterBootstrap {
     if (address !== undefined) this.#caller = { address, atMs: this.#runtime.nowMs() }
   }
 
-  /** Rejects when `signal` is aborted, and with a RangeError if the node cannot join. */
+  /**
+   * Resolves with the decision to found or to join. Rejects when `signal` is aborted, or with a `RangeError` if the
+   * node cannot join.
+   */
   async run(signal: AbortSignal): Promise<StartStep & { do: 'found' | 'join' }> {
     const aborted = once(signal, 'abort').then((): [DiscoveryResult[], DiscoveryResult[]] => [[], []])
     for (;;) {

@@ -7,15 +7,21 @@ import type { NodeRequests } from './node-requests.js'
 const revisionRequest = Buffer.from('{"about":"catalog-revision"}')
 const requestTimeoutMs = 1000
 const changeTimeoutMs = 5000
-/** So long a node waits for a catalog that another one has. */
+/** Maximum time to wait for a newer catalog that a peer has reported. */
 const catchUpMs = 2000
-/** So long a change waits for a node that is considered alive and does not confirm it. */
+/** Maximum time to wait for live nodes to confirm a catalog change. */
 const propagationTimeoutMs = 15_000
 const everyMs = 10
 
 export const unavailable = (reason: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', reason)
 
-/** The catalog of a cluster, at one member. `DatabaseEnv` says what the calls promise. */
+/**
+ * One member's access to the cluster's catalog, which is stored in the topology. `ClusterHistory` owns it, and the
+ * server's `DatabaseEnv` delegates to it.
+ *
+ * Changes are compare-and-set operations on the catalog revision, and are retried after a conflict. See `DatabaseEnv`
+ * for the guarantees of `change`, `spread` and `catchUp`.
+ */
 export class ClusterCatalog {
   readonly #node: NodeRequests
 
@@ -31,7 +37,7 @@ export class ClusterCatalog {
     return this.#node.topology?.catalog?.revision ?? 0
   }
 
-  /** Resolves when this node has the result. */
+  /** Applies `edit` to the catalog. Resolves once this node has the changed catalog. */
   async change(edit: CatalogEdit): Promise<void> {
     const node = this.#node
     const { runtime } = node
@@ -75,13 +81,13 @@ export class ClusterCatalog {
     const responders = members.filter(
       ({ number }) => number === node.member || responses[peers.indexOf(number)] !== undefined,
     )
-    // Before that protocol there is no catalog, and nodes do not know the question.
+    // Earlier protocols need no majority: they have no catalog, and their nodes do not understand the request.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')
   }
 
-  /** `undefined`: the question of the other member is about something else. */
+  /** Answers a peer's request for the catalog revision. Returns `undefined` for any other request. */
   handleRequest(request: Uint8Array): Uint8Array | undefined {
     return revisionRequest.equals(request) ? Buffer.from(String(this.revision)) : undefined
   }

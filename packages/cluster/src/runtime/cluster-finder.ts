@@ -18,28 +18,34 @@ export interface ClusterFinderOptions extends StrangerWatchOptions {
   readonly sink: StrangerWatchOptions['sink'] & { waits?(reason: string): void }
 }
 
-/** The node, as it is now. */
+/** The view of the local node that `ClusterFinder` needs. The methods return current values. */
 export interface FinderNode {
   transport(): PeerTransport
   self(): NewNode
-  /** It is about to become a member. */
+  /** Whether the node is about to become a member. */
   isJoining(): boolean
-  /** `undefined`: it is alone. */
+  /** The node's topology, or `undefined` if it is standalone. */
   topology(): Topology | undefined
-  /** `undefined`: it takes no part in its cluster yet. */
+  /** The members that are considered dead, or `undefined` if the node is not active in its cluster yet. */
   dead(): readonly MemberNumber[] | undefined
   hasLeaders(): boolean
-  /** See `LongRecordCheck`. */
+  /** Why other nodes cannot join this one (see `LongRecordCheck`). */
   joinObstacle(): Pick<MemberNodeInfo, 'isChecking' | 'refusal'>
-  /** A member of its cluster is there. */
+  /** Called when a member of the node's cluster is discovered at an address. */
   found(id: NodeId, address: Address): void
 }
 
-/** All that a node does with cards: it founds or finds its cluster, finds the members again, and notices if it is a stranger. */
+/**
+ * Handles all node info exchanges for `RunningNode`, and supplies the info that this node presents.
+ *
+ * - Before the node is a member, `ClusterBootstrap` founds or finds its cluster.
+ * - Afterwards, `MemberSearch` rediscovers members whose addresses have changed.
+ * - `StrangerWatch` detects that this node runs at the address of another cluster's member.
+ */
 export class ClusterFinder {
-  /** The last one that this node has made. */
+  /** The latest founding promise that this node has made. */
   promise: FoundingPlan | undefined
-  /** Of the node that this one is joining. */
+  /** Why the node that this one is joining rejects joins, if it does. */
   refusal: string | undefined
   readonly #options: ClusterFinderOptions
   readonly #node: FinderNode
@@ -53,7 +59,7 @@ export class ClusterFinder {
     this.#watch = new StrangerWatch(options, () => this.#memberInfo)
   }
 
-  /** For the transport. */
+  /** The callbacks to pass to `PeerTransport`. */
   readonly sink: Pick<PeerTransportSink, 'visited' | 'calledWithoutCard' | 'metStranger'> = {
     visited: (nodeInfo) => {
       const listener = this.#bootstrap ?? this.#watch
@@ -88,7 +94,10 @@ export class ClusterFinder {
     }
   }
 
-  /** For a node that is no member. Resolves when it knows how to become one. `persistPromise` puts a promise on its disk. */
+  /**
+   * Runs discovery for a non-member, and resolves with the decision to found or to join a cluster. `persistPromise`
+   * must store a founding promise durably.
+   */
   async bootstrap(
     etcd: string | undefined,
     persistPromise: (promise: FoundingPlan) => Promise<void>,
@@ -120,7 +129,7 @@ export class ClusterFinder {
     }
   }
 
-  /** From when the node has a cluster. */
+  /** Starts the background search for members. Call it once the node has a cluster. */
   search(): void {
     const node = this.#node
     this.#search ??= new MemberSearch({

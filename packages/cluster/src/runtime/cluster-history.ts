@@ -39,19 +39,26 @@ import { FullDisks } from './full-disks.js'
 import { HistoryTimes } from './history-times.js'
 import type { NodeRequests } from './node-requests.js'
 
-/** What the history needs of the records of a member. */
+/** The subset of a member's record store that the history needs. */
 export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' | 'derivedBytes'>
 
-/** While readers wait, the leaders are asked so often. */
+/** Interval at which the leaders are polled while readers wait for changes. */
 const pollMs = 20
 const readTimeoutMs = 2000
 const changeTimeoutMs = 5000
-/** The beginning of the history is raised at most so often: each time costs a new topology. */
+/** Minimum interval between two trims of the history, because each trim is a topology change. */
 const trimEveryMs = 5000
-/** After history is switched off, a node that is behind may still apply entries with history records for so long. */
+/** Time after the history is switched off during which a lagging node may still apply entries with history records. */
 const lateMs = 10_000
 
-/** The history of a cluster, at one member: docs/engine/history.md. */
+/**
+ * The `StoreHistory` (change data capture) of a cluster, as served by one member. `RunningNode` creates it, and the
+ * server reads change streams through it.
+ *
+ * A read merges the history records of all leaders up to the lowest closed timestamp, so it fails while any partition
+ * has no leader. The class also switches the history on and off through the shared catalog, and runs the retention
+ * tasks. See docs/engine/history.md for the rules.
+ */
 export class ClusterHistory implements StoreHistory {
   readonly sharedCatalog: ClusterCatalog
   readonly #times: HistoryTimes
@@ -62,11 +69,11 @@ export class ClusterHistory implements StoreHistory {
   readonly #feed: HistoryFeed
   readonly #space: HistorySpace
   readonly #warn: (error: Error) => void
-  /** The latest time that this node has seen closed. */
+  /** The highest closed timestamp that this node has seen. */
   #closed = 0
   #polledAtMs = 0
   #added: TaskHandle[] | undefined
-  /** The revision of the catalog at the last look, and since when it is that. */
+  /** The catalog revision at the last maintenance round, and when that revision was first seen. */
   #seen = { revision: 0, atMs: 0 }
 
   constructor(node: NodeRequests, store: HistoryRecords, tasks: Tasks, warn: (error: Error) => void) {
@@ -97,7 +104,7 @@ export class ClusterHistory implements StoreHistory {
     return this.sharedCatalog.value
   }
 
-  /** See `StoreCatalog.figures`. */
+  /** History stats: approximate disk usage in bytes, and the number of readers that wait for changes. */
   get figures(): { readonly bytes: number; readonly readers: number } {
     this.#space.writtenBytes = this.#store.derivedBytes
     return { bytes: this.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
@@ -105,12 +112,15 @@ export class ClusterHistory implements StoreHistory {
 
   // The catalog
 
-  /** See `DatabaseEnv.change`. */
+  /** Applies `edit` to the cluster's catalog. `edit` is called again after a conflict. */
   changeCatalog(edit: CatalogEdit): Promise<void> {
     return this.sharedCatalog.change(edit)
   }
 
-  /** `undefined`: the question of the other member is about something else. */
+  /**
+   * Answers a peer's request about history times, full disks or the catalog revision. Returns `undefined` for any other
+   * request.
+   */
   answer(request: Uint8Array): Uint8Array | undefined {
     return (
       this.#times.handleRequest(request) ??
@@ -120,11 +130,11 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Resolves when every leader, and so every later one, writes by the catalog that this node has now. Entries that were made
-   * by an earlier one have a time up to the result.
+   * Resolves once every leader, and therefore every future leader, writes under this node's current catalog. The result
+   * is an upper bound on the hybrid time of entries that were written under earlier catalogs.
    */
   async confirmCatalog(): Promise<number> {
-    // A leader that has answered the first question may have run a transaction with one that had not.
+    // Poll twice: a leader that had answered the first poll may have run a transaction with a leader that had not.
     await this.#list(undefined, 0, changeTimeoutMs)
     return (await this.#list(undefined, 0, changeTimeoutMs)).history!.latest
   }
@@ -132,13 +142,16 @@ export class ClusterHistory implements StoreHistory {
   async set(settings: Partial<HistorySettings> | false, isForBackup = false): Promise<void> {
     checkHistorySettings(settings)
     if (settings === false && (this.#node.topology?.protocol ?? 0) < gates.catalog.protocol) return
-    // Always a change: another node may have made one a moment ago, so the copy of this one decides nothing.
+    // Always propose a change, even if the local catalog already matches: another node may just have changed it.
     await this.changeCatalog((catalog) => withSwitch(catalog, settings, isForBackup))
     await this.#finishSwitch()
     if (settings !== false) await this.#untilReadable()
   }
 
-  /** Rule 6. Any node goes on with it, because the one that has begun may have ended. */
+  /**
+   * Makes the second catalog change of switching the history on or off (rule 6). Any node can do so, because the node
+   * that began the switch may have crashed.
+   */
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog
     if (begun === undefined || (begun.history?.since ?? begun.historyEnd) !== 0) return
@@ -155,11 +168,14 @@ export class ClusterHistory implements StoreHistory {
           : { ...history, since },
       }
     })
-    // Somebody has switched it again meanwhile.
+    // Check again, because the history may have been switched again meanwhile.
     await this.#finishSwitch()
   }
 
-  /** Clocks differ, so the first moment of the history may not be closed at once. If that takes long, readers are told why. */
+  /**
+   * Waits until the history's start time is closed, which can take a while because clocks differ. After a timeout it
+   * returns anyway, and readers get an error with the reason.
+   */
   async #untilReadable(): Promise<void> {
     await until(this.#node.runtime, { timeoutMs: changeTimeoutMs, everyMs: pollMs }, async () => {
       this.#closed = Math.max(this.#closed, endOfListing(await this.#list(undefined, 0, changeTimeoutMs)))
@@ -170,15 +186,15 @@ export class ClusterHistory implements StoreHistory {
   // Reading
 
   async status(): Promise<HistoryStatus> {
-    // Without a leader it tells the last time that it knows.
+    // Refresh the closed timestamp. If a partition has no leader, report the last known one.
     if (this.catalog?.history?.since) await this.#read(undefined, 0).catch(() => {})
     return historyStatusOf(this.catalog, this.#closed, this.figures.bytes)
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    // The client may know more than this node: history may have been switched on through another one a moment ago.
+    // The local catalog may be stale: the client may just have switched the history on through another node.
     if (!this.catalog?.history?.since) await this.sharedCatalog.catchUp()
-    // A switch may be between its two changes.
+    // Wait briefly if a switch is between its two catalog changes.
     await until(this.#node.runtime, { timeoutMs: 500, everyMs: pollMs }, () => this.catalog?.history?.since !== 0)
     if (!this.#node.isClosed) await this.#times.join()
     return this.#feed.read(request)
@@ -210,7 +226,7 @@ export class ClusterHistory implements StoreHistory {
 
   // Retention
 
-  /** Call it with each topology. */
+  /** Starts the background tasks once the topology has a catalog. Call it with each topology. */
   adopt({ catalog }: Topology): void {
     if (catalog === undefined || this.#added !== undefined) return
     const trimmer = this.#trimmer()
@@ -232,7 +248,8 @@ export class ClusterHistory implements StoreHistory {
     if ((catalog.history?.since ?? catalog.historyEnd) === 0) return isNew ? undefined : this.#finishSwitch()
     this.#space.writtenBytes = this.#store.derivedBytes
     await trimmer.run(round)
-    // So that a checkpoint of this store, if it is used alone, knows what its hidden records are.
+    // Copy the catalog into the local store, so that a checkpoint that is opened standalone can interpret its hidden
+    // records.
     const own = this.#store.records.catalog
     if (!this.#node.isClosed && settingsOf(own?.value) !== settingsOf(catalog)) await own?.change(() => catalog)
   }
@@ -250,19 +267,19 @@ export class ClusterHistory implements StoreHistory {
       clockMs,
       isDiskFull: () => this.#disks.isFullHere,
       canOthersWrite: () => this.#disks.canOthersWrite(),
-      // So one clock that is ahead cannot remove the history of all.
+      // Trim by the closed timestamp, so that one fast clock cannot remove the history of all nodes.
       closedMs: async (isUrgent) => {
         if (unchangedMs() < trimEveryMs) return undefined
         const closed = this.#read(undefined, 0).then(({ end }) => wallMsOf(end.time))
         return isUrgent ? closed.catch(clockMs) : closed
       },
-      // A majority has stored a topology before any node has it.
+      // There is nothing to wait for: a majority of voters has stored a topology before any node adopts it.
       whenDurable: async () => {},
       leftoversUpTo: ({ historyEnd }) => (unchangedMs() < lateMs ? historyEnd : undefined),
     })
   }
 
-  /** Readers go on at other nodes. */
+  /** Stops the background tasks and ends the reads. Readers can resume at other nodes. */
   close(): void {
     for (const task of this.#added ?? []) task.stop()
     this.#feed.close()
@@ -271,6 +288,6 @@ export class ClusterHistory implements StoreHistory {
 
 const endOfListing = ({ last }: ListedPage): number => timeOfHistoryKey(last!, 0)
 
-/** Without what changes all the time. */
+/** Serializes a catalog for comparison, without `history.since`, which changes with every trim. */
 const settingsOf = (catalog: Catalog | undefined): string =>
   JSON.stringify(catalog?.history === undefined ? catalog : { ...catalog, history: { ...catalog.history, since: 0 } })

@@ -1,8 +1,9 @@
 import type { StoreStats } from '@caskade/engine'
 
 /**
- * The statistics of a member's two stores as one. Sequence and key count stay those of the strong partitions, because the other
- * store also counts tombstones, hints and metadata. Without buckets that store gets no values, so it refuses none.
+ * Merges the stats of a member's record store and state store. The sequence and key count are the record store's,
+ * because the state store also counts tombstones, hints and metadata. Without multi-master buckets, the state store
+ * gets no client values, so its `writesRefused` is ignored.
  */
 export function combinedStats(records: StoreStats, state: StoreStats, hasBuckets: boolean): StoreStats {
   const larger = tableBytesOf(state) > tableBytesOf(records) && hasBuckets ? state : records

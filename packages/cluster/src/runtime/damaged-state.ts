@@ -16,11 +16,11 @@ import { type MemberMarker, readMemberMarker, writeMemberMarker } from './member
 import { noopSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
 /*
- * A member whose own state is damaged has forgotten votes and promises, so it cannot be that member again. It moves all its
- * files aside, and comes back as an emptied node does.
+ * A member whose state store is corrupt has forgotten its votes and promises, so it must not continue as that member.
+ * It moves all its files aside, and rejoins like a wiped node.
  */
 
-/** The store of a node's own state cannot be trusted. */
+/** Thrown when the node's state store is corrupt or has lost data. */
 export class DamagedStateError extends StoreError {
   constructor(directory: string, reason: string) {
     super('CASKADE_CORRUPTION', `the state of this node in ${join(directory, 'node')} is damaged (${reason})`)
@@ -49,7 +49,10 @@ const essentialMetaNames = [
 ]
 const storeFile = /^(?:\d{6,}\.(?:sst|log)|MANIFEST-\d{6,}|CURRENT)$/
 
-/** Whatever `openState` finds damaged is a `DamagedStateError`. It returns the stores, or nothing if there are none. */
+/**
+ * Opens and validates the state store, and throws a `DamagedStateError` if it is corrupt or has lost data. `openState`
+ * returns `undefined` if there is no such store.
+ */
 export async function checkState(
   directory: string,
   marker: MemberMarker | undefined,
@@ -59,7 +62,7 @@ export async function checkState(
   let reason: string | undefined
   try {
     const stores = await openState()
-    // Nobody else knows of its votes, and nobody has its records: what a repair has kept is the best there is.
+    // A cluster's only member keeps its repaired state: no other node knows its votes or has its records.
     if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state)))
       return await stores.engine.healing.forgetRepair()
     reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)
@@ -89,13 +92,16 @@ function damageOf(
   return engine.stats().sequence < marker.sequence ? 'it has lost writes that were synced' : undefined
 }
 
-/** `--join`, and the members that the node has known. */
+/** Returns the `--join` addresses together with the member addresses in the marker, without duplicates. */
 export function knownAddresses(list: readonly Address[], marker: MemberMarker | undefined): readonly Address[] {
   const texts = new Set([...list.map(addressText), ...(marker?.addresses ?? [])])
   return [...texts].flatMap((text) => addressFrom(text) ?? [])
 }
 
-/** Waits until the cluster does without this member, and then moves its files aside. Rethrows if nobody can be asked. */
+/**
+ * Waits until the cluster runs without this member, then moves the member's files to `lost/member`. Throws
+ * `CASKADE_CORRUPTION` if no other member's address is known, or if there is no `recordsDirectory`.
+ */
 export async function setMemberAside(options: DamagedStateOptions, damage: DamagedStateError): Promise<void> {
   const { directory, recordsDirectory, sink } = options
   const marker = readMemberMarker(directory) ?? { addresses: [], sequence: 0 }
@@ -111,7 +117,7 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
       addresses,
       `its state is damaged, and it waits for a cluster that works without it: ${damage.message}; ${runbook}`,
     )
-    // Files from an earlier time may be the last copy of some records.
+    // Keep files that were set aside earlier, because they may be the last copy of some records.
     if (existsSync(aside)) {
       await rename(aside, `${aside}-${timeName(statSync(aside).mtimeMs)}`)
       await syncDirectory(dirname(aside))
@@ -139,7 +145,7 @@ async function untilClusterRunsWithout(
 ): Promise<void> {
   const { secret, listen, advertise = listen, connect, signal, sink } = options
   const former = { ...marker, address: addressText({ host: advertise.host, port: advertise.port || listen.port }) }
-  // The port shows that no other process runs as this node.
+  // Binding the peer port proves that no other process is running as this node.
   const transport = await PeerTransport.open({
     runtime: options.runtime,
     clusterId: undefined,

@@ -2,7 +2,10 @@ import { statfsSync, statSync } from 'node:fs'
 import type { Store } from '@caskade/engine'
 import type { DiskUse } from '../rebalance/recopy-format.js'
 
-/** As `df` counts: the blocks that are reserved for root are no part of the disk. */
+/**
+ * Returns the usage of the directory's disk. As in `df`, blocks that are reserved for root do not count towards its
+ * size.
+ */
 export function diskUseOf(directory: string, stores: readonly Store[]): DiskUse {
   const dataBytes = stores.reduce((sum, store) => sum + store.stats().diskBytes, 0)
   try {

@@ -9,18 +9,19 @@ import { hiddenKey, hiddenKind } from '../strong/journal/locks.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { KeptRecords } from './kept-records.js'
 
-/** The keys of hidden records begin with it. */
+/** The key prefix of the cluster's hidden records, such as locks and idempotency tokens. */
 export const hiddenKeys = Buffer.from('\0caskade\0{')
 
-/** Whether clients must not use this key, because hidden records have such ones. */
+/** Whether the key `bytes[start, end)` has the prefix of hidden records, which clients must not use. */
 export const isReservedKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   bytes[start] === 0 && hiddenKeys.compare(bytes, start, Math.min(end, start + hiddenKeys.length)) === 0
 
 export type KeyListener = (source: Uint8Array, start: number, end: number) => void
 
 /**
- * Hears of a write to the key `source[start, end)`. `expiresAt` is 0 for a deletion. `writtenAt` is 0 if it is of no entry:
- * the node copies a partition, or gives one up.
+ * Called for each write to the key `source[start, end)`. `expiresAt` is 0 for a deletion. `writtenAt` is the write's
+ * time in milliseconds since 1970, or 0 if the write comes from copying or dropping a partition rather than from a
+ * journal entry.
  */
 export type RecordListener = (
   source: Uint8Array,
@@ -32,7 +33,7 @@ export type RecordListener = (
 
 export interface EngineStrongStoreOptions {
   readonly partitions: number
-  /** Called when `durableTicket` has risen, or `damage` has changed. */
+  /** Called when the durable LSN (`durableTicket`) has advanced, or `damage` has changed. */
   readonly onDurable: () => void
   readonly onSyncFailed: (error: unknown) => void
   readonly onDiscardFailed?: ((error: unknown) => void) | undefined
@@ -43,7 +44,10 @@ const keyBounds = new Int32Array(2 * 32)
 const partitionOf = (key: Uint8Array, start: number, end: number, partitions: number): number =>
   partitionOfSlot(slotOfKey(key, start, end), partitions)
 
-/** By partition: its hash tag brings a record there. */
+/**
+ * Returns a function that gives each partition's hidden key prefix. The prefix contains a hash tag that maps to the
+ * partition.
+ */
 function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
   const found: Uint8Array[] = []
   const tried = Buffer.concat([hiddenKeys, Buffer.alloc(16)])
@@ -58,8 +62,8 @@ function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
 }
 
 /**
- * The key under which the reply to a transaction with a token is kept. A node alone writes it itself. When it is not alone
- * any more, the leader of the partition finds it there.
+ * Returns a function that maps an idempotency token to the hidden key that stores its transaction's reply. A standalone
+ * node writes that key itself, so the partition's leader still finds it after the node has become a cluster.
  */
 export function tokenKeys(partitions: number): (token: Uint8Array, partition?: number) => Uint8Array {
   const prefixOf = hiddenPrefixes(partitions)
@@ -67,28 +71,38 @@ export function tokenKeys(partitions: number): (token: Uint8Array, partition?: n
     hiddenKey(prefixOf(partition), hiddenKind.token, token)
 }
 
-/** The records of the strong partitions in a store of the engine, under their own keys. */
+/**
+ * The `StrongStore` on top of an engine `Store`: holds the records of all strong partitions on this node, under the
+ * clients' own keys. `openStrongDisk` creates it, and the replication code applies committed entries and snapshots to
+ * it.
+ *
+ * Each entry is applied atomically. Each write or batch increments the LSN (`ticket`), and `durableTicket` follows
+ * after an fsync. Corruption that the engine finds is reported through `damage`.
+ */
 export class EngineStrongStore implements StrongStore {
   readonly records: Store
   readonly kept: KeptRecords
-  /** Of the newest write. */
+  /** The engine's sequence number of the newest write. */
   sequence: number
-  /** Writes up to it survive the end of the machine. */
+  /** Sequence number up to which writes are fsynced, and survive a power loss. */
   syncedSequence = 0
   ticket = 0
   durableTicket = 0
-  /** Of the derived records that this process has written. */
+  /** Bytes of derived records (history and index entries) that this process has written. */
   derivedBytes = 0
   damage: string | undefined
   willHeal = true
   #isDiscarding = false
   onRecord: RecordListener | undefined
-  /** Gets the key of each collection that is written, and remains. */
+  /** Called with the key of each collection that is written, except for deletions. */
   onCollection: KeyListener | undefined
   readonly #options: EngineStrongStoreOptions
   readonly #cursor = new WriteCursor()
   readonly #entries = new BlockCursor()
-  /** By partition. A search in each partition would hold up a node that begins to lead hundreds of them. */
+  /**
+   * Whether each partition may contain lock records. Scanning for them per partition would stall a node that becomes
+   * leader of hundreds of partitions.
+   */
   readonly #mayHaveLocks: boolean[]
   readonly hiddenPrefix: StrongStore['hiddenPrefix']
   readonly fullError: StrongStore['fullError']
@@ -152,7 +166,7 @@ export class EngineStrongStore implements StrongStore {
         for (cursor.begin(bytes, entry.start, entry.end); cursor.next(); ) this.#write(cursor, entry.time)
   }
 
-  /** For the first key of some entries. Returns where they end. */
+  /** Prefetches the first key of each of the next entries, up to 32. Returns the offset at which those entries end. */
   #prefetch(bytes: Uint8Array, start: number, end: number): number {
     const entry = this.#entries.begin(bytes, start, end)
     const cursor = this.#cursor
@@ -208,7 +222,10 @@ export class EngineStrongStore implements StrongStore {
     this.onRecord?.(key, start, end, 0, 0)
   }
 
-  /** For derived records that no owner needs any more. Each node removes them by itself. */
+  /**
+   * Deletes a range of derived records that no replica needs any more. The deletion is not replicated: each node makes
+   * it independently.
+   */
   removeRange(gte: Uint8Array, lt: Uint8Array): void {
     this.ticket++
     this.sequence = this.records.deleteRangeSync({ gte, lt })

@@ -4,7 +4,7 @@ import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3 | 4 | 5
 
-/** The lowest version of the manifest that all programs without this protocol refuse. */
+/** Returns the lowest manifest version that all releases without this protocol refuse to open. */
 function formatFor(protocol: number): FormatVersion {
   if (protocol >= gates.manifestV5.protocol) return 5
   if (protocol >= gates.manifestV4.protocol) return 4
@@ -19,20 +19,21 @@ interface Raisable {
 const retryMs = 5000
 
 /**
- * Makes the stores of a member unreadable for programs that do not speak its protocol. Such a program would take newer bytes
- * for damage, or write on without them.
+ * Raises the on-disk format of a member's stores, so that releases without the cluster's protocol refuse to open them.
+ * Such a release would mistake newer data for corruption, or ignore it and keep writing.
  *
- * `caskade upgrade finish` calls `raise` on every member before it changes the protocol, so that no node gets newer bytes
- * while an old program can still open its directory. Nodes that found or join a cluster raise their stores in `onTopology`.
+ * `caskade upgrade finish` calls `raise` on every member before it changes the protocol, so that no node receives newer
+ * data while an old release can still open its directory. Nodes that found or join a cluster raise their stores in
+ * `onTopology`.
  */
 export class FormatGate {
-  /** Each is set when it is open. */
+  /** The stores to raise. `NodeStores` sets each field when it opens that store. */
   state: Raisable | undefined
   journal: Raisable | undefined
   records: Raisable | undefined
   readonly #runtime: Runtime
   readonly #onFailure: (reason: string) => void
-  /** Under way, or done. */
+  /** The latest format raise, either in progress or finished. */
   #raising: { readonly version: FormatVersion; readonly done: Promise<void> } | undefined
   #cancelRetry: Cancel | undefined
   #isClosed = false
@@ -42,7 +43,10 @@ export class FormatGate {
     this.#onFailure = onFailure
   }
 
-  /** Call it with each topology, also the stored one at a start: a crash or a repair may have left a store behind. */
+  /**
+   * Raises the stores to the topology's protocol, retrying after failures. Call it with each topology, including the
+   * stored one at startup: a crash or a repair may have left a store at an older version.
+   */
   onTopology(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
     if (protocol === implicitProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
@@ -53,7 +57,10 @@ export class FormatGate {
     })
   }
 
-  /** Resolves when all stores have the new version on disk. After a failure, such as a full disk, it may be called again. */
+  /**
+   * Raises all stores to the protocol's format, and resolves once that is on disk. It can be called again after a
+   * failure, such as a full disk.
+   */
   raise(protocol: number = highestProtocol): Promise<void> {
     if (this.#isClosed) return Promise.reject(new Error('the node is stopping'))
     const version = formatFor(protocol)
@@ -68,12 +75,15 @@ export class FormatGate {
     return done
   }
 
-  /** In the order in which a node opens them: after a crash in between, an old program stops before it changes a file. */
+  /**
+   * Raises the stores in the order in which a node opens them. After a crash in between, an old release then stops
+   * before it changes any file.
+   */
   async #raiseAll(version: FormatVersion): Promise<void> {
     for (const store of [this.state, this.journal, this.records]) await store!.raiseFormat(version)
   }
 
-  /** Before the stores are closed. */
+  /** Stops retrying, and waits for a raise in progress. Call it before closing the stores. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelRetry?.()

@@ -3,20 +3,26 @@ import { createTopology, type NewCluster, type NewNode } from '../coordination/c
 import type { FoundingPlan } from '../node/node-info.js'
 import { type ClientAddresses, firstSettings, type Topology } from '../port/topology.js'
 
-/** A node without data that waits for its first topology. */
+/** An empty node that waits for `foundTogether` to give it its first topology. */
 export interface Founder {
   readonly self: NewNode
   readonly clientAddresses: ClientAddresses | undefined
-  /** See `Topology.etcd`. */
+  /** Name of the etcd that stores the topology (see `Topology.etcd`). */
   readonly etcd: string | undefined
-  /** The replication factor. Absent: the default. */
+  /**
+   * The replication factor.
+   *
+   * @default 3
+   */
   readonly replicas?: number | undefined
   begin(clusterId: string, topology: Topology): Promise<void>
 }
 
 /**
- * Makes a cluster of nodes in this process, with member numbers in their order. All get the same first topology, so
- * nobody joins and no partition moves.
+ * Bootstraps a cluster from nodes in this process, numbering the members in the given order. All get the same first
+ * topology, so no node joins and no partition moves.
+ *
+ * @throws RangeError if the nodes differ in their etcd or replication factor.
  */
 export async function foundTogether(founders: readonly Founder[], partitions: number): Promise<void> {
   const { etcd } = founders[0]!
@@ -34,13 +40,13 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
   await Promise.all(founders.map(({ begin }) => begin(clusterId, topology)))
 }
 
-/** The topology with which each node of `founding` begins. */
+/** Returns the first topology, which every founder derives from the same founding plan. */
 export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: FoundingPlan): Topology {
   return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
 }
 
 function firstTopology(cluster: NewCluster): Topology {
   const first = createTopology({ ...cluster, strong: true })
-  // There are no earlier owners whom a leader would have to ask.
+  // The first configurations start out settled, because there are no earlier replicas for a leader to recover from.
   return { ...first, rows: first.rows.map(([partitionConfig]) => [{ ...partitionConfig!, settled: true }]) }
 }

@@ -4,33 +4,33 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
 export const lengthBytes = 4
 
-/** What a frame has before it in a connection. */
+/** Returns the length prefix that precedes a frame on a connection. */
 export function frameLength(frame: Uint8Array): Uint8Array {
   const length = Buffer.allocUnsafe(lengthBytes)
   length.writeUInt32LE(frame.length)
   return length
 }
 
-/** Finds the frames in what a connection receives. */
+/** Splits the byte stream of a peer connection into length-prefixed frames. */
 export class FrameStream {
   readonly #receive: (frame: Uint8Array) => void
   readonly #protocol: () => number
   readonly #length = Buffer.alloc(lengthBytes)
   #lengthFilled = 0
-  /** A frame that arrives in several pieces. */
+  /** Buffer for a frame that spans several chunks. */
   #frame: Buffer | undefined
   #filled = 0
 
-  /** The frame is valid until the receiver returns. */
+  /** The frame passed to `receive` is valid only until `receive` returns. */
   constructor(receive: (frame: Uint8Array) => void, protocol: () => number = () => lowestProtocol) {
     this.#receive = receive
     this.#protocol = protocol
   }
 
   /**
-   * Takes `chunk[0, length)`, and keeps no reference to it.
+   * Consumes `chunk[0, length)` without keeping a reference to it.
    *
-   * @throws MalformedFrameError: nothing after it can be understood
+   * @throws MalformedFrameError if a frame length is invalid. The rest of the stream is then unreadable.
    */
   push(chunk: Buffer, length = chunk.length): void {
     let at = 0
@@ -49,7 +49,10 @@ export class FrameStream {
     }
   }
 
-  /** Returns where the next frame begins, or the end of the chunk. */
+  /**
+   * Starts a frame of `length` bytes at `at`, and delivers it if it is complete. Returns the offset of the next frame,
+   * or the end of the chunk.
+   */
   #begin(chunk: Buffer, at: number, chunkEnd: number, length: number): number {
     this.#lengthFilled = 0
     const frameBytesMax = frameBytesMaxOf(this.#protocol())

@@ -7,7 +7,10 @@ const diskFullRequest = Buffer.from('{"about":"disk-full"}')
 const [yes, no] = [Buffer.from('true'), Buffer.from('false')]
 const requestTimeoutMs = 1000
 
-/** Finds out which members have full disks. A full node leads nothing, so no heartbeat answer tells it. */
+/**
+ * Asks the other members whether their disks are full. A node with a full disk leads no partitions, so it cannot learn
+ * that from heartbeat acks.
+ */
 export class FullDisks {
   readonly #node: NodeRequests
   readonly #records: Pick<Store, 'stats'>
@@ -21,7 +24,7 @@ export class FullDisks {
     return this.#records.stats().writesRefused !== undefined
   }
 
-  /** Whether all partitions take writes although the disk here is full. */
+  /** Whether all partitions can still accept writes although the local disk is full. */
   async canOthersWrite(): Promise<boolean> {
     const { topology, strong, member: self } = this.#node
     if (topology === undefined || strong === undefined) return true
@@ -35,7 +38,7 @@ export class FullDisks {
     return !blocksWrites(self, topology.rows, await Promise.all(others))
   }
 
-  /** `undefined`: the question of the other member is about something else. */
+  /** Answers a peer's request whether this disk is full. Returns `undefined` for any other request. */
   handleRequest(request: Uint8Array): Uint8Array | undefined {
     if (!diskFullRequest.equals(request)) return undefined
     return this.isFullHere ? yes : no

@@ -7,12 +7,13 @@ import type { Address } from './address.js'
 import type { PeerTransport } from './peer-transport.js'
 
 const metaName = 'given-up'
-/** How long a node that starts waits for members that do not answer. */
+/** Maximum time that a starting node waits for unresponsive members. */
 const requestTimeoutMs = 1000
 
 /**
- * The nodes that an operator has given up, as this node knows them. They may have another topology and other entries under
- * the same numbers, so nothing of them may be heard again. A node that learns that it was given up notes its own id.
+ * The durable list of nodes that an operator has given up, which `RunningNode` uses to fence them. Those nodes may have
+ * conflicting topologies and entries under the same epochs and numbers, so their connections and frames are rejected
+ * permanently. A node that learns that it was given up adds its own id.
  */
 export class GivenUpNodes {
   readonly #store: ReplicaStore
@@ -31,7 +32,7 @@ export class GivenUpNodes {
     return this.#ids.has(id)
   }
 
-  /** Takes effect at once. Returns whether it also survives a power cut: call it again until it does. */
+  /** Fences the nodes immediately. Returns whether the list is also durable; call it again until it returns true. */
   add(ids: readonly NodeId[]): boolean {
     for (const id of ids.filter((each) => !this.has(each))) {
       this.#ids.add(id)
@@ -43,7 +44,7 @@ export class GivenUpNodes {
         this.#store.putMeta(metaName, Buffer.from([...this.#ids].join(''), 'hex'))
         this.#store.sync()
       } catch {
-        // For example because the disk is full.
+        // The write failed, for example because the disk is full.
         return false
       }
       this.#lsn = this.#store.ticket
@@ -51,14 +52,17 @@ export class GivenUpNodes {
     return this.#store.durableTicket >= this.#lsn
   }
 
-  /** A member that is not in the topology may have joined the nodes that were given up, and may have their topology. */
+  /**
+   * Whether to drop a frame. Once any node has been given up, frames from members outside the topology are dropped too:
+   * such a member may have joined the lost nodes, and may carry their topology.
+   */
   refuses(from: NodeId, frame: Uint8Array, topology: Topology | undefined): boolean {
     if (this.#ids.size === 0) return false
     return this.has(from) || (senderOfFrame(frame) !== 0 && topology?.members.some(({ id }) => id === from) !== true)
   }
 }
 
-/** Shakes hands with these members. If one has given this node up, the sink of the transport hears it. */
+/** Shakes hands with these members. If any of them has given this node up, the transport calls its sink's `givenUp`. */
 export async function checkWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
   const responses = Promise.allSettled(members.map((address) => transport.identify(address)))
   const ended = new AbortController()

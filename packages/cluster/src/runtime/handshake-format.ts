@@ -4,10 +4,10 @@ import type { NodeId } from '../port/identity.js'
 import { gates, highestProtocol, lowestProtocol } from '../port/protocol.js'
 
 /*
- * docs/cluster/peer-formats.md#handshake-format
+ * Encoding of the peer handshake. See docs/cluster/peer-formats.md#handshake-format.
  *
- * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 purpose | u8 0 | 8 bytes cluster | 8 bytes node |
- * u32 run | 16 random bytes
+ * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 purpose | u8 0 | 8 bytes cluster |
+ * 8 bytes node | u32 run | 16 random bytes
  */
 const magic = 0x31485043
 export const helloBytes = 44
@@ -17,7 +17,7 @@ const idAt = 16
 const runAt = 24
 const randomAt = 28
 
-/** What the called node says in the end. */
+/** The callee's possible verdicts at the end of a handshake. The index is the byte on the wire. */
 export const verdicts = [
   'welcome',
   'connected',
@@ -30,23 +30,26 @@ export const verdicts = [
 ] as const
 export type HandshakeVerdict = (typeof verdicts)[number]
 
-/** What the caller wants the connection for. After a question it ends with the handshake, after a visit with the cards. */
+/**
+ * What the caller wants the connection for. A `question` (identity check) closes after the handshake, and a `visit`
+ * after the node info exchange.
+ */
 const purposes = ['commands', 'bulk', 'question', 'visit'] as const
 export type Purpose = (typeof purposes)[number]
 
 export interface Hello {
-  /** The protocols that the node will speak. The lowest is that of its cluster. */
+  /** The range of protocols that the node accepts. `lowest` is its cluster's protocol. */
   readonly lowest: number
   readonly highest: number
-  /** `undefined`: the node does not know it yet, and will join. */
+  /** The cluster id, or `undefined` if the node is about to join and does not know it yet. */
   readonly clusterId: string | undefined
   readonly id: NodeId
-  /** Chosen at random when the process starts. */
+  /** Random process id, chosen at startup. */
   readonly run: number
   readonly purpose?: Purpose
 }
 
-/** `random`: 16 bytes that were never used before. */
+/** Encodes a hello. `random` is a 16-byte nonce that must never be reused. */
 export function encodeHello(
   fields: Omit<Hello, 'lowest' | 'highest'> & { readonly lowest?: number },
   random: Uint8Array,
@@ -64,7 +67,7 @@ export function encodeHello(
   return hello
 }
 
-/** `undefined`: the sender is no node of a cluster. */
+/** Decodes a hello. Returns `undefined` if the magic number is wrong, so the sender is not a cluster node. */
 export function decodeHello(bytes: Buffer): Hello | undefined {
   if (bytes.readUInt32LE(0) !== magic) return undefined
   const clusterId = bytes.toString('hex', clusterAt, idAt)
@@ -78,13 +81,13 @@ export function decodeHello(bytes: Buffer): Hello | undefined {
   }
 }
 
-/** Whether the other node speaks a protocol from `ownLowest` on that this program speaks too. */
+/** Whether the peer and this release have a common protocol that is at least `ownLowest`. */
 export const hasCommonVersion = ({ lowest, highest }: Hello, ownLowest: number): boolean =>
   Math.min(highest, highestProtocol) >= Math.max(lowest, ownLowest)
 
 /**
- * Shows that a node knows the secret. `transcript`: both hellos, so that it is of no use for another connection, and the verdict
- * of the called node, so that nobody can change it.
+ * Computes the HMAC that proves knowledge of the secret. `transcript` includes both hellos, which prevents replay on
+ * another connection. The callee's proof also covers its verdict, so that the verdict cannot be altered.
  */
 export function proofOf(
   secret: string,
@@ -94,13 +97,13 @@ export function proofOf(
   return createHmac('sha256', secret).update(by).update(Buffer.concat(transcript)).digest()
 }
 
-/** A node with protocol 5 takes a visit for a question. */
+/** Whether the peer can exchange node info. A protocol 5 node treats the request as an identity check. */
 export const supportsNodeInfo = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
 
 export const nodeInfoLengthBytes = 4
 export const nodeInfoBytesMax = 1 << 20
 
-/** u32 length | JSON. Its proof follows. */
+/** Encodes node info as `u32 length | JSON`. On the wire, its proof follows. */
 export function encodeNodeInfo(nodeInfo: NodeInfo): Buffer {
   const json = Buffer.from(JSON.stringify(nodeInfo))
   const length = Buffer.alloc(nodeInfoLengthBytes)
@@ -108,7 +111,7 @@ export function encodeNodeInfo(nodeInfo: NodeInfo): Buffer {
   return Buffer.concat([length, json])
 }
 
-/** Only for bytes with a correct proof. `undefined`: they are no card. */
+/** Parses node info whose proof has already been verified. Returns `undefined` if the bytes are not valid node info. */
 export function decodeNodeInfo(json: Buffer): NodeInfo | undefined {
   try {
     const nodeInfo = JSON.parse(json.toString())

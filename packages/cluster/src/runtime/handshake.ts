@@ -20,14 +20,14 @@ import {
   verdicts,
 } from './handshake-format.js'
 
-/** What a node says of itself. */
+/** The local node's identity and secret in a handshake. */
 export interface OwnHello {
   readonly clusterId: string | undefined
   readonly id: NodeId
   readonly run: number
-  /** All nodes of a cluster have the same one. */
+  /** The secret that all nodes of a cluster share. */
   readonly secret: string
-  /** The protocol of its cluster, or the lowest of this program. */
+  /** The lowest protocol to accept: the cluster's, or else the lowest that this release supports. */
   readonly lowest: number
 }
 
@@ -42,11 +42,11 @@ const reasons: Record<HandshakeVerdict, string> = {
   'given up': 'the cluster has given up the calling node',
 }
 
-/** There will be no connection. */
+/** The handshake failed, so there is no connection. */
 export class HandshakeError extends Error {
-  /** If the other node has answered. */
+  /** The callee's verdict, if the handshake got that far. */
   readonly verdict: HandshakeVerdict | undefined
-  /** What the other node has said of itself. Without a verdict, anybody may have said it. */
+  /** The peer's hello. Without a verdict, it is unauthenticated. */
   readonly hello: Hello | undefined
 
   constructor(reason: string, verdict?: HandshakeVerdict, hello?: Hello) {
@@ -62,7 +62,7 @@ function rejectionError(verdict: HandshakeVerdict, own: Pick<OwnHello, 'lowest'>
   return new HandshakeError(isOutdated ? outdated : reasons[verdict], verdict, other)
 }
 
-/** Takes the next bytes from a connection, and no more. */
+/** Reads exactly `count` bytes from the socket, leaving any further bytes unread. */
 export function readBytes(socket: Socket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const tryRead = () => {
@@ -87,25 +87,26 @@ async function readHello(socket: Socket): Promise<{ readonly received: Buffer; r
   return { received, hello }
 }
 
-/** The first part of the node that has opened the connection. It ends with a proven verdict. */
+/** Runs the caller's side of the challenge-response, and returns the callee's authenticated verdict. */
 async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, expectedId: NodeId | undefined) {
   const sent = encodeHello({ ...own, purpose }, randomBytes(16))
   socket.write(sent)
   const { received, hello } = await readHello(socket)
-  // Before the proof: whoever listens at the address could pass it on to another member, and then speak in this node's name.
+  // Check the callee's id before sending the proof. Otherwise, whoever listens at the address could relay the proof to
+  // another member and impersonate this node.
   if (purpose !== 'question' && purpose !== 'visit' && hello.id !== expectedId)
     throw new HandshakeError(`node ${hello.id} is at its address`, undefined, hello)
   socket.write(proofOf(own.secret, 'caller', sent, received))
   const end = await readBytes(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
-  // Another version may have another proof.
+  // Check the version before the proof, because another version may compute the proof differently.
   if (verdict === undefined || verdict === 'no common version') throw rejectionError('no common version', own, hello)
   const proof = proofOf(own.secret, 'called', sent, received, end.subarray(0, 1))
   if (!timingSafeEqual(end.subarray(1), proof)) throw rejectionError('other secret', own, hello)
   return { hello, verdict, hellos: Buffer.concat([sent, received]) }
 }
 
-/** The part of the node that has opened the connection, to the node `expectedId`. Returns what the other one says of itself. */
+/** Runs the caller's side of a handshake with the node `expectedId`, and returns the callee's hello. */
 export async function initiateHandshake(
   socket: Socket,
   own: OwnHello,
@@ -121,7 +122,7 @@ export interface PeerInfo extends Hello {
   readonly nodeInfo: NodeInfo
 }
 
-/** Exchanges cards with any node that knows the secret, whichever cluster it is in. */
+/** Exchanges node info with any node that knows the secret, regardless of its cluster. */
 export async function exchangeNodeInfo(socket: Socket, own: OwnHello, nodeInfo: NodeInfo): Promise<PeerInfo> {
   const { hello, verdict, hellos } = await authenticate(socket, own, 'visit', undefined)
   if (verdict === 'given up' || (!supportsNodeInfo(hello) && verdict !== 'welcome'))
@@ -152,14 +153,17 @@ async function readNodeInfo(socket: Socket, prove: (json: Uint8Array) => Uint8Ar
   return nodeInfo
 }
 
-/** What the called node decides. It is asked only about callers that know the secret. */
+/** The callee's decisions in a handshake. The methods are called only for callers that know the secret. */
 export interface HandshakeAcceptor {
   evaluate(hello: Hello): HandshakeVerdict
-  /** Returns its own card. */
+  /** Receives the caller's node info, and returns the callee's. */
   onNodeInfo(nodeInfo: NodeInfo): NodeInfo
 }
 
-/** The part of the node that was called. It proves nothing to a node that knows none of the secrets. */
+/**
+ * Runs the callee's side of a handshake, and returns the caller's hello. A caller that knows none of the secrets gets
+ * no proof.
+ */
 export async function acceptHandshake(
   socket: Socket,
   own: Omit<OwnHello, 'secret'>,

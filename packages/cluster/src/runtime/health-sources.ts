@@ -1,7 +1,7 @@
 import type { Store } from '@caskade/engine'
 import type { HealthOptions } from '../health/health.js'
 
-/** The measurements of `Health` that need the real process and disk. `state`: the store with the node's own state. */
+/** Returns the `Health` measurements that need the real process and disk. `state` is the node's state store. */
 export function healthSources(
   state: Store,
   onSyncFailed: (error: unknown) => void,
@@ -9,7 +9,7 @@ export function healthSources(
   let synced = 0
   return {
     cpuMs() {
-      // Older versions of Node only count all threads together.
+      // Older Node versions report only the CPU time of all threads together.
       const { user, system } =
         (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.() ?? process.cpuUsage()
       return (user + system) / 1000

@@ -18,7 +18,11 @@ const requestTimeoutMs = 1000
 const joinTimeoutMs = 3000
 const retryMs = 50
 
-/** Keeps the timelines of a cluster in its catalog, and the spans in which times were ahead of the clocks. */
+/**
+ * Maintains two lists in the cluster's catalog for `ClusterHistory`: the history's timelines, and the spans in which
+ * commit timestamps were ahead of the clocks. Decisions are based on time reports from the live members. See rules 8
+ * and 9 in docs/engine/history.md.
+ */
 export class HistoryTimes {
   readonly #ownId: string
   readonly #node: NodeRequests
@@ -28,7 +32,7 @@ export class HistoryTimes {
   #joining: Promise<void> | undefined
   readonly #records: Pick<Store, 'borrowRange'>
   readonly #jumps = new ClockJumps()
-  /** Of the last look at the times of the partitions. */
+  /** Monotonic time at which `recordClockLead` last checked the partitions' timestamps. */
   #checkedAtMs: number | undefined
 
   constructor(node: NodeRequests, records: Pick<Store, 'borrowRange'>, catalog: ClusterCatalog) {
@@ -44,13 +48,16 @@ export class HistoryTimes {
     return protocolOf(this.#node.topology ?? {}) >= gates.timelines.protocol
   }
 
-  /** `undefined`: there is nothing to keep. */
+  /** The catalog's history settings, or `undefined` if the history is not active or the protocol has no timelines. */
   get #history(): CatalogHistory | undefined {
     const history = this.#catalog.value?.history
     return history?.since && this.areKept ? history : undefined
   }
 
-  /** Resolves when the catalog here has the timeline in which the cluster runs. Call it before any time is closed. */
+  /**
+   * Resolves once the local catalog contains the timeline in which the cluster is running, starting a new timeline if
+   * necessary. Call it before closing any timestamp.
+   */
   async join(): Promise<void> {
     const history = this.#history
     if (history === undefined || (this.#isInTimeline && history.timelines !== undefined)) return
@@ -83,7 +90,10 @@ export class HistoryTimes {
     throw new CaskadeError('CASKADE_UNAVAILABLE', 'too few nodes have answered, so the history waits: try again')
   }
 
-  /** Call it about once a second. It asks the others only if a time is ahead of the clock here. */
+  /**
+   * Records a span in the catalog if commit timestamps are ahead of the clocks. Call it about once a second. It
+   * contacts peers only if a timestamp is ahead of the local clock.
+   */
   async recordClockLead(): Promise<void> {
     if (this.#node.clusterClock?.isKnown === false) return
     const history = this.#history
@@ -100,7 +110,10 @@ export class HistoryTimes {
     if (time !== 0) this.#checkedAtMs = monotonicMs
   }
 
-  /** Since the last look, unless the clock here was ahead too, or the process has just started. */
+  /**
+   * Returns the hybrid time after which timestamps ran ahead. That is the time of the last check, unless the local
+   * clock was ahead too or the process has just started, in which case `aheadSpanStart` determines it.
+   */
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
     if (this.#checkedAtMs === undefined || isAheadOfClock(this.#jumps.latest, wallMs))
@@ -108,7 +121,10 @@ export class HistoryTimes {
     return now - Math.ceil(monotonicMs - this.#checkedAtMs) * 4096
   }
 
-  /** Both edits may be repeated, so an unknown outcome is only a reason to try again. */
+  /**
+   * Edits the catalog's history settings. Both edits in this class are idempotent, so an uncertain outcome is reported
+   * as the retryable `CASKADE_UNAVAILABLE`.
+   */
   async #change(edit: (history: CatalogHistory) => CatalogHistory): Promise<void> {
     try {
       await this.#catalog.change((catalog) =>
@@ -130,7 +146,7 @@ export class HistoryTimes {
     return [this.#report(), ...others]
   }
 
-  /** `undefined`: the question of the other member is about something else. */
+  /** Answers a peer's request for this node's time report. Returns `undefined` for any other request. */
   handleRequest(request: Uint8Array): Uint8Array | undefined {
     if (!timesRequest.equals(request)) return undefined
     return Buffer.from(this.#node.clusterClock?.isKnown === false ? '' : JSON.stringify(this.#report()))
@@ -144,7 +160,7 @@ export class HistoryTimes {
       found,
       startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
-      // Only a process in the newest timeline lets others note a time.
+      // A saved time floor counts too, because only a process in the newest timeline asks others to save one.
       isInTimeline: this.#isInTimeline || hasNoted,
       ownId: this.#ownId,
       revision: this.#catalog.revision,

@@ -7,13 +7,16 @@ import { type Address, addressText } from './address.js'
 import type { PeerInfo } from './handshake.js'
 import type { PeerTransport } from './peer-transport.js'
 
-/** Of one name. */
+/** Maximum number of IP addresses to probe per host name. */
 const addressesMax = 32
-/** How often, and after which pause, `findSeed` asks a node that checks its records. */
+/** Number of retries, and the pause between them, while `findSeed` waits for a node that is checking its records. */
 const checksMax = 200
 const checkMs = 100
 
-/** Who is at these addresses now. A name may lead to several nodes. `misses`: see `MemberNodeInfo`. */
+/**
+ * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. `misses` is the
+ * member that the caller is looking for (see `MemberNodeInfo`).
+ */
 export async function discoverNodes(
   transport: PeerTransport,
   list: readonly Address[],
@@ -48,12 +51,17 @@ async function discoverEntry(
       ),
     ),
   )
-  // `localhost` is also ::1, where the node may not listen.
+  // Report a failure only if no address was reached. For example, `localhost` also resolves to ::1, where the node may
+  // not listen.
   const reached = results.filter((result) => 'nodeInfo' in result)
   return reached.length > 0 ? reached : results.slice(0, 1)
 }
 
-/** The first of these nodes that answers, and its cluster. @throws RangeError if none does */
+/**
+ * Returns the first of these nodes that can be joined, and its cluster id.
+ *
+ * @throws RangeError if no member responds, or if a member cannot accept this node.
+ */
 export async function findSeed(
   transport: PeerTransport,
   self: NodeId,
@@ -61,7 +69,7 @@ export async function findSeed(
   partitions: number,
 ): Promise<{ clusterId: string; seeds: Map<NodeId, Address> }> {
   const failures = new Set<string>()
-  // A busy node may miss the deadline of a handshake.
+  // Try each address three times, because a busy node may miss the handshake timeout.
   for (const address of [...members, ...members, ...members]) {
     let peer: PeerInfo
     try {

@@ -17,7 +17,7 @@ async function open(disk: PowerCutStorage) {
   return { log, records, found, add }
 }
 
-// What is on disks must stay readable: these bytes never change.
+// These bytes must never change, because existing logs must stay readable.
 test('the records of a commit are one record of the log, with the bytes of format version 2', async () => {
   const { log, records, add } = await open(new PowerCutStorage({ mapped: true }))
   add('old!')

@@ -5,36 +5,37 @@ import { OffsetList } from '../strong/journal/offset-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 
-/** See `RecordLog`: a record leaves out one place for so many of its bytes. */
+/** Bytes per unit of a `RecordLog` offset: offsets advance by one for every 4 bytes of a record. */
 const bytesPerOffsetUnit = 4
-/** So many bytes of a part are verified before its length is known. Most parts are shorter. */
+/** Number of bytes of a part to verify before its length is known. Most parts are shorter. */
 const firstVerifiedBytes = 256
 
-/** The place of the part that begins so many bytes after the one at `place`. */
+/** Returns the offset of the part that begins `bytes` bytes after the part at `offset`. */
 export const offsetAfter = (offset: number, bytes: number): number => offset + bytes / bytesPerOffsetUnit
 
 /**
- * The records of a journal in a log of the engine. Since version 2, all records of a commit are the parts of one block,
- * which is one record of the log. Each part has a place of its own.
+ * Stores journal records in an engine `RecordLog`, for `LogJournal`. Since format version 2, all journal records of one
+ * commit are packed as parts of one block, which is a single log record. Each part still has its own offset, and can be
+ * read individually.
  */
 export class JournalRecords {
   writesBlocks = false
-  /** So many bytes this process has written. */
+  /** Total bytes that this process has written. */
   written = 0
   readonly #log: RecordLog
   readonly #writer = new ByteWriter()
   readonly #blockWriter = new ByteWriter()
   readonly #reader = new ByteReader()
-  /** For each block its place, and the place after its last part. */
+  /** Two offsets per block: its start, and the end of its last part. */
   readonly #blocks = new OffsetList()
-  /** The last record of the log is a block that this process has begun. */
+  /** Whether the log's last record is a block that this process began, and can try to extend. */
   #hasBlock = false
 
   constructor(log: RecordLog) {
     this.#log = log
   }
 
-  /** Passes the records of earlier processes on. Call it once, first. */
+  /** Calls `onRecord` for each record that earlier processes wrote. Call it once, before any other method. */
   replay(onRecord: (reader: ByteReader, offset: number) => void): void {
     const reader = this.#reader
     for (const { place: offset, bytes, start, end } of this.#log.records()) {
@@ -54,7 +55,7 @@ export class JournalRecords {
     }
   }
 
-  /** Write the next record to it, then call `end`. */
+  /** Returns the writer for the next record. Write the record, then call `end`. */
   begin(): ByteWriter {
     const writer = this.#writer
     writer.clear()
@@ -62,7 +63,7 @@ export class JournalRecords {
     return writer
   }
 
-  /** Returns the place of the record. If it throws, nothing has changed. */
+  /** Appends the record, and returns its offset. If it throws, nothing has changed. */
   end(): number {
     const writer = this.#writer
     if (this.writesBlocks) {
@@ -75,7 +76,7 @@ export class JournalRecords {
     return offset
   }
 
-  /** Returns the place of the first one. If it throws, nothing has changed. */
+  /** Appends already encoded parts, and returns the offset of the first. If it throws, nothing has changed. */
   appendParts(bytes: Uint8Array, start: number, end: number): number {
     const blocks = this.#blocks
     if (!this.#hasBlock || !this.#log.extend(bytes, start, end)) this.#beginBlock(bytes, start, end)
@@ -96,7 +97,7 @@ export class JournalRecords {
     this.#hasBlock = true
   }
 
-  /** Valid until the next call. */
+  /** Returns a reader for the record at `offset`, valid until the next call. */
   read(offset: number): ByteReader {
     const reader = this.#reader
     const block = this.#blocks.at(this.#firstEndingAfter(offset))
@@ -113,7 +114,7 @@ export class JournalRecords {
     return reader
   }
 
-  /** Where in `#blocks` the first block is that ends after `place`. */
+  /** Returns the index in `#blocks` of the first block that ends after `offset`. */
   #firstEndingAfter(offset: number): number {
     const blocks = this.#blocks
     let low = 0
@@ -125,10 +126,10 @@ export class JournalRecords {
     return 2 * low
   }
 
-  /** Records before `place` are not needed any more. */
+  /** Lets the log delete the records before `offset`. */
   dropBefore(offset: number): void {
     this.#log.dropBefore(offset)
-    // The last block may still get more parts.
+    // Always keep the last block's offsets, because more parts may be appended to it.
     this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(offset), this.#blocks.length - 2))
   }
 }

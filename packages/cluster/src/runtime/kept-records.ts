@@ -5,14 +5,17 @@ import type { Store } from '@caskade/engine'
 
 const prefix = 'records-'
 
-/** A time for the name of a directory, such as `20270101T141500000Z`. */
+/** Formats a time for a directory name, such as `20270101T141500000Z`. */
 export const timeName = (wallMs: number): string => new Date(wallMs).toISOString().replace(/[-:.]/g, '')
 
-/** The engine removes this mark when a checkpoint is durable. */
+/** Whether a checkpoint still has its `UNFINISHED` file, which the engine removes once the checkpoint is durable. */
 const isUnfinished = (directory: string): boolean => existsSync(join(directory, 'UNFINISHED'))
 const isComplete = (directory: string): boolean => existsSync(join(directory, 'CURRENT')) && !isUnfinished(directory)
 
-/** The checkpoints `lost/records-TIME` of a store (rule 43). Only an operator deletes a complete one. */
+/**
+ * The store checkpoints in `lost/records-TIME`, which are taken before erasing records that may be the last copy of
+ * acknowledged writes (rule 43). Only an operator deletes a complete checkpoint.
+ */
 export class KeptRecords {
   readonly #store: Store
   #known: string[] | undefined
@@ -27,14 +30,14 @@ export class KeptRecords {
     return this.#known
   }
 
-  /** Resolves with the directory of a new checkpoint when that is durable. */
+  /** Takes a checkpoint, and resolves with its directory once it is durable. */
   async add(wallMs: number): Promise<string> {
     const earlier = this.#list()
     const pathAt = (ms: number): string => join(this.#store.directory, 'lost', prefix + timeName(ms))
     while (earlier.includes(pathAt(wallMs))) wallMs++
     await this.#store.checkpoint(pathAt(wallMs))
     this.#known = undefined
-    // A crash has interrupted these, so nothing was erased because of them.
+    // Remove checkpoints that a crash interrupted. No records were erased in reliance on them.
     for (const directory of earlier.filter(isUnfinished)) await rm(directory, { recursive: true }).catch(() => {})
     return pathAt(wallMs)
   }

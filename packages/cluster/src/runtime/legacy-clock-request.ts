@@ -4,12 +4,15 @@ import type { Health } from '../health/health.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { NodeRequests } from './node-requests.js'
 
-/* Before the gate `health`, members read each other's clocks with a JSON question. The offset is then only reported. */
+/*
+ * Before the `health` protocol gate, members read each other's clocks with a JSON request. The offset is then only
+ * reported, not corrected.
+ */
 
 const clockRequest = Buffer.from('{"about":"clock"}')
 const everyMs = 2000
 
-/** `undefined`: the question is about something else. */
+/** Answers a peer's request for the system clock. Returns `undefined` for any other request. */
 export const handleClockRequest = (request: Uint8Array, { machineMs }: ClusterClock): Uint8Array | undefined =>
   clockRequest.equals(request) ? Buffer.from(String(machineMs)) : undefined
 

@@ -12,11 +12,14 @@ import { diskUseOf } from './disk-use.js'
 
 export const defaultBacklogBytesMax: number = 16 * 2 ** 30
 
-/** The segment that is being written or loaded is in memory. Each segment has a file descriptor. */
+/**
+ * Segment size of the backlog. It is a trade-off: the segment being written or loaded is held in memory, and each
+ * segment needs a file descriptor.
+ */
 const segmentBytes = 16 << 20
-/** Free space that the backlog never counts on, or a quarter of a smaller disk. */
+/** Free disk space that the backlog never uses. On small disks, the reserve is a quarter of the disk instead. */
 const reserveBytes = 2 ** 30
-/** Number of chunks that a start reads in one turn. */
+/** Number of chunks to load per event loop turn at startup. */
 const chunksPerTurn = 32
 
 export interface LogBacklogOptions {
@@ -24,13 +27,19 @@ export interface LogBacklogOptions {
   readonly bytesMax: number
   readonly encryption: RecordLogOptions['encryption']
   readonly runtime: Runtime
-  /** Called when an open, a sync or the loading has ended. */
+  /** Called when a background open, load, fsync or removal has finished. */
   readonly wake: () => void
-  /** What an earlier process has kept cannot be read, and is removed. */
+  /** Called if an earlier process's backlog is unreadable. That backlog is then removed. */
   readonly onUnreadable: (error: unknown) => void
 }
 
-/** The backlog in a record log of the engine. Its directory exists only while a replica needs it. */
+/**
+ * The `BacklogStorage` on top of an engine `RecordLog`: stores the entries that `Backlog` keeps for absent replicas.
+ * Its directory exists only while a replica needs it.
+ *
+ * The methods never wait. Opening, loading, fsyncing and removing run as serialized background tasks, and the caller
+ * retries after `wake`.
+ */
 export class LogBacklog implements BacklogStorage {
   readonly #options: LogBacklogOptions
   readonly #openLog: typeof openRecordLog
@@ -38,7 +47,7 @@ export class LogBacklog implements BacklogStorage {
   readonly #reader = new ByteReader()
   #log: RecordLog | undefined
   #stored: StoredChunk[] | undefined = []
-  /** Opening, loading, syncing and removing run one after the other. */
+  /** Tail of the task queue, which serializes opening, loading, fsyncing and removing. */
   #tasks: Promise<void> = Promise.resolve()
   #openTasks = 0
   /** Number of calls of `clear` that have not taken effect yet. */
@@ -76,7 +85,8 @@ export class LogBacklog implements BacklogStorage {
 
   async #open(): Promise<void> {
     const { directory, encryption } = this.#options
-    // Mapped segments would count as memory of the process. A damaged chunk is left out, which ends its chain.
+    // Disable mmap, because mapped segments would count as process memory. A corrupt chunk is skipped, which ends its
+    // partition's chain of chunks.
     const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
     this.#log = await this.#openLog(directory, options)
   }
@@ -149,7 +159,10 @@ export class LogBacklog implements BacklogStorage {
     return this.#clears > 0 ? 0 : (this.#log?.bytes ?? 0)
   }
 
-  /** Besides the reserve, it leaves at least as much free as it uses. */
+  /**
+   * Whether the backlog may grow. It stays below `bytesMax`, and leaves at least as much disk space free as it uses,
+   * besides the reserve.
+   */
   hasFreeSpace(): boolean {
     const { directory, bytesMax } = this.#options
     const { totalBytes, usedBytes } = diskUseOf(dirname(directory), [])

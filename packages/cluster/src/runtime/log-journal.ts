@@ -19,37 +19,38 @@ import { recordStoreLoss, type StoreLoss, storeLossOf } from '../strong/journal/
 import { JournalRecords, offsetAfter } from './journal-records.js'
 
 export interface LogJournalOptions {
-  /** Called when `syncedLsn` has risen. */
+  /** Called when `syncedLsn` has advanced. */
   readonly onSynced: () => void
-  /** Nothing becomes synced any more, and the log takes no more records. */
+  /** Called after a failed fsync. No further write becomes durable, and the log accepts no more records. */
   readonly onSyncFailed: (error: unknown) => void
 }
 
-/** The sequences that the store has reached, and synced. */
+/** The store's latest sequence number, and the one up to which it is fsynced. */
 export interface StoreSequences {
   readonly sequence: number
   readonly syncedSequence: number
 }
 
 /**
- * The journals of a node in a log of the engine.
+ * The `JournalStorage` on top of an engine `RecordLog`: one log holds the journals of all strong partitions on this
+ * node. `openStrongDisk` creates it, and the replication code writes to it.
  *
- * After the end of the machine the store may have writes whose entries the log has lost. So the log notes the sequence of
- * the store with each commit, and before records leave the log of the store (`syncStoreSequence`). Then the store is opened without
- * what follows `storeSequence`, and the entries since the last saved ones are applied again. The same notes show when the
- * store has lost writes (`compare`).
+ * After a power loss, the store may contain writes whose entries the log has lost. The log therefore records the
+ * store's sequence number with each commit, and before the store flushes its own write-ahead log (`syncStoreSequence`).
+ * Recovery rolls the store back to `storeSequence`, and reapplies the entries after the last saved state. The same
+ * sequence records reveal when the store has lost writes (`compare`).
  */
 export class LogJournal implements JournalStorage {
   readonly hadPowerLoss: boolean
   reservedTime: number
   timeFloorMs: number
   version: number
-  /** The log had neither a state nor a note of the store. */
+  /** Whether the log contained neither a partition state nor a store sequence when it was opened. */
   readonly isEmpty: boolean
   committedLsn = 0
-  /** Set it when the log has been read. */
+  /** Whether the log was found corrupt at startup. `openStrongDisk` sets it after the replay. */
   isDamaged = false
-  /** The damaged places of the log that are known. */
+  /** Error messages of the corruptions found in the log so far. */
   readonly damages: ReadonlySet<string>
   readonly #log: RecordLog
   readonly #options: LogJournalOptions
@@ -57,12 +58,15 @@ export class LogJournal implements JournalStorage {
   readonly #records: JournalRecords
   #begin = 0
   #syncing = 0
-  /** As noted last. */
+  /** The store sequence that was logged last. */
   #sequence: number
   #syncedSequence: number
-  /** `undefined` until the sequences of the store may be noted. */
+  /** The store whose sequences are logged. `undefined` until logging them is allowed. */
   #store: StoreSequences | undefined
-  /** With a damaged log, they may be noted when the partitions are saved as damaged. */
+  /**
+   * Holds the store while the log is damaged. Its sequences may be logged only after the partitions have been saved as
+   * damaged (`markRecovered`).
+   */
   #heldStore: StoreSequences | undefined
 
   constructor(log: RecordLog, options: LogJournalOptions, damages: ReadonlySet<string> = new Set()) {
@@ -78,20 +82,27 @@ export class LogJournal implements JournalStorage {
     this.reservedTime = replay.reservedTime
     this.timeFloorMs = replay.timeFloorMs
     this.hadPowerLoss = log.lostUnsynced || replay.hadPowerLoss
-    // In the same commit as the first other record, after which the log does not know it any more.
+    // Record the power loss in the same commit as the first other record, because after that commit the log stops
+    // reporting `lostUnsynced`.
     if (log.lostUnsynced) this.#recordPowerLoss(true)
     this.#stored = [...replay.result()]
     this.isEmpty = this.#stored.length === 0 && replay.storeSequence === undefined
-    // Version 1 need not note it. But a clean stop has synced everything.
+    // A version 1 log may not contain the synced sequence, but a clean shutdown has fsynced everything.
     this.#syncedSequence = replay.syncedSequence ?? (this.hadPowerLoss ? 0 : this.#reachedSequence)
   }
 
-  /** The greatest possible sequence does not tell what the store had. */
+  /**
+   * The sequence that the store is known to have reached, or 0 if the logged value is `MAX_SAFE_INTEGER`, which carries
+   * no information.
+   */
   get #reachedSequence(): number {
     return this.#sequence === Number.MAX_SAFE_INTEGER ? 0 : this.#sequence
   }
 
-  /** Call it once when the store is open, and then `syncStoreSequence`. Returns what the store has lost. */
+  /**
+   * Compares the store with the logged sequences, and returns what the store has lost. Call it once after opening the
+   * store, followed by `syncStoreSequence`.
+   */
   compare(store: StoreSequences, wasRepaired: boolean): StoreLoss | undefined {
     const loss = storeLossOf(
       { reached: this.#reachedSequence, synced: this.#syncedSequence },
@@ -99,7 +110,8 @@ export class LogJournal implements JournalStorage {
       wasRepaired,
     )
     if (this.isDamaged) {
-      // Any note could hide the damage from the next start, if this process ends before the partitions are saved.
+      // Log nothing yet. If the process crashed before the partitions are saved, any new record could hide the damage
+      // from the next start.
       this.#heldStore = store
       return loss
     }
@@ -121,7 +133,7 @@ export class LogJournal implements JournalStorage {
     this.#records.writesBlocks = true
   }
 
-  /** Verifies the checksums of the log. Yields the bytes of each record. It adds to `damages`. */
+  /** Verifies the log's checksums, yielding the size of each record in bytes. Any corruption is added to `damages`. */
   *check(): Iterable<number> {
     const last = this.lsn
     for (const { place: offset, start, end } of this.#log.records()) {
@@ -130,14 +142,14 @@ export class LogJournal implements JournalStorage {
     }
   }
 
-  /** See `RecordLog.verifyStructure`. */
+  /** Verifies the log's file structure (see `RecordLog.verifyStructure`). */
   verifyStructure(): ReturnType<RecordLog['verifyStructure']> {
     return this.#log.verifyStructure()
   }
 
   /**
-   * The store has records already, and the log is new. They become those after a first entry of each partition, which
-   * other owners can only get as a snapshot. `time`: the latest hybrid time that the store has used.
+   * Initializes a new log for a store that already has records. In each partition they become the state after entry 1,
+   * which other replicas can get only as a snapshot. `time` is the latest hybrid time that the store has used.
    */
   adoptRecords(partitions: number, time = 0): void {
     const first = { number: 1, term: 0 }
@@ -170,7 +182,7 @@ export class LogJournal implements JournalStorage {
     this.#records.end()
   }
 
-  /** What follows in the store may come from entries that are lost. */
+  /** The store sequence that was logged last. Later writes in the store may come from entries that the log has lost. */
   get storeSequence(): number {
     return this.#sequence
   }
@@ -236,7 +248,10 @@ export class LogJournal implements JournalStorage {
     this.#writeSequence(store.sequence, Math.max(this.#syncedSequence, store.syncedSequence))
   }
 
-  /** On a full disk, what the log has taken must still be committed. */
+  /**
+   * Logs the store's sequence, ignoring transient errors. Even on a full disk, the records that the log has already
+   * accepted must be committed.
+   */
   #tryRecordSequence(): void {
     try {
       this.#recordSequence()
@@ -252,7 +267,10 @@ export class LogJournal implements JournalStorage {
     this.#sequence = sequence
   }
 
-  /** Resolves when everything that the store has now comes from entries that survive the end of the machine. */
+  /**
+   * Logs the store's sequence and fsyncs the log. Afterwards, all writes that the store had at the call come from
+   * entries that survive a power loss.
+   */
   async syncStoreSequence(): Promise<void> {
     this.#recordSequence()
     this.commit()
@@ -265,14 +283,14 @@ export class LogJournal implements JournalStorage {
   }
 
   commit(): void {
-    // Only new records can say that more entries were applied.
+    // Log the store's sequence only along with new records, since only those can say that more entries were applied.
     if (this.lsn !== this.committedLsn) this.#tryRecordSequence()
     this.#log.commit()
     this.committedLsn = this.lsn
   }
 
   sync(): void {
-    // The log syncs only what is committed.
+    // Commit first, because the log fsyncs only committed records.
     this.commit()
     const { lsn } = this
     if (lsn <= Math.max(this.syncedLsn, this.#syncing)) return

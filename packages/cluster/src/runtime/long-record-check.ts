@@ -11,25 +11,29 @@ import { envOf, type Steps, type TaskRound, tagIs, visitRecords } from '@caskade
 import { clusterRecordBytesMax, forwardedBytesMax } from '../strong/commands/command-format.js'
 
 const shownKeyBytesMax = 200
-/** A store alone leaves the history out of a scan of all keys. */
+/** The key ranges to search. The history is listed separately, because a standalone store omits it from a full scan. */
 const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]
 
 /**
- * Looks for a record that one node can keep, but that nodes cannot send each other. A program may have stored it, or a node
- * with a high `--value-bytes-max`. Nodes of a cluster accept no such write, so one search without a result is enough.
+ * Searches a standalone node's store for a record that is too long to send between nodes, so that `RunningNode` can
+ * reject joins while one exists. An embedding program may have stored it, or a node with a high `--value-bytes-max`.
+ * Cluster members accept no such write, so one search that finds nothing is enough.
  */
 export class LongRecordCheck {
   readonly #store: Store
   #found: Uint8Array | undefined
   #search: Promise<void> | undefined
-  /** Of the store, when the last search that found nothing began. */
+  /** The store's sequence at the start of the last search that found nothing. */
   #cleanSequence: number | undefined
 
   constructor(store: Store) {
     this.#store = store
   }
 
-  /** Why other nodes cannot join. Begins the search if it is needed: a small store has its answer at once. */
+  /**
+   * Why other nodes cannot join, or an empty object if they can. Starts the search if necessary, which finishes
+   * immediately on a small store.
+   */
   get joinObstacle(): { readonly isChecking?: true; readonly refusal?: string } {
     if (this.#cleanSequence === undefined && this.#refusal === undefined) void this.#run()
     if (this.#cleanSequence !== undefined) return {}
@@ -37,14 +41,20 @@ export class LongRecordCheck {
     return refusal === undefined ? { isChecking: true } : { refusal }
   }
 
-  /** Searches again if anything was written since. Resolves to the refusal. */
+  /**
+   * Searches again if the store has been written since the last search. Resolves with the reason for rejecting joins,
+   * if any.
+   */
   async check(): Promise<string | undefined> {
     await this.#search
     if (this.#cleanSequence !== this.#store.stats().sequence && this.#refusal === undefined) await this.#run()
     return this.#refusal
   }
 
-  /** A copy has met such a record: an earlier release has let other nodes join. */
+  /**
+   * Finds an oversized record that a snapshot has run into, and passes its description to `onRefusal`. Such a record
+   * exists in a cluster if an earlier release let other nodes join.
+   */
   report(onRefusal: (refusal: string) => void): void {
     if (this.#search !== undefined) return
     this.#cleanSequence = undefined
@@ -80,7 +90,7 @@ export class LongRecordCheck {
   #run(): Promise<void> {
     this.#search ??= envOf(this.#store)
       .tasks.runOnce('long-records', 'full', (round) => this.#searchAll(round))
-      // What cannot be read here cannot be copied either, and is reported there.
+      // Ignore read errors. An unreadable record cannot be replicated either, and replication reports it.
       .catch(() => {})
       .finally(() => {
         this.#search = undefined
@@ -110,6 +120,9 @@ export class LongRecordCheck {
   }
 }
 
-/** The history of the longest record is a little longer than that. */
+/**
+ * Whether a record is too long to replicate. Derived records get a higher limit, because the history record of a write
+ * is slightly longer than the write itself.
+ */
 const isLong = (bytes: number, tag: number): boolean =>
   bytes > (tagIs.derived(tag) ? forwardedBytesMax : clusterRecordBytesMax)

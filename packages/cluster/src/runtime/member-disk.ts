@@ -5,7 +5,10 @@ import type { Topology } from '../port/topology.js'
 import type { StoreLoss } from '../strong/journal/store-loss.js'
 import type { StrongDiskDeps, StrongDiskOptions } from './open-strong-disk.js'
 
-/** What a member may do about damage that it finds at its start. `topology`: the one that it has stored. */
+/**
+ * Returns how a restarted member may recover from corruption that it finds at startup. `topology` is its stored
+ * topology.
+ */
 export function memberDiskDeps(
   journalDirectory: string,
   topology: Topology,
@@ -31,7 +34,7 @@ const losses: Record<StoreLoss, readonly [event: string, message: string]> = {
   ],
 }
 
-/** Passes what `openStrongDisk` finds on to the log of the node. */
+/** Returns callbacks that log the damage found by `openStrongDisk` as node events. */
 export function damageEvents(
   event: NodeSink['event'],
 ): Pick<StrongDiskOptions, 'onDamage' | 'onStoreLoss' | 'onDiscardFailed'> {

@@ -7,20 +7,23 @@ import { combinedStats } from './combined-stats.js'
 import type { MemberMarkerWriter } from './member-marker.js'
 import type { StrongDisk } from './open-strong-disk.js'
 
-/** A step of a check of all files. */
+/** One step of verifying a member's files. */
 export interface CheckedBytes {
   readonly bytes: number
-  /** Where a file is damaged. */
+  /** Description of the corruption that this step found, if any. */
   readonly damage?: string | undefined
 }
 
-/** What a member knows of damage in its files. */
+/** The corruption that a member knows of in its files. */
 export interface MemberDamage {
-  /** So many partitions it is learning again. */
+  /** Number of partitions that the member is refetching from other replicas. */
   readonly partitions: number
-  /** Where damage is that does not heal: in the node's own state, or in records that no other node has. */
+  /**
+   * Description of corruption that cannot heal, because it is in the node's own state or in records that no other node
+   * has.
+   */
   readonly lasting: string | undefined
-  /** In so many partitions it has reported since its start that writes may be lost. */
+  /** Number of partitions in which the member has reported possibly lost writes since it started. */
   readonly partitionsWithLosses: number
   /** Directories under `lost/` with records that may be the last copy of acknowledged writes. */
   readonly keptRecords?: readonly string[]
@@ -30,34 +33,41 @@ export interface MemberFilesDeps {
   readonly node: CoordinatedNode
   readonly runtime: Runtime
   readonly disk: StrongDisk
-  /** The store with the node's own state and the multi-master buckets. */
+  /** The state store, which holds the node's own state and the multi-master buckets. */
   readonly state: Store
   readonly markerWriter: MemberMarkerWriter
-  /** See `EngineReplicaStore.rewriteMeta`. */
+  /** Rewrites the node's votes and other essential metadata (see `EngineReplicaStore.rewriteMeta`). */
   readonly rewriteMeta: () => void
   readonly event: NodeSink['event']
-  /** The node has something to do. */
+  /** Schedules a turn of the node. */
   readonly wake: () => void
 }
 
-/** The journal is checked on the main thread, in steps of so many bytes. */
+/** Bytes per step of the journal check, which runs on the main thread. */
 const journalStepBytes = 256 << 10
-/** So often the node looks whether the damaged multi-master records have been replaced. */
+/** Interval for checking whether the corrupt multi-master records have been replaced. */
 const checkEveryMs = 200
-/** If damage could not be removed, for example because the disk is full. */
+/** Retry delay after corruption could not be removed, for example because the disk is full. */
 const healAgainMs = 5000
 
-/** Verifies the checksums of all files of a member, and begins the healing of what is damaged. */
+/**
+ * Verifies the checksums of a member's files, and starts healing any corruption. It covers the journal, the record
+ * store, the state store and the member marker. `NodeStores` creates it, and the server's scrub and status use it as
+ * `RunningNode.files`.
+ *
+ * Corrupt strong partitions are healed by the replication code. This class itself drives the healing of the state
+ * store, whose multi-master records are refetched from other replicas.
+ */
 export class MemberFiles {
-  /** In the store with the node's state. */
+  /** Corruption in the state store that could not be removed. */
   #lastingDamage: string | undefined
-  /** Of a manifest that the last check could not write anew. */
+  /** Corruption in a manifest that the last check could not rewrite. */
   #manifestDamage: string | undefined
   readonly #deps: MemberFilesDeps
   #isClosed = false
-  /** Multi-master records are being replaced, and then their damaged tables are rewritten. */
+  /** Set while corrupt multi-master records are being replaced and their tables rewritten. */
   #cancelHealing: Cancel | undefined
-  /** Damage in the log of that store is being removed. */
+  /** Set while corruption is being removed from the state store's write-ahead log. */
   #cancelHealingLog: Cancel | undefined
 
   constructor(deps: MemberFilesDeps) {
@@ -73,7 +83,7 @@ export class MemberFiles {
   get damage(): MemberDamage {
     const { strong, node } = this.#deps.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
-    // Until the damaged partitions have been found, and the damaged blocks are gone.
+    // Report at least one partition until the affected partitions are identified and the corrupt blocks are gone.
     const isBusy =
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
@@ -84,7 +94,10 @@ export class MemberFiles {
     }
   }
 
-  /** See `StrongNode.distrust`. */
+  /**
+   * Marks strong partitions as damaged because they differ from the other replicas, so that this node refetches them.
+   * Returns false if that could not be recorded.
+   */
   distrust(partitions: readonly number[]): boolean {
     const { node, event, wake } = this.#deps
     event('store-damaged', {
@@ -94,18 +107,21 @@ export class MemberFiles {
     return node.strong?.distrust(partitions) ?? false
   }
 
-  /** See `Repair.scrub`. */
+  /** Starts the multi-master replica comparison with this id, unless it has started, and returns its progress. */
   compareBuckets(id: string): ReplicaScrubProgress | undefined {
     this.#deps.wake()
     return this.#deps.node.node?.repair.scrub(id)
   }
 
-  /** The store of the strong partitions, and the one with the node's state and the multi-master buckets. */
+  /**
+   * The record store of the strong partitions, and the state store with the node's own state and the multi-master
+   * buckets.
+   */
   get stores(): Store[] {
     return [this.#deps.disk.store.records, this.#deps.state]
   }
 
-  /** `Store.stats` of both stores together. */
+  /** Returns the combined `Store.stats` of both stores. */
   stats(): StoreStats {
     const { disk, state, node } = this.#deps
     return combinedStats(disk.store.records.stats(), state.stats(), (node.node?.topology.buckets.length ?? 0) > 0)
@@ -125,14 +141,15 @@ export class MemberFiles {
     const { disk, state, markerWriter } = this.#deps
     const { damages } = disk.storage
     const known = damages.size
-    // Damaged segments of the journal heal with its records.
+    // Skip corrupt journal segments that are listed in `damages`, because they heal together with the journal's
+    // records.
     const journalDamages = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
     const manifestDamages = [...journalDamages, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
     this.#manifestDamage = manifestDamages.find(({ isHealed }) => isHealed !== true)?.message
     for (const { message } of manifestDamages) yield { bytes: 0, damage: message }
     yield* this.#checkJournal(known)
     yield { bytes: 0, damage: await markerWriter.check() }
-    // The store tells the node of its damage.
+    // The record store reports its corruption to the node itself, so only the progress is forwarded here.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
       if (file.damage !== undefined && this.#cancelHealingLog === undefined) this.#healState(file.damage)
@@ -140,7 +157,7 @@ export class MemberFiles {
     }
   }
 
-  /** `known`: so many damages it had before the check. */
+  /** Verifies the journal in steps. `known` is the number of corruptions that were known before the check. */
   *#checkJournal(known: number): Generator<CheckedBytes> {
     const { disk, node, wake } = this.#deps
     const { damages } = disk.storage
@@ -157,17 +174,24 @@ export class MemberFiles {
     yield { bytes, damage }
   }
 
-  /** Call it with each event of the store that has the node's state, also with those of its opening. */
+  /**
+   * Starts healing if an event of the state store reveals corruption. Call it with each event, including those emitted
+   * while the store was opening.
+   */
   onStateEvent({ name, details }: StoreEvent): void {
     const { node, disk, event } = this.#deps
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
-    // What a power cut takes comes back with the usual repair.
+    // A truncated log counts as corruption only if there was no power loss. Regular anti-entropy restores the writes
+    // that a power loss drops.
     if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
     event('store-damaged', { where: `${details.file} at offset ${details.offset}` })
     node.node?.repair.refetchAll()
   }
 
-  /** A read that is still under way may have called it, so the work begins later. */
+  /**
+   * Removes corruption from the state store's write-ahead log. The work starts from a timer, because the caller may be
+   * a read that is still in progress.
+   */
   #healLog(where: string, afterMs = 0): void {
     if (this.#cancelHealingLog !== undefined) return
     const { node, event, wake, state, rewriteMeta } = this.#deps
@@ -178,7 +202,7 @@ export class MemberFiles {
         rewriteMeta()
         await state.healing!.discardDamagedLog()
       } finally {
-        // An attempt that fails may have dropped writes too.
+        // Refetch even after a failed attempt, which may also have dropped writes.
         if (!this.#isClosed) node.node?.repair.refetchAll()
         wake()
       }
@@ -206,7 +230,10 @@ export class MemberFiles {
     })
   }
 
-  /** The keys of the damaged blocks have been deleted, so a compaction leaves these blocks out. */
+  /**
+   * Compacts the state store. The keys in the corrupt blocks have been deleted by then, so the compaction skips those
+   * blocks.
+   */
   async #dropDamagedBlocks(): Promise<void> {
     const { state, event } = this.#deps
     try {

@@ -5,16 +5,19 @@ import type { Store } from '@caskade/engine'
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { NodeId } from '../port/identity.js'
 
-/** What a member knows of itself without the store of its own state: docs/cluster/peer-formats.md#identity-format. */
+/**
+ * The content of the `MEMBER` file, which identifies a member even if its state store is corrupt or missing. See
+ * docs/cluster/peer-formats.md#identity-format.
+ */
 export interface MemberMarker {
-  /** Both absent: the file is unreadable. */
+  /** The cluster id. Both it and `id` are absent if the file is corrupt. */
   readonly clusterId?: string
   readonly id?: NodeId
-  /** Of the other members. */
+  /** The peer addresses of the other members. */
   readonly addresses: readonly string[]
-  /** The store had synced up to it. */
+  /** Sequence number up to which the state store was fsynced. */
   readonly sequence: number
-  /** The member has given up its files, and moves them aside or has done so. */
+  /** Set when a member with corrupt state is moving its files aside, or has done so. */
   readonly step?: 'moving' | 'moved'
 }
 
@@ -22,7 +25,10 @@ const markerPath = (directory: string): string => join(directory, 'MEMBER')
 const checksumOf = (json: string) => crc32(json).toString(16).padStart(8, '0')
 const delayMs = 100
 
-/** `undefined`: the node has never been a member, or only with a release that writes no note. */
+/**
+ * Reads the member marker. Returns `undefined` if the node has never been a member, or only under a release that writes
+ * no marker.
+ */
 export function readMemberMarker(directory: string): MemberMarker | undefined {
   let text: string
   try {
@@ -41,7 +47,10 @@ export function writeMemberMarker(directory: string, marker: MemberMarker, flush
   renameSync(`${path}.tmp`, path)
 }
 
-/** Keeps the note up to date. It needs no sync of its own: an older note only notices less. */
+/**
+ * Keeps the member marker up to date. The marker is not fsynced, because a stale marker merely detects fewer lost
+ * writes.
+ */
 export class MemberMarkerWriter {
   readonly #directory: string
   readonly #runtime: Runtime
@@ -51,7 +60,7 @@ export class MemberMarkerWriter {
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  /** `fields` returns `undefined` while the node is no member. */
+  /** `fields` returns `undefined` while the node is not a member. */
   constructor(
     directory: string,
     store: Store,
@@ -64,24 +73,25 @@ export class MemberMarkerWriter {
     this.#fields = fields
   }
 
-  /** The store has got something that the member must never forget. */
+  /** Schedules an update of the marker. Call it when the store gets metadata that the member must never forget. */
   changed(): void {
     if (this.#isClosed) return
     this.#cancelTimer ??= this.#runtime.after(delayMs, () => this.#begin())
   }
 
-  /** Writes the note anew if it is damaged or gone. Returns what was wrong. */
+  /** Rewrites the marker if it is corrupt or missing. Returns a message if it was corrupt. */
   async check(): Promise<string | undefined> {
     const marker = readMemberMarker(this.#directory)
     if (marker?.id !== undefined || marker?.step !== undefined || this.#isClosed) return undefined
     await this.#write()
-    // A member that has just begun has none yet.
+    // A missing marker is not reported, because a new member has none yet.
     return marker && `${markerPath(this.#directory)} was damaged, and is written anew`
   }
 
   #begin(): void {
     this.#cancelTimer = undefined
-    // A failed sync is reported by those who wait for it, and a full disk leaves the older note.
+    // Ignore errors: other callers that wait for the fsync report its failure, and a full disk leaves the older marker
+    // in place.
     this.#writing = this.#writing.then(() => this.#write()).catch(() => {})
   }
 

@@ -6,30 +6,32 @@ import { discoverNodes } from './join-list.js'
 import type { PeerTransport } from './peer-transport.js'
 
 const searchMs = 1000
-/** With a majority and no dead member, only each so many-th round takes place. */
+/** While the node sees a majority and no dead member, it probes all addresses only once in this many rounds. */
 const stableRounds = 5
 
 export interface MemberSearchDeps {
   readonly transport: PeerTransport
   readonly self: NodeId
   readonly join: readonly Address[]
-  /** `undefined` until this node is a member. */
+  /** Returns this node's info, or `undefined` until it is a member. */
   nodeInfo(): MemberNodeInfo | undefined
-  /** A member of the own cluster is there. */
+  /** Called when a member of this node's cluster responds at an address. */
   found(id: NodeId, address: Address, nodeInfo: MemberNodeInfo): void
 }
 
 /**
- * Looks for the other members at the addresses of `--join` while one of them is not connected: all addresses in the topology
- * may be out of date. One connection is enough, because the members then tell each other where they are.
+ * Probes the `--join` addresses while any member is disconnected, because all addresses in the topology may be stale.
+ * One connection is enough, since gossip then spreads the current addresses. `ClusterFinder` starts the search once the
+ * node has a cluster.
  *
- * It also calls those addresses of `--join` at which no member is any more. New nodes there must not found a second cluster.
+ * It also probes the `--join` addresses at which no current member has responded, so that new nodes there do not found
+ * a second cluster.
  */
 export class MemberSearch {
   readonly #deps: MemberSearchDeps
-  /** The members at whose address a visit is under way. */
+  /** Members at whose address a stranger is currently being notified. */
   readonly #notifying = new Set<NodeId>()
-  /** By entry of `--join`: the member that has answered there last. */
+  /** The member that last responded at each `--join` address. */
   readonly #lastResponders = new Map<Address, NodeId>()
   #cancelTimer: Cancel | undefined
   #round = 0
@@ -40,7 +42,10 @@ export class MemberSearch {
     if (deps.join.length > 0) void this.#search()
   }
 
-  /** A node of another cluster, or of none, has answered at the address of `id`. It learns what it has answered for. */
+  /**
+   * Handles a node of another cluster, or of none, that responded at the address of member `id`. Notifies that node of
+   * which member was expected there.
+   */
   metStranger(id: NodeId, address: Address): void {
     const member = this.#deps.nodeInfo()?.members.findLast((each) => each.id === id)
     if (member === undefined || this.#notifying.has(id)) return

@@ -7,11 +7,14 @@ interface PendingRequest {
   readonly request: ClientRequest
   readonly done: (result: KeyResult) => void
   result: KeyResult | undefined
-  /** The next one that waits. */
+  /** The next request in the queue. */
   next: PendingRequest | undefined
 }
 
-/** Well below `requestsInFlightMax` and `peerBytesMax`, which requests of other nodes need too. */
+/**
+ * Limits on running requests. They are well below `requestsInFlightMax` and `peerBytesMax`, which leaves capacity for
+ * requests from other nodes.
+ */
 const runningMax = 1024
 const runningBytesMax = 4 << 20
 
@@ -27,8 +30,11 @@ const tooLate: KeyResult = {
 }
 
 /**
- * The requests of this process to multi-master buckets. They wait here while too many run, and their results are passed
- * on outside of the node's calls, so that a result can lead to the next request.
+ * Admission queue for this process's requests to multi-master buckets. The server submits requests, and `RunningNode`
+ * calls `run` in each turn.
+ *
+ * Requests wait in FIFO order while too many are running. Results are delivered from `run` rather than from inside the
+ * node's state machine, so a callback can safely submit the next request.
  */
 export class MultiMasterRequests {
   readonly #wake: () => void
@@ -39,7 +45,7 @@ export class MultiMasterRequests {
   #completed: PendingRequest[] = []
   #id = 0
 
-  /** After `wake`, `run` must be called soon. */
+  /** `wake` must schedule a call of `run`. */
   constructor(wake: () => void) {
     this.#wake = wake
   }
@@ -49,7 +55,7 @@ export class MultiMasterRequests {
     return this.#id
   }
 
-  /** For one key. Its deadline is on the monotonic clock. `done` is called later. */
+  /** Queues a single-key request, whose deadline is on the monotonic clock. `done` is called asynchronously. */
   submit(request: ClientRequest, done: PendingRequest['done']): void {
     const pending = { request, done, result: undefined, next: undefined }
     if (this.#first === undefined) this.#first = pending
@@ -65,7 +71,7 @@ export class MultiMasterRequests {
     return [...this.#running.values()].some(writes)
   }
 
-  /** For `NodeSink.reply`. */
+  /** Records the result of a request. Pass it as `NodeSink.reply`. */
   readonly reply = (id: number, result: Result): void => {
     const pending = this.#running.get(id)!
     this.#running.delete(id)
@@ -74,7 +80,7 @@ export class MultiMasterRequests {
     if (this.#completed.push(pending) === 1) this.#wake()
   }
 
-  /** Passes on the results, and begins waiting requests. */
+  /** Delivers the results of completed requests, and starts queued ones. */
   run(node: Pick<CoordinatedNode, 'request'>, now: Now): void {
     const completed = this.#completed
     if (completed.length > 0) this.#completed = []

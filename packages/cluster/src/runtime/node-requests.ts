@@ -15,35 +15,43 @@ import type { StrongPartitions } from '../strong/partitions/strong-partitions.js
 import { type Transaction, transactionMemory } from '../strong/transactions/transactions.js'
 import { sliceOf } from '../wire/byte-range.js'
 
-/** How often a node that is not a member yet looks at the deadlines of its commands. */
+/** Interval at which a node that is not a member yet checks the deadlines of its queued commands. */
 const earlyCheckMs = 50
 const noBytes = new Uint8Array()
 
 /**
- * What a program asks of its node: commands, listings, questions to other nodes, and changes of the topology. A
- * `RunningNode` adds disks and sockets, and the simulator adds its own.
+ * The request API of a node: commands, transactions, listings, requests to other nodes, and topology changes. It tracks
+ * pending requests, and queues commands until the strong partitions are running.
+ *
+ * `RunningNode` extends it with real disks and sockets, and the simulator with simulated ones. The subclass sets
+ * `core`, and reports events through `progress`.
  */
 export abstract class NodeRequests {
   readonly runtime: Runtime
-  /** Absent: the time is not compared with that of other members. */
+  /** The clock that is corrected against the other members' clocks, or `undefined` if clocks are not compared. */
   readonly clusterClock: ClusterClock | undefined
   isClosed = false
-  /** `undefined` until this node takes part in a cluster. */
+  /** The node's state machine, or `undefined` until the node founds, joins or reopens a cluster. */
   protected core: CoordinatedNode | undefined
-  /** There is something to do: a turn follows soon. */
+  /** Schedules a turn, in which the node does its pending work. */
   protected abstract readonly wake: () => void
-  /** When the first command was submitted. Clear it with each turn of the event loop, and with each frame. */
+  /**
+   * Clock reading shared by consecutive commands, taken when the first was submitted. Clear it in each event loop turn,
+   * and for each received frame.
+   */
   protected submittedAt: Now | undefined
   readonly #clock: () => number
-  /** From before this node takes part in the partitions. */
+  /** Commands that were submitted before the strong partitions were running. */
   #earlyCommands: (Command | Transaction)[] = []
-  /** The memory that they take. */
+  /** Memory used by `#earlyCommands`, in bytes. */
   #earlyBytes = 0
-  /** By id: questions to other nodes. */
+  /** Pending requests to other nodes, by id. */
   readonly #pendingRequests = new Map<number, { to: MemberNumber; end: (response: Uint8Array | undefined) => void }>()
-  /** A late answer to an earlier process must answer no other question. */
+  /**
+   * The last request id. It starts at a random value, so that a late response to an earlier process matches no request.
+   */
   #requestId: number
-  /** By id: who waits for a change of the topology. */
+  /** Callbacks of pending topology changes, by id. */
   readonly #changes = new Map<number, (result: ChangeResult) => void>()
 
   constructor(runtime: Runtime, clock: () => number = () => runtime.wallMs(), clusterClock?: ClusterClock) {
@@ -53,30 +61,35 @@ export abstract class NodeRequests {
     this.#requestId = Math.floor(runtime.random() * 2 ** 48)
   }
 
+  /** The current readings of the node's monotonic and wall clocks. */
   get now(): Now {
     return { monotonicMs: this.runtime.nowMs(), wallMs: this.#clock(), machineMs: this.clusterClock?.machineMs }
   }
 
+  /** The newest topology that this node knows, or `undefined` while it is standalone or still joining. */
   get topology(): Topology | undefined {
     return this.core?.topology
   }
 
-  /** `undefined` until this node takes part in them. */
+  /** The node's strong partitions, or `undefined` until it participates in them as a member. */
   get strong(): StrongPartitions | undefined {
     return this.core?.strong
   }
 
-  /** `undefined` until this node is a member. */
+  /** Scans of multi-master buckets, or `undefined` until this node is a member. */
   get scans(): BucketScans | undefined {
     return this.core?.node?.scans
   }
 
-  /** Its number. 0 while it is alone. */
+  /** This node's member number, or 0 while it is standalone or still joining. */
   get member(): MemberNumber {
     return this.core?.member ?? 0
   }
 
-  /** Changes the topology. A node that is alone has none. */
+  /**
+   * Changes the topology, waiting up to `timeoutMs` milliseconds. Failures are returned in the result. A standalone
+   * node has no topology, and returns `CASKADE_UNAVAILABLE`.
+   */
   change(change: TopologyChange, timeoutMs: number): Promise<ChangeResult> {
     const { now } = this
     const id = ++this.#requestId
@@ -89,7 +102,13 @@ export abstract class NodeRequests {
     }).finally(() => this.#changes.delete(id))
   }
 
-  /** See `CommandRouter.submit`. Commands wait until this node takes part in the partitions. A timeout of 0 refuses them. */
+  /**
+   * Runs the command `bytes` on the leader of its partition, and calls `asker.answered` once with `replySlot` and the
+   * outcome, possibly before returning. Pass `writes: false` for a read, which can be retried safely.
+   *
+   * The command waits up to `timeoutMs` milliseconds for this node to become a member and for the partition to have a
+   * leader. With a timeout of 0, the outcome is immediately `unavailable`.
+   */
   submit(
     asker: Asker,
     replySlot: number,
@@ -99,7 +118,7 @@ export abstract class NodeRequests {
     timeoutMs: number,
   ): void {
     const { strong } = this
-    // Reading the clocks for each command would take longer than passing it on.
+    // Reuse one clock reading, because reading the clocks would take longer than forwarding the command.
     this.submittedAt ??= this.now
     const now = this.submittedAt
     const command = new Command(asker, replySlot, partition, bytes, writes, now.monotonicMs + timeoutMs)
@@ -109,7 +128,10 @@ export abstract class NodeRequests {
     this.wake()
   }
 
-  /** As `submit`: see `StrongPartitions.pass`. */
+  /**
+   * Like `submit`, but takes the command as a slice of a buffer and avoids allocations. The bytes must not change until
+   * the command is answered. A successful reply goes to `asker.answeredIn`, if the asker has that method.
+   */
   pass(
     asker: Asker,
     replySlot: number,
@@ -126,13 +148,21 @@ export abstract class NodeRequests {
     this.wake()
   }
 
-  /** See `StrongPartitions.endHere`. */
+  /**
+   * Finishes a command that ran directly on this leader after `strong.beginHere`. The command's bytes must not change,
+   * because it runs again if the leader changes before the commit.
+   */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()
     return this.strong!.endHere(asker, replySlot, command, writes, timeoutMs)
   }
 
-  /** See `StrongPartitions.transact`. */
+  /**
+   * Runs a command over keys of any partitions as an atomic, isolated transaction, and calls `asker.answered` once with
+   * the outcome. The transaction is not ordered with commands that are still unanswered.
+   *
+   * `timeoutMs` is in milliseconds. With a timeout of 0, the outcome is immediately `unavailable`.
+   */
   transact(transaction: Omit<Transaction, 'deadlineMs'>, timeoutMs: number): void {
     const { strong, now } = this
     const withDeadline = { ...transaction, deadlineMs: now.monotonicMs + timeoutMs }
@@ -142,7 +172,10 @@ export abstract class NodeRequests {
     this.wake()
   }
 
-  /** What the member `to` answers; `undefined` if it does not answer in time, or is considered dead before. */
+  /**
+   * Sends a request to the member `to`, whose `tell` option handles it. Resolves with the response, or with `undefined`
+   * if `timeoutMs` milliseconds pass, the member is considered dead, or this node closes first.
+   */
   ask(to: MemberNumber, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
     if (this.isClosed) return Promise.resolve(undefined)
     const id = ++this.#requestId
@@ -159,12 +192,15 @@ export abstract class NodeRequests {
     })
   }
 
-  /** Only these members may still answer. */
+  /** Fails the pending requests to all members that are not in `living`. */
   #endRequests(living: readonly MemberNumber[]): void {
     for (const { to, end } of this.#pendingRequests.values()) if (!living.includes(to)) end(undefined)
   }
 
-  /** See `StrongPartitions.list`. */
+  /**
+   * Lists the next page of records from all partitions, in key order. Resolves with `undefined` if this node is not a
+   * member, or a partition has no leader, within `timeoutMs` milliseconds.
+   */
   async list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined> {
     const deadlineMs = this.now.monotonicMs + timeoutMs
     if (this.strong === undefined)
@@ -200,16 +236,16 @@ export abstract class NodeRequests {
     }
   }
 
-  /** The subclass tells what `core` has done. */
+  /** Callbacks through which the subclass reports the events of `core`. */
   protected readonly progress = {
     onResponse: (id: number, response: Uint8Array): void =>
       this.#pendingRequests.get(id)?.end(Uint8Array.from(response)),
-    /** False: nobody has asked for this change here. */
+    /** Delivers the result of a topology change. Returns false if no caller is waiting for that change. */
     changed: (id: number, result: ChangeResult): boolean => {
       this.#changes.get(id)?.(result)
       return this.#changes.has(id)
     },
-    /** Returns when the next turn is needed at the latest. */
+    /** Processes pending requests and queued commands. Returns the monotonic time by which the next turn must run. */
     onTurn: (now: Now): number => {
       if (this.#pendingRequests.size > 0) this.#endRequests(this.strong?.livingOthers ?? [])
       if (this.#earlyCommands.length > 0) this.#submitEarly(now)

@@ -21,34 +21,39 @@ export interface StoresNode {
   readonly runtime: Runtime
   readonly formats: FormatGate
   wake(): void
-  /** For the note of a member. `undefined`: it is none. */
+  /** Returns the fields of the member marker, or `undefined` if the node is not a member. */
   markerFields(): Omit<MemberMarker, 'sequence'> | undefined
 }
 
 export interface DiskOrigin {
-  /** The records were there before any journal. */
+  /** Whether the record store was in use standalone, before there was a journal. */
   readonly isAdopted: boolean
-  /** The node gets its records from the others. */
+  /** Whether the node is joining, and will get its records from other members. */
   readonly isEmpty: boolean
-  /** It was a member before this start. */
+  /** Whether the node was already a member before this start. */
   readonly hasRestarted: boolean
 }
 
-/** Opens and closes the three stores of a node: its own state, its journals and its records. */
+/**
+ * Opens and closes the storage of a `RunningNode`: the state store, the journal, the record store and the backlog. A
+ * standalone node opens only the record store, and the rest follows when it becomes a member.
+ *
+ * Everything is closed in the reverse order of `opened`, which also lists other resources that the node adds.
+ */
 export class NodeStores {
   records: Store | undefined
   state: EngineReplicaStore | undefined
-  /** Below `state`. */
+  /** The engine store underneath `state`. */
   stateStore: Store | undefined
   disk: StrongDisk | undefined
   backlog: LogBacklog | undefined
-  /** What is open, in the order of opening. */
+  /** The open resources, in the order of opening. */
   readonly opened: { close(): Promise<void> }[] = []
   readonly #options: RunningNodeOptions
   readonly #node: StoresNode
   #markerWriter: MemberMarkerWriter | undefined
   #files: MemberFiles | undefined
-  /** From before there are `#files`. */
+  /** Events of the state store, buffered until `#files` exists. */
   readonly #stateEvents: StoreEvent[] = []
 
   constructor(options: RunningNodeOptions, node: StoresNode) {
@@ -61,7 +66,7 @@ export class NodeStores {
     return opened
   }
 
-  /** Only the records, without journals. */
+  /** Opens only the record store, without a journal, for a standalone node. */
   async openStandalone(): Promise<void> {
     const beforeFlush = async () => this.disk?.storage.syncStoreSequence()
     this.records = this.add(await this.#options.openRecords({ beforeFlush, isMember: true }))
@@ -88,7 +93,8 @@ export class NodeStores {
     this.#node.formats.state = engine
     this.stateStore = engine
     const { failed } = this.#options.sink
-    // A node must never forget who it is, or how it has voted. Hints are as durable as the records in them.
+    // A node must never forget its identity or votes, so such metadata is always fsynced, and updates the member
+    // marker. Hints need only be as durable as the records in them.
     const markerWriter = new MemberMarkerWriter(
       this.#options.directory,
       engine,
@@ -108,12 +114,14 @@ export class NodeStores {
         state.markClosed()
         await engine.sync()
       } catch (error) {
-        // For example because the disk is full. The next start takes this for the end of the machine.
+        // The clean shutdown was not recorded, for example because the disk is full. The next start assumes a power
+        // loss.
         this.#options.sink.event('stop-not-noted', { reason: String(error) })
       }
     }
     this.add({ close })
-    // See `EngineReplicaStore`.
+    // Make the removal of the clean shutdown mark durable before the node acknowledges anything (see
+    // `EngineReplicaStore`).
     await engine.sync()
     this.state = state
     return { engine, state }
@@ -157,7 +165,7 @@ export class NodeStores {
     return disk
   }
 
-  /** Size of the volume, or `Infinity` if its file system does not tell. */
+  /** Size of the volume in bytes, or `Infinity` if the file system does not report it. */
   get diskBytes(): number {
     try {
       const { blocks, bsize } = statfsSync(this.#options.directory)
@@ -170,7 +178,7 @@ export class NodeStores {
   async #openBacklog(hasRestarted: boolean): Promise<LogBacklog> {
     const { stateOptions, sink, backlogBytesMax: bytesMax = defaultBacklogBytesMax } = this.#options
     const directory = join(this.#options.directory, 'backlog')
-    // Entries of an earlier membership could have the same numbers and terms as new ones.
+    // Discard any backlog from an earlier membership, whose entries could have the same numbers and terms as new ones.
     if (!hasRestarted) await rm(directory, { recursive: true, force: true })
     const onUnreadable = (error: unknown): void => sink.event('backlog-dropped', { reason: String(error) })
     return new LogBacklog({
@@ -193,7 +201,7 @@ export class NodeStores {
     )
   }
 
-  /** From now on, damage in any of them is healed. */
+  /** Starts healing any corruption that is found in the stores, and returns the `MemberFiles` that does so. */
   watchFiles(node: CoordinatedNode): MemberFiles {
     this.#files = new MemberFiles({
       node,
@@ -209,13 +217,16 @@ export class NodeStores {
     return this.#files
   }
 
-  /** Closes what was opened after the first `count`, last first. */
+  /** Closes all resources except the first `count`, in reverse order. */
   async closeAfter(count: number): Promise<void> {
     for (const opened of this.opened.splice(count).reverse()) await opened.close()
   }
 }
 
-/** Returns the latest time that the store has used. The next open must not take it for a store alone. */
+/**
+ * Hands the store's catalog over to the cluster and persists that, so that the next open does not treat the store as
+ * standalone. Returns the latest hybrid time that the store has used.
+ */
 async function handOverCatalog({ catalog }: Store): Promise<number> {
   const time = catalog?.handOver() ?? 0
   if (catalog?.value !== undefined) await catalog.change((same) => same)

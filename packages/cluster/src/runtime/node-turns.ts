@@ -1,28 +1,32 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 
-/** So often a turn is put off while more input arrives. More would save nothing. */
+/**
+ * Maximum number of event loop iterations by which a turn is deferred while input keeps arriving. More would bring no
+ * gain.
+ */
 const delaysMax = 4
-/** It is put off for at most so long, because all answers wait for it. */
+/** Maximum time by which a turn is deferred, because all responses wait for the turn. */
 const delayMsMax = 2
 
 export interface TurnHandler {
-  /** A turn of the event loop has ended. */
+  /** Called at the end of each event loop iteration in which a turn is pending. */
   onLoopIteration(): void
-  /** A timer has run so much too late. */
+  /** Reports that the turn timer fired `ms` milliseconds late. */
   onLateTimer(ms: number): void
-  /** Does the work. Returns when it has more, on the monotonic clock. */
+  /** Does the node's pending work. Returns the monotonic time at which the next turn is due. */
   turn(): number
 }
 
 /**
- * A node takes all inputs of a turn of the event loop, and then does its work once. While it is busy, it takes those of
- * several turns: then more commands share the messages to other nodes.
+ * Schedules the turns of a `RunningNode`. The node collects all inputs of an event loop iteration, and then processes
+ * them in one turn. Under load, a turn is deferred for several iterations, so that more commands share each message to
+ * the other nodes.
  */
 export class NodeTurns {
   readonly #runtime: Runtime
   readonly #handler: TurnHandler
   #isDue = false
-  /** More input has arrived since the turn was put off. */
+  /** Whether more input has arrived since the turn was last deferred. */
   #hasMore = false
   #cancelTimer: Cancel | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
@@ -33,7 +37,7 @@ export class NodeTurns {
     this.#handler = handler
   }
 
-  /** There is something to do: a turn follows soon. */
+  /** Schedules a turn, unless one is already pending. */
   readonly wake = (): void => {
     this.#hasMore = true
     if (this.#isDue || this.#isClosed) return
@@ -46,7 +50,10 @@ export class NodeTurns {
     this.#cancelTimer?.()
   }
 
-  /** After this turn of the event loop, or up to so many later, as long as each brings more input. */
+  /**
+   * Runs the turn after this event loop iteration, or defers it up to `delays` times while each iteration brings more
+   * input.
+   */
   #turnSoon(delays: number, untilMs: number): void {
     this.#hasMore = false
     this.#runtime.soon(() => {

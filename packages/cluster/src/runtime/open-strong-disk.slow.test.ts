@@ -8,7 +8,7 @@ import { openStrongDisk, type StrongDisk } from './open-strong-disk.js'
 
 const keys = 'abcdefgh'
 
-/** What a store has after each of the writes. */
+/** The store's contents after each write. */
 type States = Record<string, string>[]
 
 let damages = 0
@@ -28,7 +28,7 @@ function openDisk(storage: PowerCutStorage, wasMember = false): Promise<StrongDi
   )
 }
 
-/** The only owner of a partition, on a simulated disk. */
+/** The only replica of a partition, on a simulated disk. */
 class TestReplica {
   readonly outcomes = new Map<number, CommitOutcome>()
   readonly sent: StrongMessage[] = []
@@ -109,7 +109,10 @@ class TestReplica {
   }
 }
 
-/** Writes, and returns what the store has after each write, and how many of them are answered. */
+/**
+ * Makes random writes, and appends the store's expected contents after each to `states`. Returns the index of the first
+ * unacknowledged write.
+ */
 async function writeSome(replica: TestReplica, random: SeededRandom, states: States): Promise<number> {
   const first = states.length
   for (let i = random.between(1, 150); i > 0; i--) {
@@ -146,7 +149,7 @@ test.each([
       storage = isCut ? storage.crashClone(random.next(), seed) : storage.processCrashClone()
       if (isCut && durability === 'process') acked = 1
       if (random.chance(0.3)) {
-        // A process that ends before it has done anything.
+        // Simulate a process that crashes right after opening the disk.
         await openDisk(storage)
         storage = storage.processCrashClone()
       }
@@ -168,7 +171,7 @@ test('an owner without others goes on with its records although the journal is d
       storage = storage.processCrashClone()
       const path = `/records/${random.pick(storage.list('/records').filter((name) => name.endsWith('.log')))}`
       const content = storage.contentOf(path).slice()
-      // Behind the header.
+      // Corrupt a position after the file header.
       const start = 4096 + random.below(content.length - 4096)
       content.fill(0x5a, start, start + 512)
       storage.putFile(path, content)
@@ -255,7 +258,7 @@ describe('the comparison of journal and store at a start', () => {
       .filter((name) => name.endsWith('.log'))
       .map((name) => `${directory}/${name}`)
 
-  /** Twenty writes that are applied, and not synced in the store. */
+  /** Makes twenty writes that are applied to the store, but not fsynced there. */
   async function written(config = {}) {
     const storage = new PowerCutStorage({ mapped: true })
     const replica = await TestReplica.start(storage, 1, { checkpointBytes: 1e9, ...config })

@@ -5,11 +5,14 @@ import { LogJournal, type LogJournalOptions } from './log-journal.js'
 
 export interface StrongDiskOptions extends LogJournalOptions {
   readonly partitions: number
-  /** Records of the journals are damaged. The partitions go on with what is readable, or learn again from other owners. */
+  /**
+   * Called when journal records are corrupt. The partitions continue with what is readable, or refetch from other
+   * replicas.
+   */
   readonly onDamage: (error: Error) => void
-  /** The store lacks something that the journals say it has. */
+  /** Called when the store is missing writes that the journal says it has. */
   readonly onStoreLoss?: (loss: StoreLoss) => void
-  /** The store could not remove its damage, and will be asked again. */
+  /** Called when the store could not remove its corrupt data. The removal is retried later. */
   readonly onDiscardFailed?: (error: unknown) => void
 }
 
@@ -19,20 +22,26 @@ export interface StrongDisk extends AsyncDisposable {
   close(): Promise<void>
 }
 
-/** How the two parts are opened. */
+/** How to open the journal and the record store. */
 export interface StrongDiskDeps {
-  /** There are records, but no journals yet. The caller closes the store. */
+  /**
+   * Whether the record store is already open and has no journal yet, as on a standalone node. The caller closes that
+   * store.
+   */
   readonly isAdopted?: boolean
   /** The latest hybrid time that the adopted store has used. */
   readonly adoptedTime?: number | undefined
-  /** The adopted store has no records: those of other nodes will count. */
+  /** Whether the adopted store is empty, so that the node gets its records from other nodes. */
   readonly isEmpty?: boolean
-  /** The node was a member before this start. So an empty log has lost its records. */
+  /** Whether the node was a member before this start, in which case an empty log has lost its records. */
   readonly wasMember?: boolean
-  /** Other nodes have all of its records. So a store that cannot be opened is repaired, and learns again. */
+  /**
+   * Whether other nodes have all of this node's records. If so, a store that cannot be opened is repaired and then
+   * refetched.
+   */
   readonly hasOtherCopies?: boolean
   openLog(options: Pick<RecordLogOptions, 'onDamage'>): Promise<RecordLog>
-  /** Moves a log away that cannot be opened. Absent: that is an error. */
+  /** Moves a corrupt log that cannot be opened out of the way. If absent, such a log is an error. */
   setLogAside?(): Promise<void>
   openRecords(
     options: Pick<OpenOptions, 'sequenceMax' | 'beforeFlush' | 'repairs' | 'uniqueVersions' | 'isMember'>,
@@ -42,7 +51,7 @@ export interface StrongDiskDeps {
 const hasCode = (error: unknown, code: CaskadeError['code']): error is CaskadeError =>
   error instanceof CaskadeError && error.code === code
 
-/** Opens the journals and the records of a node's strong partitions, and compares them. */
+/** Opens the journal and the record store of a node's strong partitions, and compares them to detect lost writes. */
 export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOptions): Promise<StrongDisk> {
   const { log, storage } = await openJournal(deps, options)
   const isAdopted = deps.isAdopted === true
@@ -51,7 +60,7 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
     if (!isAdopted) await records?.close()
     await log.close()
   }
-  // The journal must not note a sequence of the store before the two have been compared.
+  // Hold back flushes until the comparison is done, because the journal must not log a store sequence before it.
   let endComparing = () => {}
   const compared = new Promise<void>((resolve) => {
     endComparing = resolve
@@ -66,12 +75,14 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
       onSyncFailed: options.onSyncFailed,
       onDiscardFailed: options.onDiscardFailed,
     })
-    // The journals say that the store has them on disk, and `compare` commits them.
+    // The journal's initial states say that the adopted records are on disk, so fsync the store before those states are
+    // committed.
     if (isAdopted) await store.syncNow()
     const loss = storage.compare(store, !isAdopted && records.healing?.wasRepaired === true)
     if (loss !== undefined) options.onStoreLoss?.(loss)
     endComparing()
-    // Until the journal knows of a sync, it would take a store that has gone back for one that lacks only its last writes.
+    // Log an fsynced sequence right away. Without one, the next start would mistake a store that was rolled back for
+    // one that lost only its newest writes.
     await store.syncNow()
     await storage.syncStoreSequence()
     await records.healing?.forgetRepair()
@@ -114,7 +125,7 @@ async function openRecords(
   beforeFlush: () => Promise<void>,
   { onDamage }: StrongDiskOptions,
 ): Promise<Store> {
-  // A leap of the sequence could hide a lost tail. Records have their own versions.
+  // Disable `uniqueVersions`, because its sequence jump could hide a lost tail. The records carry their own versions.
   const options = {
     beforeFlush,
     isMember: true,
@@ -122,14 +133,16 @@ async function openRecords(
     ...(hasOtherCopies === true && { repairs: true }),
   }
   const sequenceMax = storage.storeSequence
-  // If the log is damaged, the records may be all that is left of some entries.
+  // Roll the store back only after a power loss, and not if the log is damaged: the records may then be all that is
+  // left of some entries.
   if (!storage.hadPowerLoss || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
   try {
     return await open({ ...options, sequenceMax })
   } catch (error) {
     if (!hasCode(error, 'CASKADE_TOO_OLD')) throw error
   }
-  // A repair does that. Otherwise the journal has lost records that were synced.
+  // The store's tables contain writes beyond `sequenceMax`. Either a repair put them there, or the journal has lost
+  // fsynced records.
   const records = await open(options)
   if (records.healing?.wasRepaired !== true) {
     storage.isDamaged = true

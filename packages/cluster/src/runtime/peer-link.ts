@@ -5,29 +5,38 @@ import type { Hello } from './handshake-format.js'
 import { receiveBytes, receiveInto, sendNow } from './socket-io.js'
 
 export interface PeerLinkSink {
-  /** Of the cluster. It limits the length of frames. */
+  /** Returns the cluster's protocol, which determines the maximum frame length. */
   protocol(): number
   received(frame: Uint8Array): void
-  /** Everything that was sent has left the process. */
+  /** Called when the socket's write buffer has drained. */
   writable(): void
-  /** Frames that were sent may be lost. `reason`: if it is not simply the end of the other process. */
+  /**
+   * Called when the connection has closed, so frames that were sent may be lost. `reason` is set if the peer sent a
+   * malformed frame.
+   */
   ended(reason: string | undefined): void
 }
 
-/** After so long without any byte in return, the other machine has probably vanished, and a new connection may work. */
+/** Time without receiving a byte after which the peer's machine is presumed gone, and a new connection is tried. */
 const silenceMaxMs = 5000
-/** All connections read into the first buffer. In the second, a short frame is put behind its length. */
+/**
+ * Buffers shared by all connections. Reads go into `received`, and `outgoing` joins a short frame with its length
+ * prefix.
+ */
 const received = Buffer.allocUnsafeSlow(receiveBytes)
 const outgoing = Buffer.allocUnsafeSlow(64 << 10)
 
-/** An open connection to another node. */
+/**
+ * An authenticated connection to another node, which sends and receives length-prefixed frames. `PeerTransport` owns
+ * it.
+ */
 export class PeerLink {
-  /** Of the other process. */
+  /** The peer's random process id. */
   readonly run: number
-  /** The highest protocol that the other process speaks. */
+  /** The highest protocol that the peer supports. */
   readonly highest: number
   receivedAtMs = performance.now()
-  /** For how long something was sent, and nothing came. */
+  /** Time spent sending since the last byte was received. */
   #silentMs = 0
   #checkedAtMs = 0
   readonly #socket: Socket
@@ -54,7 +63,6 @@ export class PeerLink {
     socket.on('close', () => sink.ended(reason))
   }
 
-  /** In bytes. */
   get unsentBytes(): number {
     return this.#socket.writableLength
   }
@@ -69,7 +77,7 @@ export class PeerLink {
       if (sent < length) socket.write(Buffer.from(outgoing.subarray(sent, length)))
       return
     }
-    // One system call for both.
+    // Cork the socket, so that the length and the frame take one system call.
     socket.cork()
     socket.write(frameLength(frame))
     socket.write(frame)
@@ -77,8 +85,10 @@ export class PeerLink {
   }
 
   /**
-   * Call it before something is sent. TCP itself would try for many minutes, with ever longer pauses. A pause of this
-   * process counts as half a second at most: what has arrived meanwhile is not read yet.
+   * Closes the connection if nothing has been received for `silenceMaxMs` of sending. Call it before each send. TCP
+   * alone would keep retransmitting for many minutes, with growing pauses.
+   *
+   * A pause of this process counts as at most 500 ms, because bytes that arrived meanwhile have not been read yet.
    */
   endIfSilent(): void {
     const nowMs = performance.now()

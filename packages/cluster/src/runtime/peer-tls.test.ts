@@ -30,7 +30,7 @@ async function start(number: number, secret: PeerSecret, other?: Address) {
   return { id, transport, received, events, address: { host: '127.0.0.1', port: transport.port } }
 }
 
-/** Passes connections on, and keeps their bytes. */
+/** Starts a TCP proxy that records all bytes it forwards. */
 async function relayTo(target: Address) {
   const chunks: Buffer[] = []
   const server = createServer((caller) => {

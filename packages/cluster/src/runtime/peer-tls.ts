@@ -6,39 +6,47 @@ import { connect, createSecureContext, type SecureContext, TLSSocket, type TLSSo
 import { HandshakeError, readBytes } from './handshake.js'
 
 /*
- * TLS 1.3 between nodes, with a pre-shared key in place of certificates: docs/cluster/peer-formats.md#tls. The handshake of
- * the nodes runs inside.
+ * TLS 1.3 between nodes, with a pre-shared key instead of certificates. The peer handshake runs inside the TLS
+ * connection. See docs/cluster/peer-formats.md#tls.
  */
 
 /** A secret with which nodes connect, and whether they do so over TLS. */
 export interface PeerCredential {
   readonly secret: string
   readonly isTls: boolean
-  /** For a rolling upgrade: it counts only between members of one cluster, if the other one speaks no later protocol. */
+  /**
+   * Restricts the credential to a rolling upgrade: it is valid only between members of the same cluster, and only while
+   * neither the cluster's protocol nor the caller's highest protocol exceeds this one.
+   */
   readonly upToProtocol?: number
 }
 
-/** A node accepts each credential, and tries them in this order when it calls. A text is one secret, without TLS. */
+/**
+ * The secrets that authenticate nodes. A node accepts any of the credentials, and tries them in order when it connects.
+ * A string is a single secret without TLS.
+ */
 export type PeerSecret = string | readonly PeerCredential[]
 
 export const credentialsOf = (secret: PeerSecret): readonly PeerCredential[] =>
   typeof secret === 'string' ? [{ secret, isTls: false }] : secret
 
-/** The two nodes do not agree on TLS, or on its key. */
+/** The two nodes disagree on whether to use TLS, or on its key. */
 export class PeerTlsError extends HandshakeError {}
 
-/** Of a TLS handshake. A plain hello begins with "C". */
+/** The first byte of a TLS handshake. A plaintext hello begins with "C". */
 const firstTlsByte = 0x16
 
 const derive = (secret: string, purpose: string, bytes: number) =>
   Buffer.from(hkdfSync('sha256', secret, '', `caskade peer tls ${purpose}`, bytes))
 const keyOf = (secret: string) => derive(secret, 'key', 32)
-/** Tells the called node which of its secrets the caller has. */
+/** Derives the PSK identity, from which the callee knows which of its secrets the caller uses. */
 const identityOf = (secret: string) => derive(secret, 'identity', 8).toString('hex')
 
 let context: SecureContext | undefined
 
-/** It trusts no certificate. A pre-shared key needs a suite with SHA-256. */
+/**
+ * Returns the shared TLS context, which trusts no certificate. A pre-shared key requires a cipher suite with SHA-256.
+ */
 function sharedContext(): SecureContext {
   context ??= createSecureContext({
     minVersion: 'TLSv1.3',
@@ -49,30 +57,33 @@ function sharedContext(): SecureContext {
   return context
 }
 
-/** Waits for the first byte of a caller, and leaves it in the socket. */
+/** Peeks at the caller's first byte, and returns whether it starts a TLS handshake. */
 export async function beginsWithTls(socket: Socket): Promise<boolean> {
   const first = await readBytes(socket, 1)
   socket.unshift(first)
   return first[0] === firstTlsByte
 }
 
-/** The part of the node that has opened the connection. */
+/** Runs the caller's side of the TLS handshake. */
 export function connectWithTls(socket: Duplex, secret: string): Promise<TLSSocket> {
   const secure = connect({
     socket,
     secureContext: sharedContext(),
     rejectUnauthorized: true,
     pskCallback: () => ({ psk: keyOf(secret), identity: identityOf(secret) }),
-    // Called only if the other side shows a certificate instead of proving the key.
+    // Reject certificates. This is called only if the peer presents one instead of proving the pre-shared key.
     checkServerIdentity: () => new Error('it shows a certificate'),
   })
-  // A node without TLS just hangs up.
+  // The cause of a failure is unknown, because a node without TLS just closes the connection.
   return secured(secure, 'secureConnect').catch(() => {
     throw new PeerTlsError('no TLS connection: the node there has another cluster secret, or uses no TLS')
   })
 }
 
-/** Bun and Deno take a pre-shared key, and do not use it. That shows in the first message of a caller, which must name it. */
+/**
+ * Whether this JavaScript runtime supports TLS with a pre-shared key. Bun and Deno accept the option but ignore it, so
+ * this checks that a trial ClientHello contains the key's identity.
+ */
 export async function hasPeerTls(): Promise<boolean> {
   let namesKey = false
   const wire = new Duplex({
@@ -88,7 +99,7 @@ export async function hasPeerTls(): Promise<boolean> {
   return namesKey
 }
 
-/** The part of the node that was called. */
+/** Runs the callee's side of the TLS handshake. */
 export async function acceptWithTls(socket: Socket, secrets: readonly string[]): Promise<TLSSocket> {
   if (secrets.length === 0) throw new PeerTlsError('the caller uses TLS, and this node does not')
   const pskCallback = (_: TLSSocket, identity: string) => {

@@ -8,14 +8,14 @@ import { PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
 const clusterId = '00000000000000c1'
 const open: TestNode[] = []
-/** The last ones. */
+/** The latest address of each node. */
 const addresses = new Map<string, Address>()
 
 class TestNode {
   readonly id: string
   readonly received: string[] = []
   readonly lost: string[] = []
-  /** For each of them, whether something may have arrived there. */
+  /** The `wasSent` flag of each disconnect in `lost`: whether frames may have arrived. */
   readonly left: boolean[] = []
   readonly absent = new Set<string>()
   readonly events: [string, object][] = []
@@ -125,8 +125,8 @@ test.each([
 })
 
 /**
- * Somebody without the secret, who passes calls on to a node. `change` gets the verdict and the proof that come back. After
- * them, it sends a frame of its own.
+ * Starts a man-in-the-middle proxy that has no secret, and forwards connections to a node. `change` can alter the
+ * returned verdict and proof. After those, the proxy sends the node a forged frame.
  */
 async function relayTo(node: TestNode, change: (end: Buffer) => void = () => {}) {
   const closed: Socket[] = []
@@ -165,7 +165,7 @@ test('a verdict that was changed on its way does not count', async () => {
   expect(a.events).toEqual([])
 })
 
-/** Calls as a node whose release speaks these versions. Returns the verdict, and the connection. */
+/** Connects as a node that supports this range of protocols. Returns the verdict and the socket. */
 async function callWithVersions(to: TestNode, lowest: number, highest: number) {
   const socket = connect(to.address).on('error', () => {})
   const read = async (count: number) => {
@@ -209,7 +209,7 @@ test('a node that speaks only protocol 5 is let in until the cluster has protoco
   expect(b.lost).toEqual([])
   const restarted = await TestNode.start(3, { protocol: 6 })
   expect((await callWithVersions(restarted, 5, 5)).verdict).toBe('no common version')
-  // This one has not heard of the new protocol yet.
+  // Node `b` has not learned of the new protocol yet.
   b.say(restarted, 'after')
   await vi.waitFor(() => expect(restarted.received).toEqual(['2: after']))
 })
@@ -265,7 +265,9 @@ test('a node that does not read makes its sender wait, not grow', async () => {
   await vi.waitFor(() => expect(a.transport.isFull(b.id)).toBe(false))
 })
 
-/** A process that is stopped: its machine takes some connections for it, and ignores all others. */
+/**
+ * Simulates a suspended process: the kernel accepts a few connections into the listen backlog, and ignores all others.
+ */
 async function stoppedServer() {
   const isStopped = new Int32Array(new SharedArrayBuffer(4))
   const code = `
@@ -313,7 +315,7 @@ test('connections from strangers keep no node away', async () => {
   for (const socket of strangers) socket.destroy()
 })
 
-/** Others reach the node through a proxy. `ends` has two sockets for each connection. */
+/** Makes other nodes reach `b` through a proxy. `ends` has two sockets per connection. */
 async function proxyFor(b: TestNode) {
   const ends: Socket[] = []
   const network = createServer((socket) => {

@@ -25,32 +25,41 @@ import {
   PeerTlsError,
 } from './peer-tls.js'
 
-/** The calls must not throw. */
+/** Callbacks of a `PeerTransport`. They must not throw. */
 export interface PeerTransportSink {
-  /** The frame is valid until it returns. */
+  /** Delivers a frame, which is valid only until the call returns. */
   received(from: NodeId, frame: Uint8Array): void
-  /** What was sent to the node, and not answered, may be lost. `wasSent`: it may also have arrived. */
+  /**
+   * The connection to the node was lost or could not be opened, so unanswered frames may be lost. If `wasSent`, they
+   * may also have arrived.
+   */
   disconnected(from: NodeId, wasSent: boolean): void
-  /** No process listens at the node's address, says its machine. */
+  /** The node's machine refused the connection, so no process listens at its address. */
   absent(id: NodeId): void
-  /** There is a connection to the node. */
+  /** A connection to the node has been established. */
   present(id: NodeId): void
-  /** A member says that the cluster has given up this node. */
+  /** A member has reported that the cluster has given up this node. */
   givenUp?(): void
-  /** A node that knows the secret has shown its card. May return the one that it gets. */
+  /**
+   * An authenticated caller has sent its node info. May return the node info to reply with, instead of the `card`
+   * option's.
+   */
   visited?(nodeInfo: NodeInfo): NodeInfo | undefined
-  /** A node of another cluster that has no cards has called from `host`. `isProven`: it knows the secret. */
+  /**
+   * A node of another cluster that cannot exchange node info (protocol 5) has called from `host`. `isProven` is whether
+   * it proved that it knows the secret.
+   */
   calledWithoutCard?(hello: Hello, host: string, isProven: boolean): void
-  /** What answers at the address of the node says that it is of another cluster, or of none. */
+  /** The process at the address of node `id` claims to belong to another cluster, or to none. */
   metStranger?(id: NodeId, address: Address): void
-  /** `isFull` may be false again. */
+  /** The send buffer for the node has drained, so `isFull` may be false again. */
   writable(to: NodeId): void
   event(name: string, details: Readonly<Record<string, string | number>>): void
 }
 
 const ignore = () => {}
 
-/** For a transport that only pays and receives visits. */
+/** Ignores all callbacks, for a transport that only exchanges node info. */
 export const noopSink: PeerTransportSink = {
   received: ignore,
   disconnected: ignore,
@@ -61,34 +70,37 @@ export const noopSink: PeerTransportSink = {
 }
 
 export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'> {
-  /** For those who use the transport. Its own deadlines are for sockets, and in real time. */
+  /** The runtime that the transport exposes to its users. Its own socket timeouts always use real time. */
   readonly runtime?: Runtime | undefined
   readonly secret: PeerSecret
-  /** Of the stored topology. See `PeerTransport.protocol`. */
+  /** The protocol of the stored topology, which is the lowest that peers may use (see `PeerTransport.protocol`). */
   readonly protocol?: number | undefined
   readonly listen: Address
-  /** Where another node can be reached now. */
+  /** Returns the current address of another node. */
   readonly addressOf: (id: NodeId) => Address | undefined
-  /** Opens a connection to another node. Absent: TCP, as it is. */
+  /** Opens a connection to another node. Defaults to a direct TCP connection. */
   readonly connect?: ((address: Address) => Socket) | undefined
-  /** Calls of such a node are refused. */
+  /** Whether a node has been given up, in which case its connections are rejected. */
   readonly isGivenUp?: (id: NodeId) => boolean
-  /** For visits. Absent: that of a node that is joining. Nobody joins a node with the card of a stranger. */
+  /**
+   * Returns the node info to present to other nodes, which defaults to the state `joining`. While the state is
+   * `stranger`, no node can join this one.
+   */
   readonly card?: () => NodeInfo
-  /** So many bytes may wait for one node. */
+  /** Number of unsent bytes for one node at which `isFull` becomes true. */
   readonly peerBytesMax: number
   readonly sink: PeerTransportSink
 }
 
-/** Time for connecting and shaking hands. */
+/** Timeout for connecting and completing the handshake. */
 const handshakeTimeoutMs = 3000
-/** Connections from nodes that have not proven anything yet. If there are more, the oldest one is closed. */
+/** Maximum number of incoming connections that are not authenticated yet. A further one closes the oldest. */
 const unauthenticatedMax = 64
-/** After so long without any byte, a node may replace its connection by a new one. */
+/** Time without receiving a byte after which a peer may replace its connection with a new one. */
 const quietMs = 1000
 const retryMinMs = 50
 const retryMaxMs = 1000
-/** While so much bulk waits for a node, more is dropped. */
+/** Number of unsent bulk bytes for one node at which further bulk frames are dropped. */
 const bulkBytesMax = 1 << 20
 
 const noAnswerMessage = 'it does not answer'
@@ -98,32 +110,37 @@ type Handshake<T> = (socket: Socket, own: OwnHello) => Promise<T>
 const isAboutCredential = (error: unknown) =>
   error instanceof PeerTlsError || (error instanceof HandshakeError && error.verdict === 'other secret')
 
-/** One of the two ways to another node. */
+/** State of one of the two connections to another node: the one for commands, or the one for bulk transfers. */
 interface Peer {
   readonly id: NodeId
-  /** The sink does not hear when this connection begins or ends: no command depends on it. */
+  /**
+   * Whether this is the bulk connection. No command depends on it, so the sink is not notified when it opens or closes.
+   */
   readonly isBulk: boolean
   link: PeerLink | undefined
   isDialing: boolean
-  /** For the next call only: the node was just seen there. */
+  /** An address at which the node was just discovered. It overrides `addressOf` for the next dial only. */
   seenAt: Address | undefined
-  /** Not before this time is it called again. */
+  /** Earliest time of the next dial. */
   nextDialAtMs: number
   retryMs: number
   timer: NodeJS.Timeout | undefined
-  /** Why the last call has failed. It is told once. */
+  /** Why the last dial failed. Repeats of the same failure are not logged. */
   failure: string
-  /** Frames for the next connection. */
+  /** Frames that are queued until a connection is established. */
   waiting: Uint8Array[]
   waitingBytes: number
 }
 
 /**
- * Connections to the other nodes: one for each, and another one for bulk. Both nodes use them, and whoever has something
- * to say opens them. If two nodes call each other at the same moment, the call of the one with the lower id counts.
+ * The TCP transport between nodes, used by `RunningNode`. It owns the peer port, and two connections per peer: one for
+ * commands and one for bulk transfers. Frames may be lost, but are never resent.
+ *
+ * Connections are authenticated, bidirectional, and dialled on demand by whichever node has something to send. If two
+ * nodes dial each other simultaneously, the connection from the lower node id wins. See docs/cluster/peer-formats.md.
  */
 export class PeerTransport {
-  /** Set it once, when it is known. */
+  /** The cluster id for handshakes. Set it as soon as it is known. */
   clusterId: string | undefined
   readonly #options: PeerTransportOptions
   readonly #peers = new Map<NodeId, Peer>()
@@ -135,12 +152,13 @@ export class PeerTransport {
   #protocol: number
   #isClosed = false
 
-  /** Listens at once: see `port`. */
+  /** Creates a transport, and resolves once it is listening on `port`. */
   static async open(options: PeerTransportOptions): Promise<PeerTransport> {
     const transport = new PeerTransport(options)
     const { host, port } = options.listen
     await new Promise<void>((resolve, reject) => {
-      // Later errors, such as a lack of descriptors, only cost one call, which the other node repeats.
+      // Errors after startup, such as running out of file descriptors, are ignored. They fail only one connection,
+      // which the peer retries.
       transport.#server.on('error', reject).listen({ host, port }, resolve)
     })
     return transport
@@ -158,7 +176,7 @@ export class PeerTransport {
     return { clusterId: this.clusterId, id, run, lowest: this.#protocol }
   }
 
-  /** That of the cluster. Nodes that do not speak it are refused, and lose their connections. */
+  /** Raises the cluster's protocol. Peers that do not support it are disconnected, and their handshakes rejected. */
   set protocol(protocol: number) {
     if (protocol <= this.#protocol) return
     this.#protocol = protocol
@@ -166,7 +184,7 @@ export class PeerTransport {
       if (link !== undefined && link.highest < protocol) link.close()
   }
 
-  /** The highest protocol that a connected node speaks. */
+  /** Returns the highest protocol that a peer supports, or `undefined` if it is not connected. */
   highestProtocolOf(id: NodeId): number | undefined {
     return this.#peers.get(id)?.link?.highest
   }
@@ -188,13 +206,13 @@ export class PeerTransport {
     return this.#peers.get(id)?.link !== undefined
   }
 
-  /** See `NodeSink.isReceiving`. */
+  /** Whether bytes have arrived from the peer within `quietMs`, even if they do not form a complete frame yet. */
   isReceiving(from: NodeId): boolean {
     const link = this.#peers.get(from)?.link
     return link !== undefined && performance.now() - link.receivedAtMs < quietMs
   }
 
-  /** While this is true, messages for the node should wait. */
+  /** Whether the send buffer for the node is full. While it is, the caller should hold messages back. */
   isFull(to: NodeId): boolean {
     const peer = this.#peers.get(to)
     return peer !== undefined && this.#unsentBytes(peer) >= this.#options.peerBytesMax
@@ -205,12 +223,18 @@ export class PeerTransport {
     return link?.unsentBytes ?? waitingBytes
   }
 
-  /** Sends it as soon as there is a connection. If there is none soon, the sink hears `disconnected`. */
+  /**
+   * Sends a frame, dialling first if necessary. If the dial fails, the frame is dropped and the sink gets
+   * `disconnected`.
+   */
   send(to: NodeId, frame: Uint8Array): void {
     this.#send(this.#peerOf(to, false), frame)
   }
 
-  /** Sends it on the second connection, so that other frames do not wait behind it. It may be lost without notice. */
+  /**
+   * Sends a frame on the bulk connection, so that other frames do not queue behind it. The frame may be dropped
+   * silently.
+   */
   sendBulk(to: NodeId, frame: Uint8Array): void {
     const peer = this.#peerOf(to, true)
     if (this.#unsentBytes(peer) < bulkBytesMax) this.#send(peer, frame)
@@ -255,9 +279,9 @@ export class PeerTransport {
     peer.waitingBytes = 0
   }
 
-  // Calling
+  // Outgoing connections
 
-  /** Connects to the node at this address, whichever one `addressOf` has. */
+  /** Dials the node at this address instead of the one from `addressOf`, unless it is already connected. */
   dialAt(id: NodeId, address: Address): void {
     const peer = this.#peerOf(id, false)
     if (peer.link !== undefined || this.#isClosed) return
@@ -290,7 +314,7 @@ export class PeerTransport {
       this.#onConnected(socket, { ...hello, purpose })
       return
     } catch (error) {
-      // The other node is calling this one.
+      // The verdict `connected` is not a failure: the peer is dialling this node, or is already connected.
       isPeerDialing = error instanceof HandshakeError && error.verdict === 'connected'
       if (!isPeerDialing) this.#onDialFailed(peer, error as NodeJS.ErrnoException)
       const other = error instanceof HandshakeError && error.verdict === undefined ? error.hello : undefined
@@ -304,7 +328,7 @@ export class PeerTransport {
     if (peer.link !== undefined || peer.waiting.length === 0) return
     if (isPeerDialing) this.#dialSoon(peer)
     else {
-      // While it was full, the caller has kept frames, which will be sent later.
+      // If the queue was full, the caller has held frames back and will send them later, so they may still arrive.
       const wasSent = peer.waitingBytes >= this.#options.peerBytesMax
       this.#dropQueued(peer)
       if (!isBulk) this.#options.sink.disconnected(id, wasSent)
@@ -319,7 +343,7 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  /** Those that count now, and for this caller. */
+  /** Returns the credentials that are currently valid: for this `caller`, or else for an outgoing connection. */
   #credentials(caller?: Hello): PeerCredential[] {
     const wasMember = this.#options.clusterId !== undefined && this.#options.protocol !== undefined
     const isAmongMembers = wasMember && (caller === undefined || caller.clusterId === this.clusterId)
@@ -329,7 +353,7 @@ export class PeerTransport {
     )
   }
 
-  /** Tries one credential after the other, as long as the node there refuses them. */
+  /** Connects and shakes hands, trying each credential in turn until the peer accepts one. */
   async #handshake<T>(address: Address, handshake: Handshake<T>): Promise<[Socket, T]> {
     let refusal: unknown
     for (const credential of this.#credentials())
@@ -361,14 +385,17 @@ export class PeerTransport {
     }
   }
 
-  /** Who is at this address, and in which cluster. A node that joins has to ask. */
+  /** Runs an identity check, and returns the hello of the node at this address, with its node id and cluster id. */
   async identify(address: Address): Promise<Hello> {
     const [socket, hello] = await this.#handshake(address, (each, own) => initiateHandshake(each, own, 'question'))
     socket.destroy()
     return hello
   }
 
-  /** Exchanges cards with the node at this address. `misses`: see `MemberNodeInfo`. */
+  /**
+   * Exchanges node info with the node at this address. `misses` is the member that this node expects there (see
+   * `MemberNodeInfo`).
+   */
   async exchangeNodeInfo(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<PeerInfo> {
     const cluster = ofAnyCluster && { clusterId: undefined }
     const nodeInfo = { ...this.#nodeInfo, ...(misses !== undefined && { misses }) }
@@ -379,7 +406,7 @@ export class PeerTransport {
     return peerInfo
   }
 
-  // Being called
+  // Incoming connections
 
   async #onConnection(socket: Socket): Promise<void> {
     this.#track(socket)
@@ -441,7 +468,10 @@ export class PeerTransport {
     return socket
   }
 
-  /** `opening` resolves to the socket itself, or to one with TLS on top of it. */
+  /**
+   * Opens a connection and runs a handshake within `handshakeTimeoutMs`. `opening` resolves to `socket` itself, or to a
+   * TLS socket on top of it.
+   */
   async #withTimeout<T>(
     socket: Socket,
     opening: Promise<Socket>,
@@ -457,7 +487,7 @@ export class PeerTransport {
       opened = await opening
       return [opened, await handshake(opened)]
     } catch (error) {
-      // What was written last says why.
+      // Flush before closing, because the last bytes written give the peer the reason for the failure.
       opened.destroySoon()
       throw isLate && error instanceof PeerTlsError ? new HandshakeError(noAnswerMessage) : error
     } finally {
@@ -481,7 +511,7 @@ export class PeerTransport {
         if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return
         peer.link = undefined
-        // To know soon whether the process has ended.
+        // Redial, to find out quickly whether the peer's process has exited.
         if (!isBulk && this.#options.addressOf(id) !== undefined) this.#dialSoon(peer)
       },
     })
@@ -498,14 +528,14 @@ export class PeerTransport {
     else for (const frame of waiting) link.send(frame)
   }
 
-  /** Also drops the frames that wait for a connection. */
+  /** Closes both connections to the node, and drops the frames that are queued for it. */
   disconnect(id: NodeId): void {
     for (const peer of [this.#peers.get(id), this.#bulkPeers.get(id)]) {
       if (peer === undefined) continue
       const hasDropped = peer.waiting.length > 0 && !peer.isBulk
       this.#dropQueued(peer)
       peer.link?.close()
-      // Not from within the caller.
+      // Defer the callback, so that it does not re-enter the caller.
       if (hasDropped) queueMicrotask(() => this.#options.sink.disconnected(id, true))
     }
   }
@@ -513,7 +543,7 @@ export class PeerTransport {
   async close(): Promise<void> {
     this.#isClosed = true
     for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#dropQueued(peer)
-    // Without an error, a call that waits for its connection would wait until its time is over.
+    // Destroy the sockets with an error. Otherwise a pending dial would wait for its timeout.
     for (const socket of this.#sockets) socket.destroy(new Error('this node stops'))
     await new Promise((resolve) => this.#server.close(resolve))
   }

@@ -7,7 +7,7 @@ import type { PeerTransport } from './peer-transport.js'
 
 const wipeAdvice = 'start it with an empty data directory and --join'
 
-/** Why a data directory is of no use any more, and what to do. */
+/** Error messages that say why a data directory has become unusable, and what to do. */
 export const haltMessages = {
   supplanted: `another process has taken the place of this node: ${wipeAdvice}`,
   removed: `the cluster has removed this node: ${wipeAdvice}`,
@@ -16,19 +16,26 @@ export const haltMessages = {
 
 export interface RestartedMember {
   readonly id: NodeId
-  /** The stored one. */
+  /** The topology on the member's disk. */
   readonly topology: Topology | undefined
   readonly join: readonly Address[]
   readonly transport: PeerTransport
   readonly givenUp: GivenUpNodes
 }
 
-/** Before a member that starts again serves anything. @throws RangeError if it must not */
+/**
+ * Checks that a restarted member may serve.
+ *
+ * @throws RangeError if the member was removed or given up, or if another process is already running as this node.
+ */
 export async function checkRestart(member: RestartedMember): Promise<void> {
   await Promise.all([refuseCopy(member), refuseIfGivenUp(member)])
 }
 
-/** The node from which this data directory was copied may still run where the others reach this node. */
+/**
+ * Throws if the member was removed, or if this data directory is a copy whose original node still runs at the member's
+ * address.
+ */
 async function refuseCopy({ id, topology, transport }: RestartedMember): Promise<void> {
   const { address, state } = topology?.members.findLast((each) => each.id === id) ?? {}
   if (state === 'removed') throw new RangeError(haltMessages.removed)
@@ -44,7 +51,10 @@ async function refuseCopy({ id, topology, transport }: RestartedMember): Promise
   }
 }
 
-/** Nodes that were given up together may be a majority of their old cluster. */
+/**
+ * Asks the other members whether this node was given up, and throws if so. Nodes that were given up together could
+ * otherwise form a majority of their old cluster.
+ */
 async function refuseIfGivenUp({ id: self, topology, join, transport, givenUp }: RestartedMember): Promise<void> {
   const others = (topology?.members ?? [])
     .filter(({ id, state }) => id !== self && state !== 'removed' && !givenUp.has(id))

@@ -14,86 +14,196 @@ import type { PeerSecret } from './peer-tls.js'
 import type { PeerTransportOptions } from './peer-transport.js'
 import type { StrangerMark } from './stranger-watch.js'
 
+/** Options of `RunningNode.open`. */
 export interface RunningNodeOptions {
-  /** For the node's own state and its journals. */
+  /** Directory for the node's own state, its multi-master buckets and its replication journal. */
   readonly directory: string
-  /** Opens the store for the records of the strong partitions. It must be ordered. */
+  /**
+   * Opens the store for the records of the strong partitions, and must pass the given options on to `openStore`. The
+   * store must keep its keys in order (LSM).
+   */
   readonly openRecords: StrongDiskDeps['openRecords']
-  /** Of that store. Absent: a member whose own state is damaged cannot move its files aside, and does not start. */
+  /**
+   * Directory of the store that `openRecords` opens. A member whose own state is corrupt moves its files to
+   * `lost/member` in this directory, and rejoins. If absent, such a member fails to start.
+   */
   readonly recordsDirectory?: string
-  /** For the store with the node's own state and the multi-master buckets. `onEvent` and `encryption` are also for the journals. */
+  /**
+   * Engine options for the store that holds the node's own state and the multi-master buckets. `onEvent` and
+   * `encryption` also apply to the journal.
+   */
   readonly stateOptions?: OpenOptions
-  /** All nodes of a cluster have the same one. */
+  /**
+   * The shared secret with which the nodes authenticate each other. All nodes of a cluster need the same one. A string
+   * is used without TLS.
+   */
   readonly secret: PeerSecret
+  /** The address on which to listen for other nodes. Port 0 picks a free port. */
   readonly listen: Address
-  /** Where other nodes reach this one. Absent, or port 0: where it listens. */
+  /**
+   * The address at which other nodes reach this one. Port 0 stands for the port on which the node listens.
+   *
+   * @default listen
+   */
   readonly advertise?: Address
   /**
-   * Nodes of a cluster. A node without records joins it, or founds it with them if all are new and it is one of them. A
-   * member looks there for the others.
+   * Peer addresses of the cluster's nodes. An empty node joins their cluster, or founds it with them if all are new and
+   * the list includes this node. A member uses the list to rediscover its peers. With an empty list, a new node starts
+   * standalone.
    */
   readonly join: readonly Address[]
-  /** Why a node that is alone and has this catalog must not become a cluster. */
+  /**
+   * Returns the reason why a standalone node with this catalog must not become a cluster, or `undefined` if it may. If
+   * absent, it always may.
+   */
   readonly staysAlone?: (catalog: Catalog | undefined) => string | undefined
-  /** Ends the waits of `open`, which then rejects with its reason. */
+  /** Aborts the waiting in `open`, which then rejects with the signal's reason. It also ends `catchUp`. */
   readonly signal?: AbortSignal | undefined
-  /** Absent: the node never takes itself for a stranger. */
+  /**
+   * Persistent flag that the node sets if it finds itself at the address of another cluster's member. If absent, the
+   * node never considers itself such a stranger.
+   */
   readonly stranger?: StrangerMark | undefined
-  /** A node without data waits until `foundTogether` is called with it and others. */
+  /**
+   * Whether an empty node opens without a cluster, and waits for its `founder` to be passed to `foundTogether`.
+   *
+   * @default false
+   */
   readonly isFounder?: boolean
-  /** For a node that has no id yet. It decides which partitions the node gets. Absent: a random one. */
+  /**
+   * Node id, as 16 hex digits, for a node that has none yet. The id influences which partitions the node gets. If
+   * absent, a random id is generated.
+   */
   readonly newId?: NodeId | undefined
-  /** Keeps the topology. Absent: the nodes do that themselves. */
+  /** Stores the cluster's topology in etcd. If absent, the nodes store it themselves, by consensus. */
   readonly etcd?: EtcdOptions | undefined
+  /** Opens a socket to another node. If absent, the node uses a direct TCP connection. */
   readonly connect?: PeerTransportOptions['connect']
-  /** Absent: real time. The store of `openRecords` should have the same. */
+  /**
+   * Source of time, timers and randomness. The store from `openRecords` should use the same one. If absent, the node
+   * uses real time.
+   */
   readonly runtime?: Runtime | undefined
-  /** Milliseconds since 1970. Absent: those of `runtime`. */
+  /**
+   * Returns the wall clock time, in milliseconds since 1970.
+   *
+   * @default runtime.wallMs
+   */
   readonly clock?: () => number
-  /** If given, `clock` and the store of `openRecords` must read it. Absent: the node makes one from `clock`, for itself. */
+  /**
+   * The clock that is corrected against the other members' clocks. If it is given, `clock` and the store from
+   * `openRecords` must read their time from it. If absent, the node creates a private one from `clock`.
+   */
   readonly clusterClock?: ClusterClock
-  /** See `HealthOptions`. */
+  /**
+   * Whether repeated crashes leave the node fit to lead. Meant for test clusters, whose nodes are killed on purpose.
+   *
+   * @default false
+   */
   readonly ignoresCrashes?: boolean
-  /** A node never starts in, or joins, a cluster with another number. */
+  /**
+   * Number of partitions, a power of two. It cannot change after the cluster is created, and a node refuses to start in
+   * or join a cluster with a different number.
+   */
   readonly partitions: number
-  /** The replication factor of a cluster that this node founds: 1, 3 or 5. Default 3. An existing cluster keeps its own. */
+  /**
+   * The replication factor of a cluster that this node founds: 1, 3 or 5. An existing cluster keeps its own.
+   *
+   * @default 3
+   */
   readonly replicas?: number | undefined
-  /** Nodes with protocol 5, which cannot tell their number of partitions, are refused. */
+  /**
+   * Whether to reject nodes that support only protocol 5, which cannot report their number of partitions and assume
+   * 1,024.
+   *
+   * @default false
+   */
   readonly needsHighestProtocol?: boolean | undefined
-  /** Names of the machine and of its place: two owners of a partition should differ in them. */
+  /** Name of the node's machine. The replicas of a partition are placed on different hosts where possible. */
   readonly host: string
+  /**
+   * Name of the node's failure zone, such as a rack or data centre. The replicas of a partition are spread over zones
+   * where possible.
+   */
   readonly zone: string
-  /** Acknowledged writes survive the end of the machine. */
+  /**
+   * Whether replicas fsync a write to a strong partition before acknowledging it, so that it survives a power loss.
+   * Otherwise, an acknowledged write survives process crashes, but can be lost if its replicas lose power.
+   */
   readonly isDurable: boolean
-  /** The longest value that clients may write while the node is alone. */
+  /**
+   * The longest value that clients may write while the node is standalone, in bytes. The node does not enforce it. If
+   * it permits records over the cluster's limit of about 12 MiB, the store is searched for them again before the first
+   * peer joins. If absent, that second search is skipped.
+   */
   readonly valueBytesMax?: number
-  /** A limit for copies: see `PaceConfig`. Without it, only `moveLatencyMs` limits them. */
+  /**
+   * Rate limit for copying partitions between nodes, in bytes per second. Re-replication after a member is marked out
+   * may reach four times this rate. If absent, copying has a base rate of 16 MiB per second, and only `moveLatencyMs`
+   * limits it.
+   */
   readonly passBytesPerSecond?: number
+  /**
+   * Latency that copying partitions may add to the mean heartbeat round trip, in milliseconds. Copying slows down when
+   * it adds more. The target shrinks under heavy load.
+   *
+   * @default 20
+   */
   readonly moveLatencyMs?: number | undefined
-  /** Maximum disk space for the entries that absent replicas lack. */
+  /**
+   * Maximum disk space, in bytes, for the journal entries that are kept so that absent replicas can catch up without a
+   * snapshot.
+   *
+   * @default 16 GiB
+   */
   readonly backlogBytesMax?: number | undefined
-  /** Settings of multi-master buckets. */
+  /** Overrides for the settings of multi-master buckets, repair and re-replication. */
   readonly nodeConfig?: Partial<NodeConfig>
+  /**
+   * Executes a command on the leader of its partition, and returns the reply. It must be synchronous, use only keys of
+   * that partition, and not throw. Its writes commit atomically.
+   */
   readonly run: RunCommand
+  /**
+   * Receives forwarded commands just before they run, so that their keys can be prefetched. It affects only
+   * performance.
+   */
   readonly prefetch?: PrefetchCommands
+  /**
+   * Fast path of `run` for commands that other nodes have forwarded, which avoids copying them. If it is absent or
+   * returns `undefined`, `run` executes the command.
+   */
   readonly runInPlace?: RunInPlace
+  /**
+   * Executes large commands off the event loop. If absent, a command whose writes, request or reply exceed 12 MiB has
+   * the outcome `too long`.
+   */
   readonly largeRunner?: LargeRunner
+  /** Compiles the pattern of a listing's filter into a key matcher. */
   readonly compilePattern?: CompilePattern
-  /** Answers what another node has asked this one with `ask`. */
+  /**
+   * Handles a request that another node has sent with `ask`, and returns the response. If absent, the response is
+   * empty.
+   */
   readonly tell?: (request: Uint8Array) => Uint8Array
+  /** Callbacks for the node's log events and fatal errors. */
   readonly sink: RunningNodeSink
 }
 
+/** Callbacks through which a `RunningNode` reports to its process. */
 export interface RunningNodeSink {
+  /** Receives a log event, such as `peer-not-reached`, with its details. */
   event(name: string, details: Readonly<Record<string, string | number>>): void
-  /** An event of the store with the node's own state and the multi-master buckets. */
+  /** Receives the engine events of the store that holds the node's own state and the multi-master buckets. */
   stateEvent?(event: StoreEvent): void
-  /** What `open` waits for now. There are no addresses before the first colon. */
+  /** Reports what `open` is currently waiting for. The text before the first colon contains no addresses. */
   waits?(reason: string): void
-  /** See `CoordinatedNodeSink.adopted`. */
+  /** Called with each topology that the node adopts, in epoch order. The first call may come before `open` resolves. */
   adopted?(topology: Topology): void
-  /** This node can take no more writes, and its process must end. */
+  /** Reports a fatal error. The node can accept no more writes, and its process must exit. */
   failed(error: unknown): void
-  /** The cluster does not have this node any more, and its process should end. Absent: `failed`. */
+  /**
+   * Reports that the cluster has removed this node, so its process should exit. If absent, `failed` is called instead.
+   */
   removed?: (() => void) | undefined
 }

@@ -13,14 +13,14 @@ import { PeerTransport } from './peer-transport.js'
 import { RunningNode } from './running-node.js'
 
 const partitions = 16
-/** Long enough for a busy machine. */
+/** A timeout that is long enough for a busy machine. */
 const timeoutMs = 30_000
-/** The default of a server. */
+/** The server's default request timeout. */
 const requestTimeoutMs = 5000
 const directories: string[] = []
 const open: Client[] = []
 
-/** Adds one to the number at each of these keys. */
+/** Increments the number at each of these space-separated keys. */
 function increment(store: CommandStore, keys: Uint8Array): Uint8Array {
   const numbers = Buffer.from(keys)
     .toString()
@@ -149,13 +149,14 @@ test('two nodes join a third, and any of them runs commands on all keys', async 
   expect(replies.map(Number).sort((a, b) => a - b)).toEqual(
     Array.from({ length: 300 }, (_, i) => 1 + Math.floor(i / 10)),
   )
-  // Until the leaders have their places, the nodes spend their time on moves, and a new leader first waits for a lease.
+  // Wait until leadership is balanced. Until then the nodes are busy with moves, and each new leader first waits for a
+  // lease.
   const isSettled = ({ node }: Client) =>
     node.overview!.members.every(({ leads }) => leads >= 5) &&
     node.topology!.rows.every((configs) => configs.at(-1)!.settled)
   await vi.waitFor(() => expect(nodes.every(isSettled)).toBe(true), timeoutMs)
   using _clock = useCoreClock()
-  // Keys of several partitions rise together.
+  // Transactions increment keys of several partitions atomically.
   const all = await Promise.all(Array.from({ length: 60 }, (_, i) => nodes[i % 3]!.incrementAll(['x', 'y', 'z'])))
   expect(new Set(all)).toEqual(new Set(Array.from({ length: 60 }, (_, i) => `${i + 1} ${i + 1} ${i + 1}`)))
 })
@@ -186,7 +187,7 @@ test('a node that starts again has caught up when it has the writes that it miss
   await (await Client.start(data, [], port)).node.catchUp(Number.POSITIVE_INFINITY)
 })
 
-/** Changes what a node that does not run knows of itself. */
+/** Edits the state store of a stopped node. */
 async function changeState(data: string, change: (state: EngineReplicaStore) => void): Promise<void> {
   const engine = await openStore(join(data, 'cluster/node'), { ...replicaEngineOptions, isMember: true })
   change(new EngineReplicaStore(engine, { onDurable: () => {}, onSyncFailed: () => {} }))
@@ -198,7 +199,7 @@ test('a node that was killed while it joined goes on joining', async () => {
   const data = directory()
   const second = await Client.start(data, [first])
   await second.node.close()
-  // The number of the member is stored last.
+  // Simulate a kill during the join by clearing the member number, which is stored last.
   await changeState(data, (state) => storeIdentity(state, { ...storedIdentity(state)!, member: 0, incarnation: 0 }))
   const again = await Client.start(data, [first])
   expect(await again.increment('key')).toBe('1')
@@ -249,7 +250,7 @@ test('a node whose place another process has taken ends, and does not start agai
   expect(await second.increment('key')).toBe('1')
   await first.node.close()
   cpSync(data, copy, { recursive: true })
-  // The copy has been started more often, while nobody could reach the other one.
+  // Give the copy a higher boot number, as if it had been restarted while the original was unreachable.
   await changeState(copy, incrementBoot)
   const newer = await Client.start(copy, [])
   expect(await newer.increment('key')).toBe('2')

@@ -49,7 +49,7 @@ import type { RunningNodeOptions } from './running-node-options.js'
 import { StallTracker } from './stall-tracker.js'
 
 const earlyFramesMax = 16
-/** How often a node that opens looks whether it is a member. */
+/** Polling interval of the waits in `open`, `catchUp` and `handOver`. */
 const pollMs = 20
 
 const never = Number.POSITIVE_INFINITY
@@ -62,27 +62,31 @@ const noMemberMessage =
   `join it. Otherwise it gets its records from the others, because ${hasRecordsMessage}`
 
 /**
- * A node of a cluster in this process: gives a `CoordinatedNode` its disk, network, clock and timers.
+ * A cluster node in this process. It owns the node's stores, peer connections, clock and timers, and drives the
+ * replication protocols with them. Start one with `RunningNode.open`, and run commands with `submit` or `transact`.
  *
- * The first node of a cluster is alone until another one wants to join. So long it writes no journals, and programs use
- * `records` directly. Then its records become those of the strong partitions, and only `submit` may change them.
+ * The first node of a cluster is standalone (`isAlone`) until another node joins it. Meanwhile it writes no journal,
+ * and the program uses `records` directly. Afterwards those records belong to the strong partitions, and only commands
+ * may change them.
  */
 export class RunningNode extends NodeRequests {
   declare readonly clusterClock: ClusterClock
-  /** To all other nodes. */
+  /** Number of frames sent to other nodes, excluding bulk transfers. */
   framesSent = 0
-  /** The same in bytes, with the copies of partitions. */
+  /** Number of bytes sent to other nodes, including bulk transfers of partitions. */
   bytesSent = 0
+  /** The queue for this process's requests to multi-master buckets. */
   readonly requests: MultiMasterRequests = new MultiMasterRequests(() => this.wake())
+  /** Raises the on-disk format of the node's stores when the cluster's protocol is raised. */
   readonly formats: FormatGate = new FormatGate(
     (reason) => this.#options.sink.event('format-not-raised', { reason }),
     this.runtime,
   )
-  /** `undefined` while this node is alone. */
+  /** The nodes that an operator has given up, or `undefined` while this node is standalone. */
   givenUp: GivenUpNodes | undefined
-  /** `undefined` while this node is alone. */
+  /** Verification and healing of the node's files, or `undefined` while this node is standalone. */
   files: MemberFiles | undefined
-  /** `undefined` while this node is alone. */
+  /** The cluster's change history, or `undefined` while this node is standalone. */
   history: ClusterHistory | undefined
   readonly #options: RunningNodeOptions
   readonly #stores: NodeStores
@@ -97,26 +101,38 @@ export class RunningNode extends NodeRequests {
   #id: NodeId = randomId()
   #transport!: PeerTransport
   readonly #finder: ClusterFinder
-  /** The topology at the start. */
+  /** The topology that was on disk at startup. */
   #stored: Topology | undefined
   #cachedLongRecordCheck: LongRecordCheck | undefined
   #etcd: EtcdClient | undefined
   #onRecord: RecordListener | undefined
   #clientAddresses: ClientAddresses | undefined
   #isStandalone = false
-  /** It was a member before this start. */
+  /** Whether the node was already a member before this start. */
   #hasRestarted = false
-  /** It has started with `--join`, and is no member yet. */
+  /** Whether the node started with `--join` and is not a member yet. */
   #isBootstrapping = false
   #leavingStandalone: Promise<void> | undefined
   #earlyFrames: [from: NodeId, frame: Uint8Array][] = []
-  /** Where the node looks for members before it is one. */
+  /** The members to contact while this node is joining. */
   #seeds = new Map<NodeId, Address>()
   #replaces: MemberNumber | undefined
   #stopClockPolling: (() => void) | undefined
   readonly #stalls = new StallTracker()
 
-  /** Resolves when the node is alone, or a member of a cluster. */
+  /**
+   * Starts a node. Resolves when it is running standalone, or has founded, joined or reopened its cluster. Founding and
+   * joining wait for the other nodes until `signal` is aborted. With `isFounder`, an empty node resolves without a
+   * cluster.
+   *
+   * @throws RangeError if `replicas` is not 1, 3 or 5, if `partitions` or `etcd` do not match the cluster, or if a new
+   * node cannot reach its etcd.
+   * @throws RangeError if the node cannot join, for example because it already has records or users.
+   * @throws RangeError if the cluster has removed or given up this node, or another process is running as this node.
+   * @throws Error with the code `CASKADE_CORRUPTION` if the node's own state is corrupt, and the node knows no other
+   * member or has no `recordsDirectory`.
+   * @throws Error with a system code, such as `EADDRINUSE`, if the node cannot listen on its address.
+   */
   static async open(options: RunningNodeOptions): Promise<RunningNode> {
     const refusal = replicationFactorRefusal(firstSettings(options.replicas).replicas)
     if (refusal !== undefined) throw new RangeError(refusal)
@@ -160,47 +176,63 @@ export class RunningNode extends NodeRequests {
     })
   }
 
-  /** No other node has wanted to join yet. Changes between two turns of the event loop. */
+  /**
+   * Whether the node is standalone, so that it has no cluster yet and `records` can be used directly. The value changes
+   * only asynchronously, between event loop turns.
+   */
   get isAlone(): boolean {
     return this.#isStandalone
   }
 
-  /** The settings of its cluster. A node that is alone has those with which it would begin one. */
+  /**
+   * The cluster's settings, such as the replication factor. A standalone node returns those that its cluster would
+   * start with.
+   */
   get settings(): Settings {
     return this.topology?.settings ?? firstSettings(this.#options.replicas)
   }
 
-  /** The records of the strong partitions that this node has. */
+  /**
+   * The store with this node's records of the strong partitions. Write to it directly only while the node is
+   * standalone.
+   */
   get records(): Store {
     return this.#stores.records!
   }
 
-  /** Has the records of the multi-master buckets. Only for reading. */
+  /**
+   * The store with this node's records of multi-master buckets, or `undefined` while the node is standalone. Use it
+   * only for reading.
+   */
   get replicaStore(): ReplicaStore | undefined {
     return this.#stores.state
   }
 
-  /** Afterwards all that `replicaStore` has is on disk, whatever the durability is. */
+  /** Fsyncs all writes in `replicaStore`, regardless of the durability setting. */
   async syncState(): Promise<void> {
     await this.#stores.stateStore?.sync()
   }
 
-  /** `undefined` until this node is a member. */
+  /** Status of the multi-master repair, or `undefined` until this node is a member. */
   get repairState(): MultiMasterNode['repairState'] | undefined {
     return this.core?.node?.repairState
   }
 
-  /** Hears of each write to `records` while this node is not alone. */
+  /** Sets the listener for each write to `records`. It is not called while the node is standalone. */
   set onRecord(listener: RecordListener | undefined) {
     this.#onRecord = listener
     if (this.#stores.disk !== undefined) this.#stores.disk.store.onRecord = listener
   }
 
+  /** Why this node cannot join its cluster, such as a different etcd. `undefined` if no such reason is known. */
   get joinRefusal(): string | undefined {
     return this.core?.joinRefusal ?? (this.topology === undefined ? this.#finder.refusal : undefined)
   }
 
-  /** `undefined` until this node takes part in the partitions. */
+  /**
+   * The cluster's members, their state, and how many may fail. `undefined` until this node participates in the strong
+   * partitions.
+   */
   get overview(): ClusterOverview | undefined {
     return this.core?.overview
   }
@@ -210,35 +242,45 @@ export class RunningNode extends NodeRequests {
     return this.core?.brokenLinks ?? []
   }
 
-  /** Why this node is unfit. Empty if it is fit, and also if no other member is: probes must not take all nodes out. */
+  /**
+   * Why this node is unfit to lead. Empty if it is fit, and also if no other member is fit, so that readiness probes
+   * never take all nodes out of service.
+   */
   get unfitReasons(): readonly string[] {
     const health = this.core?.health
     return health?.hasFitPeer === true ? health.reasonsOf(this.member) : []
   }
 
-  /** How far the machine's clock is ahead of most others. Negative: behind. */
+  /** How far the system clock is ahead of most other members' clocks, in milliseconds. Negative if it is behind. */
   get clockOffsetMs(): number {
     return this.core?.health?.clocks.offsetMs ?? 0
   }
 
-  /** Where other nodes reach this one. */
+  /** The address at which other nodes reach this one, as `HOST:PORT`. */
   get address(): string {
     const { listen, advertise } = this.#options
     return addressText({ host: (advertise ?? listen).host, port: advertise?.port || this.port })
   }
 
-  /** See `CoordinatedNode.clientAddresses`. */
+  /**
+   * Publishes the addresses at which clients reach this node. They are stored in the topology, so all nodes know them
+   * even while this one is down.
+   */
   set clientAddresses(addresses: ClientAddresses) {
     this.#clientAddresses = addresses
     if (this.core !== undefined) this.core.clientAddresses = addresses
     this.wake()
   }
 
+  /** The port on which this node listens for other nodes. */
   get port(): number {
     return this.#transport.port
   }
 
-  /** See `StallTracker`. */
+  /**
+   * Returns the longest recent event loop stall, in milliseconds, which estimates how long requests may have waited in
+   * the kernel. `nowMs` is the current monotonic time.
+   */
   heldUpMs(nowMs: number): number {
     return this.#stalls.stallMs(nowMs)
   }
@@ -284,7 +326,10 @@ export class RunningNode extends NodeRequests {
     }
   }
 
-  /** Founds or joins the cluster of `--join`. `isNew`: it has not begun that before. */
+  /**
+   * Founds or joins the cluster at the `--join` addresses. `isNew` is false if the node is resuming an interrupted
+   * join.
+   */
   async #bootstrap(isNew: boolean): Promise<void> {
     const { join: members, openRecords, stranger, signal, sink } = this.#options
     if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
@@ -315,8 +360,9 @@ export class RunningNode extends NodeRequests {
     }
     await this.#openDisk()
     await this.#startMember(step.do === 'found' ? foundedTopology(step.founding) : undefined)
-    // Other founders follow one that says that it is a member. By then that must be on its disk. Clients need `strong` too:
-    // without it, the node would send their messages and questions to no other.
+    // Wait until the strong partitions are running. Other founders follow a node that reports itself as a member, so
+    // the membership must be on disk first. Clients need `strong` too: without it, their messages and requests would
+    // reach no other node.
     while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
@@ -335,7 +381,7 @@ export class RunningNode extends NodeRequests {
     return { id: this.#id, host, zone, address: this.address }
   }
 
-  /** See `isFounder`. */
+  /** The handle to pass to `foundTogether`, for a node that was opened with `isFounder`. */
   get founder(): Founder {
     return {
       self: this.#self,
@@ -408,7 +454,7 @@ export class RunningNode extends NodeRequests {
   }
 
   async #startMember(first?: Topology): Promise<void> {
-    // A node that is alone starts without these, which are most modules of this package.
+    // Import lazily, so that a standalone node starts without loading most of this package.
     const { CoordinatedNode, defaultCoordinatedNodeConfig } = await import('../node/coordinated-node.js')
     const { createTopology } = await import('../coordination/create-topology.js')
     if (this.#stores.state === undefined) await this.#openState()
@@ -418,9 +464,11 @@ export class RunningNode extends NodeRequests {
     const transport = this.#transport
     const { storage, store } = this.#stores.disk!
     const labels = this.#self
-    // A node of the release before may be the first that joins.
+    // The first joining node may run the previous release, so a new cluster starts with a protocol that the joining
+    // node supports.
     const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // A catalog, collections, timelines, eviction and a replication factor each need a protocol, so a node without it is refused then.
+    // A catalog, collections, timelines, eviction and a non-default replication factor each set a minimum protocol. A
+    // joining node that does not support that protocol is rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
@@ -529,19 +577,29 @@ export class RunningNode extends NodeRequests {
     this.wake()
   }
 
-  /** See `staysAlone` of the options. */
+  /**
+   * Why this standalone node must not become a cluster, as returned by the `staysAlone` option. `undefined` if it may,
+   * or if it is not standalone.
+   */
   get aloneReason(): string | undefined {
     return this.#isStandalone ? this.#options.staysAlone?.(this.records.catalog?.value) : undefined
   }
 
-  /** See `EngineStrongStore.onCollection`. It has an effect only in a cluster. */
+  /**
+   * Sets the listener for the key of each collection that is written, except for deletions. Setting it has no effect
+   * while the node is standalone.
+   */
   set onCollection(listener: KeyListener | undefined) {
     if (this.#stores.disk !== undefined) this.#stores.disk.store.onCollection = listener
   }
 
-  /** A node that is alone becomes a cluster of one node, which has a topology. It stays alone if its disk refuses that. */
+  /**
+   * Turns a standalone node into a one-member cluster with a topology. The node stays standalone if it has an
+   * `aloneReason`, or if a disk write fails, which is reported as the event `cluster-not-begun`. Check `isAlone`
+   * afterwards.
+   */
   async beginCluster(): Promise<void> {
-    // Clients wait while the node changes, but need not wait for its modules.
+    // Load the modules first, because clients are blocked during the transition.
     await import('../node/coordinated-node.js')
     if (this.#isStandalone && !this.isClosed && this.aloneReason === undefined) this.#leaveStandalone()
     await this.#leavingStandalone
@@ -551,7 +609,7 @@ export class RunningNode extends NodeRequests {
     this.#isStandalone = false
     const count = this.#stores.opened.length
     this.#leavingStandalone = this.#beginJournals().catch(async (error: unknown) => {
-      // The records are as before.
+      // Roll back to standalone. The records are unchanged.
       this.#options.sink.event('cluster-not-begun', { reason: String(error) })
       this.#stores.disk = undefined
       this.#stores.state = undefined
@@ -567,17 +625,18 @@ export class RunningNode extends NodeRequests {
   }
 
   async #beginJournals(): Promise<void> {
-    // Clients wait now. Until now they could write what the search before has not seen.
+    // Clients are blocked from here on. Check for oversized records again, because clients may have written some since
+    // the last search.
     const isJoined = this.#seeds.size === 0 && this.#earlyFrames.length > 0
     if (isJoined && (this.#options.valueBytesMax ?? 0) + keyBytesMax > clusterRecordBytesMax) {
       const refusal = await this.#longRecordCheck.check()
       if (refusal !== undefined) throw new RangeError(refusal)
     }
-    // Of an attempt that has failed. Without an identity, nobody has used them.
+    // Remove the journal of any earlier failed attempt. It was never used, because the node had no identity yet.
     await rm(join(this.#options.directory, 'journal'), { recursive: true, force: true })
     await this.#openDisk(true)
     await this.#startMember()
-    // The store must now be closed before the journals, which its last flush needs.
+    // Move the record store to the end of the list, so that it closes before the journal, which its last flush needs.
     const { opened } = this.#stores
     opened.push(...opened.splice(opened.indexOf(this.records), 1))
   }
@@ -585,8 +644,13 @@ export class RunningNode extends NodeRequests {
   // Members
 
   /**
-   * A node that is alone and was never written to begins to join the cluster of these members. It is one of them when it has
-   * a `topology`. @throws RangeError if it cannot
+   * Makes a standalone node that was never written to join the cluster of these members, optionally replacing the
+   * member `replaces`. Resolves when the join has started. The node is a member once it has a `topology`, and
+   * `joinRefusal` reports if it cannot become one.
+   *
+   * @throws RangeError if this node is already in a cluster, or has records or users.
+   * @throws RangeError if no member responds, the number of partitions differs, or the contacted node cannot accept
+   * joins.
    */
   async join(members: readonly Address[], replaces?: MemberNumber): Promise<void> {
     const { clusterId, seeds } = await findSeed(this.#transport, this.#id, members, this.#options.partitions)
@@ -601,7 +665,10 @@ export class RunningNode extends NodeRequests {
     this.#leaveStandalone()
   }
 
-  /** After a restart: resolves when this node has what was written meanwhile, or leads a partition, or after this time. */
+  /**
+   * Waits until a restarted member has caught up with the writes that it missed, or leads a partition. Resolves after
+   * `timeoutMs` milliseconds at the latest, and immediately if the node has not restarted.
+   */
   async catchUp(timeoutMs: number): Promise<void> {
     const { signal } = this.#options
     await this.#until(
@@ -611,8 +678,9 @@ export class RunningNode extends NodeRequests {
   }
 
   /**
-   * Has other nodes lead what this one leads, as far as that is possible in this time: in its first half a few partitions at
-   * a time, then all others. For a node that is about to stop. `signal` ends the wait.
+   * Transfers leadership of this node's partitions to other replicas. Call it before `close`. During the first half of
+   * `timeoutMs` (milliseconds), it transfers a few partitions at a time, and then all the rest. Resolves when it is
+   * done, at the timeout, or when `signal` is aborted.
    */
   async handOver(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     for (const hasTime of [true, false])
@@ -642,7 +710,7 @@ export class RunningNode extends NodeRequests {
     this.submittedAt = undefined
     const reason = this.aloneReason
     if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
-    // Another node wants to join: nobody else sends anything to a node that is alone.
+    // Start a cluster, because a standalone node receives frames only from a node that wants to join.
     if (this.#isStandalone) void this.beginCluster()
     if (this.core !== undefined) this.core.receive(from, frame, this.now)
     else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, Buffer.from(frame)])
@@ -674,6 +742,10 @@ export class RunningNode extends NodeRequests {
 
   // Closing
 
+  /**
+   * Stops the node, and closes its connections and stores, including `records`. Call `handOver` first to avoid a
+   * failover.
+   */
   async close(): Promise<void> {
     if (this.isClosed) return
     await this.#leavingStandalone

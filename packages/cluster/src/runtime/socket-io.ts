@@ -2,18 +2,18 @@ import { writeSync } from 'node:fs'
 import type { Socket } from 'node:net'
 
 /*
- * Receiving and sending without the stream of a socket, which costs more than the system calls for small messages: see
- * docs/design.md#sockets-bypass-nodes-streams. Both use internal fields of Node. Where a version of Node lacks them,
- * the stream does the work.
+ * Socket reads and writes that bypass Node's streams, whose overhead exceeds that of the system calls for small
+ * messages. See docs/design.md#sockets-bypass-nodes-streams. Both directions use private Node fields, and fall back to
+ * the stream if a Node version does not have them.
  */
 
-/** Longest single read. */
+/** Maximum size of a single socket read, in bytes. */
 export const receiveBytes = 64 * 1024
 
 /**
- * Calls `onBytes(bytes, length)` with everything that arrives. The bytes are valid until it returns: all sockets read
- * into `shared`. Node does this only for sockets that connect (`onread`, nodejs/node#53792); here it is switched on for
- * an accepted one.
+ * Calls `onBytes(bytes, length)` with all data that arrives on the socket. All sockets read into `shared`, so the bytes
+ * are valid only until the callback returns. Node offers this only for outgoing sockets (`onread`, nodejs/node#53792),
+ * and this function enables it for accepted ones too.
  */
 export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buffer, length: number) => void): void {
   const inner = socket as unknown as Record<symbol, unknown> & {
@@ -24,7 +24,8 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
   const bufferField = named('kBuffer')
   const callbackField = named('kBufferCb')
   const handle = inner._handle
-  // Also for bytes that the stream has read before. It hands them over before the next read.
+  // The `data` listener is the fallback. It also receives bytes that the stream has already buffered, which are emitted
+  // before the next read.
   socket.on('data', (chunk: Buffer) => onBytes(chunk, chunk.length))
   if (bufferField === undefined || callbackField === undefined || typeof handle?.useUserBuffer !== 'function') return
   inner[bufferField] = shared
@@ -35,8 +36,8 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
 export const isTls = (socket: Socket): boolean => (socket as { encrypted?: boolean }).encrypted === true
 
 /**
- * The socket's file descriptor, or -1 if it has none: on Windows, or when it is closed. Do not keep it: another socket
- * may get the same number.
+ * Returns the socket's file descriptor, or -1 on Windows or if the socket is closed. Do not cache it, because another
+ * socket may reuse the number.
  */
 export function descriptorOf(socket: Socket): number {
   return (socket as unknown as { _handle?: { fd?: number } | null })._handle?.fd ?? -1
@@ -46,20 +47,23 @@ interface Queue {
   writeQueueSize?: number
 }
 
-/** Of the write that is under way, what the kernel has not taken yet. `writableLength` falls only when all of it is taken. */
+/**
+ * Returns how many bytes of the write in flight the kernel has not accepted yet. In contrast, `writableLength` drops
+ * only when the entire write is accepted.
+ */
 export function queuedBytes(socket: Socket): number {
   const handle = (socket as unknown as { _handle?: Queue & { _parent?: Queue } })._handle
-  // TLS hands its records to the handle of the TCP socket, some at a time.
+  // Add the queue of the underlying TCP handle, to which a TLS socket passes its records a few at a time.
   return (handle?.writeQueueSize ?? 0) + (handle?._parent?.writeQueueSize ?? 0)
 }
 
 /**
- * Writes `bytes[start, end)` to the kernel at once and returns how many bytes it took. Nothing may be queued on the
- * socket. Returns 0 if the socket has TLS or no descriptor, or the write fails; then use the socket's own `write`, which
- * reports the error.
+ * Writes `bytes[start, end)` directly to the socket's descriptor, and returns how many bytes the kernel accepted. No
+ * write may be queued on the socket. Returns 0 if the socket uses TLS, has no descriptor, or the write fails. In that
+ * case use the socket's own `write`, which reports any error.
  */
 export function sendNow(socket: Socket, bytes: Uint8Array, start: number, end: number): number {
-  // What is written to the descriptor of a TLS socket is not encrypted.
+  // Writing to the descriptor of a TLS socket would bypass the encryption.
   if (isTls(socket)) return 0
   const fd = descriptorOf(socket)
   if (fd < 0) return 0

@@ -1,11 +1,11 @@
-/** So that a long pause is soon forgotten. */
+/** Cap on the reported stall, so that a long pause decays quickly. */
 const stallMsMax = 2500
-/** In each millisecond, so much of a delay is forgotten. */
+/** Milliseconds by which the reported stall decays per elapsed millisecond. */
 const decayPerMs = 0.5
 
 /**
- * For how long requests may have waited in the kernel, because this process had no core, was paused, or was busy: the longest
- * recent delay of a turn.
+ * Tracks the longest recent delay of a turn. It estimates how long requests may have waited in the kernel while this
+ * process was starved of CPU, paused or busy.
  */
 export class StallTracker {
   #stallMs = 0
@@ -17,7 +17,7 @@ export class StallTracker {
     return Math.min(stallMsMax, Math.max(0, earlierMs, nowMs - this.#dueAtMs))
   }
 
-  /** A turn has begun at `nowMs`, and the next one should begin at `wakeAtMs`. */
+  /** Records that a turn began at `nowMs`, and that the next one is due at `wakeAtMs`. */
   recordTurn(nowMs: number, wakeAtMs: number): void {
     this.#stallMs = this.stallMs(nowMs)
     this.#turnAtMs = nowMs

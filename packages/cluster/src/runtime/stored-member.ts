@@ -5,7 +5,10 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 import { metaOf } from '../store/engine-replica-store.js'
 
-/** What the stopped node with this `directory` knew. `undefined`: it had not become a member. It changes no file. */
+/**
+ * Reads the member number and topology from the `directory` of a stopped node, without changing any file. Returns
+ * `undefined` if the node had not become a member.
+ */
 export async function readStoredMember(
   directory: string,
   encryption?: EncryptionOptions,

@@ -7,7 +7,7 @@ import { EngineStrongStore } from './engine-strong-store.js'
 import { endStoredTransactions } from './stored-transactions.js'
 
 const bytes = (text: string) => Buffer.from(text)
-/** In the year 2200. */
+/** An expiry time in the year 2200. */
 const expiresAt = 7_258_118_400_000
 
 test.each([
@@ -25,7 +25,7 @@ test.each([
     const list = new WriteListBuilder()
     list.put(bytes(key), 0, key.length, bytes('new'), 0, 3, expiresAt, valueTag.text)
     list.delete(bytes(deleted), 0, deleted.length)
-    // A lock names no pages.
+    // Also write a collection page, which locks never name.
     list.put(bytes(`page of ${key}`), 0, 9, bytes('new'), 0, 3, 0, valueTag.page)
     return list.copy()
   }
@@ -33,7 +33,7 @@ test.each([
   const lock = (...keys: string[]) => writeLock({ home, limitMs: 1, keys: keys.map(bytes) })
   for (const key of ['a', 'b', 'c', 'd', 'e']) store.putSync(bytes(key), bytes('old'))
   const [happened, unknown] = [attemptId(1, 1), attemptId(1, 2)]
-  // Partition 0 lacks the writes, and partition 1 has them. Since then, others have written there.
+  // Partition 0 has not applied the writes. Partition 1 has, and other commands have since overwritten them.
   const partitionWrites = [
     { partition: 0, writes: writes('a', 'b') },
     { partition: 1, writes: writes('c', 'd') },

@@ -7,18 +7,19 @@ import { WriteCursor } from '../strong/journal/write-list.js'
 import { hiddenKeys } from './engine-strong-store.js'
 
 /**
- * For a node that is alone with the records of a node of a cluster, such as a backup of it: ends the transactions of that
- * cluster as its leaders would have done, and removes their hidden records. Tokens stay: a node alone has them too.
+ * Resolves the unfinished transactions in a cluster member's records that are opened standalone, such as a backup. Each
+ * transaction ends as the cluster's leaders would have ended it, and its hidden records are removed. Idempotency tokens
+ * stay, because a standalone node uses them too.
  */
 export function endStoredTransactions(store: Store): void {
   const hidden: Uint8Array[] = []
-  /** By attempt. */
+  /** The locked keys, by transaction attempt. */
   const locked = new Map<string, string[]>()
-  /** By attempt: the partition where it has locked `everyKey`. */
+  /** The partition in which all keys are locked (`everyKey`), by transaction attempt. */
   const lockedPartitions = new Map<string, number>()
   const outcomes: { readonly id: string; readonly partitionWrites: Uint8Array; readonly version: number }[] = []
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
-    // After the hash tag.
+    // The record's kind byte follows the closing brace of the hash tag.
     const at = key.indexOf(0x7d) + 1
     if (kindOf(tag) !== 'note' || key[at] === hiddenKind.token) continue
     hidden.push(key)
@@ -40,7 +41,10 @@ export function endStoredTransactions(store: Store): void {
   })
 }
 
-/** A partition without the lock has the writes already. A lock names the head of a collection, and not its pages. */
+/**
+ * Whether a partition has yet to apply these writes, which is the case if it still holds the lock. One locked key is
+ * enough, because a lock names a collection's head but not its pages.
+ */
 function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
   for (const cursor = new WriteCursor().begin(writes); cursor.next(); )
     if (locked.has(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))) return true

@@ -6,12 +6,15 @@ import type { Hello } from './handshake-format.js'
 import { credentialsOf, type PeerSecret } from './peer-tls.js'
 import { noopSink, PeerTransport } from './peer-transport.js'
 
-/** Whether a node is a stranger at the address of a member. It outlasts the process. */
+/** A persistent flag for a stranger: a node that runs at the address of another cluster's member. */
 export interface StrangerMark {
   readonly isSet: boolean
-  /** From now on the node serves no client. `caller` says who has called, and for whom. */
+  /**
+   * Sets the flag, after which the node serves no clients. `caller` describes which node called, and which member it
+   * expected.
+   */
   set(caller: string): void
-  /** The node has found its cluster. */
+  /** Clears the flag, once the node has found its cluster. */
   clear(): void
 }
 
@@ -26,14 +29,17 @@ export interface StrangerWatchOptions {
 const rememberedMax = 256
 const listenAgainMs = 1000
 
-/** Finds out from the calls of other nodes that this one runs at the address of a member of their cluster. */
+/**
+ * Detects from incoming calls that this node is a stranger, which runs at the address of a member of the callers'
+ * cluster.
+ */
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
   readonly #own: () => ClusterAffiliation | undefined
-  /** Of callers with protocol 5: process, and whether the call was proven. */
+  /** Calls seen from protocol 5 nodes, keyed by node id, process id and whether the call was authenticated. */
   readonly #calls = new Set<string>()
 
-  /** `own` returns `undefined` while the node joins a cluster. */
+  /** `own` returns this node's cluster, or `undefined` while the node is joining one. */
   constructor(options: StrangerWatchOptions, own: () => ClusterAffiliation | undefined) {
     this.#options = options
     this.#own = own
@@ -49,8 +55,9 @@ export class StrangerWatch {
   }
 
   /**
-   * A member with protocol 5 hangs up before its proof when it meets another node. That call counts if there is no secret,
-   * or if the same process has also proven it: at its start it asks at the address of each member.
+   * Handles a call from a protocol 5 member, which disconnects before sending its proof if it reaches an unexpected
+   * node. Such an unauthenticated call counts only if there is no secret, or if the same process has also authenticated
+   * itself. It does that at startup, with an identity check at each member's address.
    */
   onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
     const own = this.#own()
@@ -66,12 +73,16 @@ export class StrangerWatch {
 
   #mark(caller: string): void {
     const { stranger, listen } = this.#options
-    // Any free port may have been that of a member, but nobody has given this node its address.
+    // A node on a randomly assigned port is never a stranger. The port may have been a member's, but no operator gave
+    // this node that address.
     if (listen.port !== 0 && stranger?.isSet === false) stranger.set(caller)
   }
 }
 
-/** For a node that serves alone because its peer port was taken: listens there as soon as it is free, until `signal`. */
+/**
+ * Runs stranger detection for a node that serves standalone because its peer port was in use. Listens on that port as
+ * soon as it is free, until `signal` is aborted.
+ */
 export async function watchPeerPort(options: StrangerWatchOptions, signal: AbortSignal): Promise<void> {
   const watch = new StrangerWatch(options, () => ({ clusterId: '', members: [] }))
   const { runtime = realRuntime } = options

@@ -11,7 +11,7 @@ function clientOf(options: Partial<EtcdOptions>): EtcdClient {
   return client
 }
 
-/** A certificate that is its own authority. */
+/** Creates a self-signed certificate. */
 function certificate({ directory, host }: EtcdProcess, name: string) {
   const [certFile, keyFile] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)]
   const command = `req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=${name} -addext subjectAltName=IP:${host}`

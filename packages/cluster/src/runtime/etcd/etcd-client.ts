@@ -5,23 +5,31 @@ import { GrpcConnection } from './grpc-connection.js'
 import type { Fields, Message } from './protobuf.js'
 
 export interface EtcdOptions {
-  /** URLs of members of one etcd cluster, such as `https://10.0.0.1:2379`. */
+  /** URLs of the members of one etcd cluster, such as `https://10.0.0.1:2379`. */
   readonly endpoints: readonly string[]
-  /** The key of a cluster is `PREFIX/CLUSTER_ID`. */
+  /** Key prefix in etcd. A cluster's topology is stored under `PREFIX/CLUSTER_ID`. */
   readonly prefix: string
+  /** User name for etcd's password authentication. If absent, no password is sent. */
   readonly user?: string | undefined
   readonly password?: string | undefined
-  /** Files in PEM format. They are read for each new connection, so renewed certificates need no restart. */
+  /**
+   * Path of the PEM file with the certificate authority. Like `certFile` and `keyFile`, it is read for each new
+   * connection, so renewed certificates need no restart.
+   */
   readonly caFile?: string | undefined
+  /** Path of the PEM file with the client certificate. */
   readonly certFile?: string | undefined
+  /** Path of the PEM file with the client certificate's private key. */
   readonly keyFile?: string | undefined
-  /** Reads one of these files. Default: its bytes as they are. */
+  /** Reads `caFile`, `certFile` or `keyFile`. By default, the file's bytes are used unchanged. */
   readonly readPem?: (path: string) => string | undefined
-  /** In place of `password`, for each new connection. */
+  /**
+   * Returns the current password, and is called for each new connection. If it returns `undefined`, `password` is used.
+   */
   readonly renewedPassword?: () => string | undefined
 }
 
-// The numbers of the fields are those in etcd's `rpc.proto` and `kv.proto`.
+// Builders for etcd requests. The field numbers are those in etcd's `rpc.proto` and `kv.proto`.
 const hasRevision = (key: string, revision: bigint): Fields => ({ 2: 2n, 3: key, 6: revision })
 const hasValue = (key: string, value: Uint8Array): Fields => ({ 2: 3n, 3: key, 7: value })
 const get = (key: string): Fields => ({ 1: { 1: key } })
@@ -41,14 +49,17 @@ function outcomeOf(response: Message) {
 
 const absent = { revision: 0n, value: undefined }
 
-/** Reads and swaps keys in etcd, one call at a time. It uses one endpoint until a call fails, then the next. */
+/**
+ * Minimal etcd client that reads and swaps keys, one call at a time. It uses one endpoint until a call fails, then
+ * moves to the next.
+ */
 export class EtcdClient {
-  /** See `EtcdKey.name`. */
+  /** Name of the etcd: its cluster id in hex, a colon and the key prefix. Each response updates it. */
   name: string | undefined
   readonly #options: EtcdOptions
   #endpoint = 0
   #connection: GrpcConnection | undefined
-  /** What was read last on this connection. While it does not change, etcd need not send it again. */
+  /** The last result read on this connection. While the key's revision is unchanged, etcd does not resend the value. */
   #last: { key: string; revision: bigint; value: Uint8Array | undefined } | undefined
   #isClosed = false
 
@@ -56,7 +67,10 @@ export class EtcdClient {
     this.#options = options
   }
 
-  /** `input` must call its argument with the time, as an input of the node. */
+  /**
+   * Returns the `EtcdKey` of a cluster. `input` must run its argument as an input of the node's state machine, passing
+   * the current time.
+   */
   keyOf(clusterId: string, input: (call: (now: Now) => void) => void): EtcdKey {
     const response = async (request: Promise<KeyContent>, reply: (response: KeyResponse, now: Now) => void) => {
       const response = await request.catch(({ message }: Error) => ({ failure: message }))
@@ -69,7 +83,10 @@ export class EtcdClient {
     }
   }
 
-  /** Fails only if a new connection to each endpoint has failed. On the old one, the token may have expired. */
+  /**
+   * Reads the cluster's key. Fails only after a new connection to every endpoint has failed, because on an existing
+   * connection the auth token may merely have expired.
+   */
   async read(clusterId: string): Promise<KeyContent> {
     const { prefix, endpoints } = this.#options
     const key = `${prefix}/${clusterId}`
@@ -89,7 +106,10 @@ export class EtcdClient {
     throw new Error(failures.slice(-endpoints.length).sort().join('; '))
   }
 
-  /** Compares values, not revisions: an etcd that was restored from a backup uses its revisions again. */
+  /**
+   * Compare-and-swap on the cluster's key. It compares values rather than revisions, because an etcd that was restored
+   * from a backup reuses revisions.
+   */
   async swap(clusterId: string, expected: Uint8Array | undefined, next: Uint8Array | undefined): Promise<KeyContent> {
     const key = `${this.#options.prefix}/${clusterId}`
     const condition = expected === undefined ? hasRevision(key, 0n) : hasValue(key, expected)
@@ -109,7 +129,8 @@ export class EtcdClient {
     } catch (error) {
       this.#disconnect()
       this.#endpoint++
-      // `reason`: the short form of an error of OpenSSL. If a name has several addresses, there is only a code.
+      // `reason` is the short form of an OpenSSL error. If the host name has several addresses, the error has only a
+      // code.
       const { reason, message, code } = error as NodeJS.ErrnoException & { reason?: string }
       throw new Error(`${endpoint}: ${reason || message || code}`)
     }
@@ -122,14 +143,15 @@ export class EtcdClient {
     const [ca, cert, key] = [caFile, certFile, keyFile].map((path) => path && readPem(path))
     const connection = new GrpcConnection(endpoint, { ca, cert, key, allowPartialTrustChain: true })
     this.#connection = connection
-    // A member that is cut off from the others then refuses at once.
+    // With this header, an etcd member that is partitioned from its leader rejects requests immediately.
     connection.metadata.hasleader = 'true'
     if (user === undefined) return connection
     try {
       const response = await connection.call('/etcdserverpb.Auth/Authenticate', credentials(user, password))
       connection.metadata.token = tokenOf(response)
     } catch (error) {
-      // As with etcdctl, clients can get their passwords before etcd asks for them.
+      // As etcdctl does, ignore that authentication is disabled, so that clients can get passwords before etcd requires
+      // them.
       if (!(error as Error).message.includes('authentication is not enabled')) throw error
     }
     return connection

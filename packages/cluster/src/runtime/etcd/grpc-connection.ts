@@ -7,12 +7,12 @@ import { encodeMessage, type Fields, Message } from './protobuf.js'
 
 const timeoutMs = 3000
 const responseBytesMax = 8 << 20
-/** Before each message: a byte that says whether it is compressed, and its length. */
+/** Size of the gRPC message header: a compression flag byte and the message length. */
 const headerBytes = 5
 
-/** A connection for gRPC calls with one request and one answer. Close it after an error. */
+/** An HTTP/2 connection for unary gRPC calls. Close it after an error. */
 export class GrpcConnection {
-  /** Sent with each call. */
+  /** Headers that are sent with each call. */
   readonly metadata: Record<string, string> = {}
   readonly #socket: Socket
   readonly #session: ClientHttp2Session
@@ -21,11 +21,12 @@ export class GrpcConnection {
     const url = new URL(endpoint)
     const isSecure = url.protocol === 'https:'
     const [host, port] = [url.hostname.replace(/^\[|\]$/g, ''), Number(url.port || (isSecure ? 443 : 80))]
-    // Our own socket: a session that is destroyed waits for the other side to close its end.
+    // Create the socket here, so that `close` can destroy it. A destroyed HTTP/2 session would wait for the peer to
+    // close its end.
     this.#socket = isSecure
       ? connectTls({ ...tls, host, port, ALPNProtocols: ['h2'], ...(isIP(host) === 0 && { servername: host }) })
       : connectTcp({ host, port })
-    // Errors reach the calls too.
+    // Session errors can be ignored, because they also fail the calls.
     this.#session = connect(url, { createConnection: () => this.#socket }).on('error', () => {})
   }
 

@@ -3,8 +3,10 @@ import type { ReplicaStore } from '../../store/replica-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd-client.js'
 
 /**
- * The client of a node that starts, if it uses etcd. A member starts also while etcd is away. Any other node must learn
- * the name of its etcd first. @throws RangeError if that fails, or if the node's cluster has the other kind of register
+ * Creates the etcd client of a starting node, or returns `undefined` if the node uses no etcd. A member starts even
+ * while etcd is down. Any other node must first contact etcd to learn its name.
+ *
+ * @throws RangeError if that contact fails, or if only one of the node and its stored topology uses etcd.
  */
 export async function openEtcd(
   options: EtcdOptions | undefined,

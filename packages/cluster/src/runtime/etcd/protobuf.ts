@@ -1,6 +1,6 @@
-/* As much of protocol buffers as etcd's messages need: whole numbers and bytes. Messages within messages are bytes. */
+/* The subset of Protocol Buffers that etcd's messages need: varints and bytes. Nested messages are encoded as bytes. */
 
-/** By the number of the field. */
+/** The fields of a message to encode, keyed by field number. */
 export type Fields = { readonly [field: number]: bigint | string | Uint8Array | Fields }
 
 const [numberType, bytesType] = [0n, 2n]
@@ -19,7 +19,7 @@ export function encodeMessage(fields: Fields): Buffer {
   return Buffer.concat(deps)
 }
 
-/** A received message. Absent fields are 0 or empty. Of a repeated field, the last value counts. */
+/** A decoded message. Absent fields read as 0 or empty, and a repeated field reads as its last value. */
 export class Message {
   readonly #numbers = new Map<number, bigint>()
   readonly #bytes = new Map<number, Buffer>()

@@ -6,7 +6,7 @@ import { EtcdClient } from './etcd-client.js'
 
 const until = (check: () => unknown) => vi.waitUntil(check, { timeout: 60_000, interval: 10 })
 
-/** What `Register` promises. */
+/** Tests the `Register` contract against one implementation. */
 function registerSuite(create: () => Promise<RegisterNodes>): void {
   test('a value that was set is read at every node, and no other one is set for its epoch', async () => {
     using nodes = await create()
