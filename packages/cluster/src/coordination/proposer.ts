@@ -128,8 +128,8 @@ export class Proposer implements Register {
   }
 
   /**
-   * Takes a chosen topology that arrived from another node. An attempt in its prepare phase restarts, because it may be
-   * waiting for voters that have been replaced.
+   * Records a chosen topology that arrived from another node. An attempt in its prepare phase restarts, because it may
+   * be waiting for voters that have been replaced.
    */
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#base.epoch) return

@@ -17,7 +17,7 @@ export interface Register {
   /** Why calls fail, for error messages. */
   readonly failureReason: string
   onTimer(now: Now): void
-  /** Takes a chosen value that another node has reported. */
+  /** Records a chosen value that another node has reported. */
   learn(topology: Topology, now: Now): void
   /** Reads the newest chosen value. */
   read(deadlineMs: number, reply: RegisterReply, now: Now): void

@@ -149,7 +149,7 @@ export class MemberFiles {
     for (const { message } of manifestDamages) yield { bytes: 0, damage: message }
     yield* this.#checkJournal(known)
     yield { bytes: 0, damage: await markerWriter.check() }
-    // The record store reports its corruption to the node itself, so only the progress is forwarded here.
+    // The record store reports any corruption to the node directly, so no healing is started here.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
       if (file.damage !== undefined && this.#cancelHealingLog === undefined) this.#healState(file.damage)
@@ -181,8 +181,8 @@ export class MemberFiles {
   onStateEvent({ name, details }: StoreEvent): void {
     const { node, disk, event } = this.#deps
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
-    // A truncated log counts as corruption only if there was no power loss. Regular anti-entropy restores the writes
-    // that a power loss drops.
+    // A truncated log counts as corruption only if there was no power loss. Writes that a power loss drops are restored
+    // by regular anti-entropy.
     if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
     event('store-damaged', { where: `${details.file} at offset ${details.offset}` })
     node.node?.repair.refetchAll()

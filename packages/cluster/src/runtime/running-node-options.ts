@@ -113,8 +113,8 @@ export interface RunningNodeOptions {
    */
   readonly replicas?: number | undefined
   /**
-   * Whether to reject nodes that support only protocol 5, which cannot report their number of partitions and assume
-   * 1,024.
+   * Whether to reject nodes that support only protocol 5. Such nodes assume 1,024 partitions, so set this option if
+   * `partitions` has another value.
    *
    * @default false
    */
@@ -132,15 +132,15 @@ export interface RunningNodeOptions {
    */
   readonly isDurable: boolean
   /**
-   * The longest value that clients may write while the node is standalone, in bytes. The node does not enforce it. If
-   * it permits records over the cluster's limit of about 12 MiB, the store is searched for them again before the first
-   * peer joins. If absent, that second search is skipped.
+   * The longest value that clients may write while the node is standalone, in bytes. The node does not enforce this
+   * limit. If the limit permits records that are too long to replicate (about 12 MiB), the node searches its store for
+   * such records once more when the first peer joins. If absent, that second search is skipped.
    */
   readonly valueBytesMax?: number
   /**
    * Rate limit for copying partitions between nodes, in bytes per second. Re-replication after a member is marked out
-   * may reach four times this rate. If absent, copying has a base rate of 16 MiB per second, and only `moveLatencyMs`
-   * limits it.
+   * may reach four times this rate, and a snapshot that a quorum waits for is not throttled. If absent, copying has a
+   * base rate of 16 MiB per second, and only `moveLatencyMs` limits it.
    */
   readonly passBytesPerSecond?: number
   /**
