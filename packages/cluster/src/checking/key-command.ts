@@ -1,26 +1,26 @@
-/** Null: the key is absent. */
+/** The value of a key, or `null` if the key is absent. */
 export type KeyValue = string | null
 
-/** A command on one key, and after the arrow its result. */
+/** A command on one key. The comment on each variant gives its result. */
 export type KeyCommand =
-  /** → the value */
+  /** Returns the value. */
   | { readonly kind: 'get' }
-  /** → true */
+  /** Returns true. */
   | { readonly kind: 'set'; readonly value: string }
-  /** → whether the key was absent, and has this value now */
+  /** Sets the key only if it is absent, and returns whether it did. */
   | { readonly kind: 'setIfAbsent'; readonly value: string }
-  /** → whether the key had the value `from`, and has the value `to` now */
+  /** Sets the key to `to` only if its value is `from`, and returns whether it did. */
   | { readonly kind: 'compareAndSet'; readonly from: KeyValue; readonly to: string }
-  /** → whether the key was there */
+  /** Returns whether the key existed. */
   | { readonly kind: 'delete' }
-  /** → the new value, or null if the value is not a safe integer or would not be one */
+  /** Returns the new value, or null if the old or the new value is not a safe integer. */
   | { readonly kind: 'increment'; readonly by: number }
-  /** → the new length */
+  /** Returns the new length of the value. */
   | { readonly kind: 'append'; readonly value: string }
 
 export type CommandResult = string | number | boolean | null
 
-/** What a single copy of the key does. */
+/** The sequential model of a key: applies a command to a value, and returns the next value and the command's result. */
 export function execute(
   value: KeyValue,
   command: KeyCommand,
@@ -47,15 +47,17 @@ export function execute(
   }
 }
 
-/** Whether a command with this result has changed nothing, whatever the value was. */
+/** Whether a command that returned this result left the key unchanged, whatever its value was. */
 export function isRead({ kind }: KeyCommand, result: CommandResult | undefined): boolean {
   return kind === 'get' || result === false || (kind === 'increment' && result === null)
 }
 
-/** Any value is possible. */
+/** Stands for an unknown value, which is consistent with any result. */
 export const anyValue = Symbol('any value')
 
-/** What is known of the value after a command, if nothing was known before. */
+/**
+ * Infers a key's value after a command from the result alone. Returns `anyValue` if the result does not determine it.
+ */
 export function valueAfter(command: KeyCommand, result: CommandResult | undefined): KeyValue | typeof anyValue {
   switch (command.kind) {
     case 'get':

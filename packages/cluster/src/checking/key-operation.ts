@@ -6,9 +6,12 @@ export interface KeyOperation {
   readonly key: string
   readonly command: KeyCommand
   readonly invokedAt: number
-  /** Undefined: the outcome is unknown. The command may have taken effect at any time after `invokedAt`, or never. */
+  /**
+   * Time of the response, or `undefined` if the outcome is unknown. The command may then have taken effect at any time
+   * after `invokedAt`, or never.
+   */
   readonly answeredAt?: number | undefined
-  /** Undefined only if `answeredAt` is. */
+  /** The command's result. It is `undefined` only if there was no response. */
   readonly result?: CommandResult | undefined
 }
 

@@ -21,7 +21,7 @@ function commandOf(kind: KeyCommand['kind'], random: SeededRandom, newValue: () 
   return kind === 'compareAndSet' ? { kind, from: newValue(), to: newValue() } : { kind, value: newValue() }
 }
 
-/** What clients observe of correct keys. Each operation takes effect between its invocation and its answer. */
+/** Generates a random linearizable history: each operation takes effect between its invocation and its response. */
 function observe(random: SeededRandom, options: LoadOptions): KeyOperation[] {
   const freeAt = new Array<number>(options.clients).fill(0)
   const planned = Array.from({ length: options.operations }, () => {
@@ -46,7 +46,7 @@ function observe(random: SeededRandom, options: LoadOptions): KeyOperation[] {
     })
 }
 
-/** Tries every order of operations on one key. */
+/** Brute-force reference: tries every order of the operations on one key. */
 function hasOrder(operations: readonly KeyOperation[], value: KeyValue = null): boolean {
   const answered = operations.filter(isAnswered)
   if (answered.length === 0) return true
@@ -62,7 +62,7 @@ function hasOrder(operations: readonly KeyOperation[], value: KeyValue = null): 
   })
 }
 
-/** Gives one operation the result of another one of its kind. */
+/** Corrupts a history by giving one operation the result of another operation of the same kind. */
 function falsify(random: SeededRandom, operations: readonly KeyOperation[]): KeyOperation[] {
   const answered = operations.filter(isAnswered)
   if (answered.length === 0) return [...operations]

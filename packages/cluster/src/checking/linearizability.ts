@@ -3,24 +3,28 @@ import { type AnsweredOperation, isAnswered, type KeyOperation } from './key-ope
 import { OrderSearch, type Verdict } from './order-search.js'
 
 export interface LinearizabilityResult {
-  /** `undecided`: for at least one key the search had to stop at `statesMax`, and no violation was found. */
+  /**
+   * The outcome of the check. `undecided` means that no violation was found, but the search hit `statesMax` for at
+   * least one key.
+   */
   readonly verdict: Verdict
-  /** After a violation: its key. If undecided: all such keys. */
+  /** The key with the violation, or all undecided keys. Empty if the verdict is `ok`. */
   readonly keys: readonly string[]
   /**
-   * After a violation: a few operations on this key whose results contradict each other, whatever the results of others
-   * were. If they can't be found soon: those around the first result that no order explains.
+   * Evidence of a violation: a few operations on the key whose results contradict each other, whatever the other
+   * operations returned. If a bounded search finds no such set, this lists the operations around the first result that
+   * no order explains.
    */
   readonly conflict: readonly KeyOperation[]
 }
 
 /**
- * Checks whether operations are linearizable: whether each of them can have happened at one moment between its
- * invocation and its answer, so that all results are right. At the beginning all keys are absent. Leave out commands that
- * were refused. If one operation is answered when another one is invoked, they count as concurrent.
+ * Checks whether a history is linearizable: whether each operation can take effect at one instant between its
+ * invocation and its response, so that all results are correct. All keys start absent. The caller must omit rejected
+ * commands. If one operation's response and another's invocation have the same time, the two count as concurrent.
  *
- * Many unanswered appends can make the search long. It helps if a key that has them gets no other writes, and is read at
- * the end.
+ * Many appends with an unknown outcome can make the search slow. It is faster if such a key gets no other kinds of
+ * writes, and is read at the end.
  */
 export function checkLinearizability(
   operations: readonly KeyOperation[],
@@ -45,7 +49,10 @@ export function checkLinearizability(
   return { verdict: undecided.length === 0 ? 'ok' : 'undecided', keys: undecided, conflict: [] }
 }
 
-/** Looks for a short time in which the results contradict each other, and leaves out those that are not needed. */
+/**
+ * Finds a short time window around `stuckAt` whose results contradict each other, and drops the operations that the
+ * contradiction does not need.
+ */
 function findConflict(operations: readonly KeyOperation[], stuckAt: number, mayRepeat: boolean): AnsweredOperation[] {
   const answerTimes = operations
     .filter(isAnswered)
@@ -75,7 +82,7 @@ function findConflict(operations: readonly KeyOperation[], stuckAt: number, mayR
   return windowAround(8).inside
 }
 
-/** Leaves out smaller and smaller parts of the list while the rest remains a conflict. */
+/** Shrinks a conflict by removing ever smaller chunks of the list while the rest still conflicts (delta debugging). */
 function minimizeConflict<T>(list: readonly T[], isConflict: (fewer: readonly T[]) => boolean): T[] {
   let kept = [...list]
   for (
@@ -91,7 +98,7 @@ function minimizeConflict<T>(list: readonly T[], isConflict: (fewer: readonly T[
   return kept
 }
 
-/** One line for each operation. */
+/** Formats a conflict with one line per operation, in order of invocation. */
 export function describeConflict(conflict: readonly KeyOperation[]): string {
   return [...conflict]
     .sort((a, b) => a.invokedAt - b.invokedAt)

@@ -2,22 +2,22 @@ import type { CommandOutcome } from '../strong/commands/command.js'
 import type { CommandStore } from '../strong/journal/command-view.js'
 import { findAnomaly, type ListTransaction } from './serializability.js'
 
-/** Reads the values of some keys. Appends to lists, or moves money between accounts. */
+/** A test transaction that reads some keys, and may append to lists or transfer money between accounts. */
 export interface ListCommand {
-  /** The first character of a key is its partition. */
+  /** The keys to read. The first character of a key encodes its partition. */
   readonly keys: readonly string[]
-  /** For each key, in this order: the value to append, if any. */
+  /** The value to append to each key, in the order of `keys`. `null` appends nothing. */
   readonly appends: readonly (string | null)[]
-  /** From the first key to the second one. */
+  /** Amount to transfer from the first key to the second. */
   readonly money?: number
 }
 
-/** By key: what was found. `null`: nothing. */
+/** The values that a command read, in the order of its keys. `null` means that the key was absent. */
 type ReadValues = readonly (string | null)[]
 
 const bytesOf = (text: string) => Buffer.from(text, 'latin1')
 
-/** What a server does with such a command at the leader. */
+/** Executes a JSON-encoded `ListCommand` at the leader. Returns the values that it read, as JSON. */
 export function runListCommand(store: CommandStore, command: Uint8Array): Uint8Array {
   const { keys, appends, money }: ListCommand = JSON.parse(Buffer.from(command).toString())
   const found = keys.map((key) => {
@@ -32,7 +32,7 @@ export function runListCommand(store: CommandStore, command: Uint8Array): Uint8A
   return Buffer.from(JSON.stringify(found))
 }
 
-/** What the clients need of a cluster, simulated or real. */
+/** The interface through which `ListClients` drives a simulated or real cluster. */
 export interface ListCluster {
   readonly random: {
     below(end: number): number
@@ -40,12 +40,12 @@ export interface ListCluster {
     pick<T>(choices: readonly T[]): T
   }
   readonly nowMs: number
-  /** Tokens are only valid if the clocks of nodes do not differ too much. */
+  /** Whether clients may use idempotency tokens, which are valid only if the nodes' clocks are close enough. */
   readonly hasTokens: boolean
   after(ms: number, action: () => void): void
   /**
-   * Sends the command to any node. `token` may be empty. `ended` is called once, but not before this returns. If the node
-   * has not answered, the outcome is `uncertain`.
+   * Sends the command to any node. `token` is an idempotency token, or empty. `ended` is called exactly once, after
+   * `ask` has returned. If the node does not respond, the outcome is `uncertain`.
    */
   ask(
     command: ListCommand,
@@ -53,19 +53,28 @@ export interface ListCluster {
     timeoutMs: number,
     ended: (outcome: CommandOutcome, reply: Uint8Array, version: number) => void,
   ): void
-  /** For further checks: a command was answered just now. */
+  /** Hook for extra checks, called right after a list command has succeeded. */
   checkSeen?(command: ListCommand, version: number): void
 }
 
-/** Clients wait at most so long for an answer. */
+/** The longest request timeout that a client uses, in milliseconds. */
 export const patienceMs = 4000
 
-/** Each answer has whole lists, and all are kept for the check. */
+/**
+ * Clients stop after generating this many values, because responses contain entire lists and all are kept for the
+ * check.
+ */
 const valuesMax = 2000
 
-/** Clients whose commands use lists and accounts in several partitions. All that they see must fit together. */
+/**
+ * A Jepsen-style workload of concurrent clients, which run list-append and bank-transfer transactions across
+ * partitions. The simulator and `caskade verify` use it.
+ *
+ * The clients start in the constructor and record their history. The list transactions must be strictly serializable,
+ * and the account balances must always add up to 0.
+ */
 export class ListClients {
-  /** What does not. */
+  /** Descriptions of the violations found so far. */
   readonly failures: string[] = []
   answered = 0
   readonly keys: readonly string[]
@@ -75,7 +84,7 @@ export class ListClients {
   readonly #transactions: ListTransaction[] = []
   readonly #pauseMs: number
   #values = 0
-  /** Commands without an answer. */
+  /** Number of commands awaiting a response. */
   #inFlight = 0
   #isStopped = false
 
@@ -123,7 +132,7 @@ export class ListClients {
     })
   }
 
-  /** Transfers between accounts keep their sum. */
+  /** Runs a random transfer, or reads all accounts and checks that transfers have preserved their sum. */
   #runAccountCommand(client: number): void {
     const { random } = this.#cluster
     const left = [...this.#accounts]
@@ -154,7 +163,7 @@ export class ListClients {
     const attempt = () =>
       this.#send(command, token, (outcome, found, version) => {
         mayHaveRun ||= outcome === 'uncertain'
-        // With a token, it may be repeated.
+        // A command with an idempotency token is safe to retry.
         if (outcome !== 'ok' && token !== '' && !this.#isStopped) {
           this.#cluster.after(10, attempt)
           return
@@ -170,7 +179,10 @@ export class ListClients {
     attempt()
   }
 
-  /** Call it after `stop`, when all faults have ended. `isDone` tells when `done` will be called. */
+  /**
+   * Reads all lists and accounts, adds any anomaly in the history to `failures`, and then calls `done`. Call this
+   * method after `stop`, when all faults have ended. `isDone` is false while the read is in flight.
+   */
   check(done: () => void): void {
     const { keys } = this
     const attempt = (times: number) => {
@@ -193,5 +205,5 @@ export class ListClients {
   }
 }
 
-/** The values of a list. */
+/** Splits a stored, comma-separated list into its values. */
 export const listOf = (text: string | null): string[] => (text ?? '').split(',').filter(Boolean)

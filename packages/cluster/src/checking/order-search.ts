@@ -13,36 +13,36 @@ export type Verdict = 'ok' | 'violation' | 'undecided'
 
 type PossibleValue = KeyValue | typeof anyValue
 
-/** Equal commands whose outcome is unknown. */
+/** A group of identical commands whose outcome is unknown. */
 interface UnansweredGroup {
   readonly command: KeyCommand
-  /** When they were invoked, in ascending order. */
+  /** Invocation times of the commands, in ascending order. */
   readonly invokedAt: number[]
 }
 
-/** The value after some operations. */
+/** The key's value after some operations, with the assumptions that led to it. */
 interface AssumedValue {
   readonly value: PossibleValue
-  /** The unanswered commands that were assumed to have happened: indexes of their groups, in ascending order. */
+  /** The unanswered commands that are assumed to have taken effect, as ascending group indexes. */
   readonly assumed: readonly number[]
 }
 
-/** Some operations have a place in the order. */
+/** A search state: a prefix of a linearization, and the value that it produces. */
 interface SearchState extends AssumedValue {
-  /** The first answered operation without a place. Operations are numbered in the order of their answers. */
+  /** Index of the first answered operation that is not linearized yet. Operations are indexed by response time. */
   readonly first: number
-  /** The later ones that have a place, in ascending order. */
+  /** Indexes of the operations after `first` that are already linearized, in ascending order. */
   readonly ahead: readonly number[]
-  /** Everything was tried but unanswered commands. */
+  /** Whether the search has tried all answered operations from this state, so that only unanswered commands remain. */
   readonly needsAssumption?: boolean
 }
 
 export interface OrderSearchOptions {
-  /** How many states to visit. This also bounds the memory. */
+  /** Maximum number of states to visit. This also bounds memory use. */
   readonly statesMax: number
   /**
-   * Unanswered commands may happen several times, except `increment` and `append`. Then there are far fewer states. A
-   * violation found so is one, but some are not found.
+   * Lets an unanswered command other than `increment` or `append` take effect several times, which leaves far fewer
+   * states. Any violation found in this mode is real, but some violations are missed.
    */
   readonly mayRepeat: boolean
   /** The value before the first operation. */
@@ -50,23 +50,25 @@ export interface OrderSearchOptions {
 }
 
 /**
- * Looks for an order of the operations on one key that explains all results. It tries one order after another (Wing and
- * Gong, 1993), remembers which states it has visited (Lowe, 2017), and adds to the order only when an answered operation
- * needs its place.
+ * Searches for a linearization of the operations on one key: an order that explains all results. `checkLinearizability`
+ * creates the search, which runs in the constructor and sets `verdict`.
+ *
+ * The search backtracks over possible orders (Wing and Gong, 1993) and memoizes visited states (Lowe, 2017). It extends
+ * an order only when the response of an operation forces it to.
  */
 export class OrderSearch {
   readonly verdict: Verdict
   statesVisited = 0
   readonly #answered: readonly AnsweredOperation[]
-  /** For each answered operation: the ones that were invoked before this answer, and not answered earlier. */
+  /** For each answered operation, the indexes of the operations in flight at its response, including its own. */
   readonly #running: (readonly number[])[] = []
   readonly #unanswered: readonly UnansweredGroup[]
   readonly #mayRepeat: boolean
-  /** If all writes are appends: the longest value that was read. Every other value begins with it, or it with them. */
+  /** The longest value read, if all writes are appends. Any reachable value must be a prefix or an extension of it. */
   readonly #longest: string | undefined
   readonly #visited = new Map<PossibleValue, Map<string, (readonly number[])[]>>()
   readonly #stack: SearchState[] = []
-  /** So many answers could be explained, in the order of their times. */
+  /** The largest number of responses, in time order, that any order has explained so far. */
   #explained = 0
 
   constructor(operations: readonly KeyOperation[], { statesMax, mayRepeat, start = null }: OrderSearchOptions) {
@@ -83,7 +85,7 @@ export class OrderSearch {
     this.verdict = this.#run(statesMax)
   }
 
-  /** When the first answer came that no order explains. */
+  /** Time of the first response that no order explains. */
   get stuckAt(): number {
     return this.#answered[this.#explained]?.answeredAt ?? Number.POSITIVE_INFINITY
   }
@@ -122,7 +124,7 @@ export class OrderSearch {
     return isCovered(states, `${first} ${ahead}`, assumed)
   }
 
-  /** The next value, or undefined if the command can't have had this result. */
+  /** Returns the value after the command, or `undefined` if the command cannot have returned `expected`. */
   #next(value: PossibleValue, command: KeyCommand, expected?: CommandResult): PossibleValue | undefined {
     if (value === anyValue) return valueAfter(command, expected)
     const { next, result } = execute(value, command)
@@ -131,27 +133,30 @@ export class OrderSearch {
     return next.startsWith(this.#longest) || this.#longest.startsWith(next) ? next : undefined
   }
 
-  /** Adds the places where one more answered operation follows. The one that was answered first is tried first. */
+  /**
+   * Pushes the states that linearize one more answered operation. The operation with the earliest response is tried
+   * first.
+   */
   #continue(state: SearchState, { value, assumed }: AssumedValue): void {
     for (const i of this.#running[state.first]!.toReversed()) {
       if (state.ahead.includes(i)) continue
       const { command, result } = this.#answered[i]!
       const next = this.#next(value, command, result)
       if (next === undefined) continue
-      // The assumption made no difference.
+      // Skip assumptions that do not change the resulting value.
       if (value !== state.value && next === this.#next(state.value, command, result)) continue
       this.#add({ first: state.first, ahead: [...state.ahead, i], value: next, assumed })
     }
   }
 
-  /** Adds the places where some unanswered commands happen, and then an answered operation. */
+  /** Pushes the states in which some unanswered commands take effect, followed by one answered operation. */
   #assume(state: SearchState, statesMax: number): void {
     const time = this.#answered[state.first]!.answeredAt
     const reached: AssumedValue[] = [state]
     const known = new Map<PossibleValue, (readonly number[])[]>([[state.value, [state.assumed]]])
     for (const from of reached)
       for (const [group, { command, invokedAt }] of this.#unanswered.entries()) {
-        // After these, it makes no difference what was before.
+        // `set` and `delete` overwrite the value, so other assumptions before them are pointless.
         if (from !== state && (command.kind === 'set' || command.kind === 'delete')) continue
         const count = from.assumed.filter((other) => other === group).length
         if (!(invokedAt[count]! <= time)) continue
@@ -166,7 +171,10 @@ export class OrderSearch {
     for (const assumption of reached.slice(1).reverse()) this.#continue(state, assumption)
   }
 
-  /** Reads get their place as soon as the value explains them: that never excludes a later order. */
+  /**
+   * Pushes a state after linearizing every in-flight read that its value explains. Doing so eagerly never rules out a
+   * valid order.
+   */
   #add({ first, ahead, value, assumed }: SearchState): void {
     const linearized = new Set(ahead)
     for (; first < this.#answered.length; first++) {
@@ -195,7 +203,10 @@ function groupUnanswered(operations: readonly KeyOperation[]): UnansweredGroup[]
   return [...groups.values()]
 }
 
-/** Values that nobody has read or compared with need not be told apart, unless a command computes with them. */
+/**
+ * Returns a function that maps all written values that were never read or compared to one value, because they are
+ * interchangeable. The mapping is off if any command increments or appends.
+ */
 function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCommand) => KeyCommand {
   if (operations.some(({ command: { kind } }) => kind === 'increment' || kind === 'append')) return (command) => command
   const seen = new Set(operations.map(({ command, result }) => ('from' in command ? command.from : result)))
@@ -211,7 +222,9 @@ function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCo
   }
 }
 
-/** Whether the same was reached with the same or fewer assumptions. If not, remembers these. */
+/**
+ * Whether `key` was already reached with a subset of these assumptions. If not, the assumptions are added to `known`.
+ */
 function isCovered<T>(known: Map<T, (readonly number[])[]>, key: T, assumed: readonly number[]): boolean {
   const others = known.get(key)
   if (others === undefined) known.set(key, [assumed])
@@ -220,7 +233,7 @@ function isCovered<T>(known: Map<T, (readonly number[])[]>, key: T, assumed: rea
   return false
 }
 
-/** Both lists are in ascending order, and a number can be in them several times. */
+/** Multiset inclusion. Both lists must be in ascending order. */
 function isSubsetOf(subset: readonly number[], superset: readonly number[]): boolean {
   let found = 0
   for (const number of superset) if (number === subset[found]) found++

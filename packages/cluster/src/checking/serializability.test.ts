@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { findAnomaly, type ListTransaction } from './serializability.js'
 
-/** `text`: what it reads and appends, such as `a=1,2 b+3`. */
+/** Builds a transaction from a description of its reads and appends, such as `a=1,2 b+3`. */
 function transaction(invokedAt: number, answeredAt: number | undefined, text: string): ListTransaction {
   const parts = text.split(' ')
   return {

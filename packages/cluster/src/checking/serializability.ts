@@ -1,4 +1,4 @@
-/** Values that a transaction has found under a key, or has appended to its list. */
+/** The list that a transaction read from one key. */
 export interface KeyValues {
   readonly key: string
   readonly values: readonly string[]
@@ -8,27 +8,30 @@ export interface KeyValues {
 export interface ListTransaction {
   readonly client: number
   readonly invokedAt: number
-  /** Undefined: the outcome is unknown. */
+  /** Time of the response, or `undefined` if the outcome is unknown. */
   readonly answeredAt: number | undefined
-  /** The lists before its own appends. None if the outcome is unknown. */
+  /** The lists as read before the transaction's own appends. Empty if the outcome is unknown. */
   readonly reads: readonly KeyValues[]
-  /** One value for each key. */
+  /** The appended values, one per key. */
   readonly appends: readonly { readonly key: string; readonly value: string }[]
 }
 
-/** In the graph: a transaction, or an answer, which later transactions follow. */
+/**
+ * A node of the dependency graph: a transaction, or else a response time, which precedes all transactions invoked
+ * later.
+ */
 interface GraphNode {
   readonly transaction: ListTransaction | undefined
   readonly next: Set<GraphNode>
 }
 
 /**
- * Checks whether transactions are strictly serializable: whether all results are those of one after another, and none
- * comes before one that was answered before it began. `lists` is what remains at the end. Leave out transactions that
- * were refused. Returns what contradicts this, or `undefined`.
+ * Checks that transactions are strictly serializable: some serial order explains all results, and respects real time.
+ * `lists` is the final state. The caller must omit rejected transactions. Returns a description of an anomaly, or
+ * `undefined`.
  *
- * A list shows in which order its values were appended (Kingsbury and Alvaro, 2020). So it is known which transaction must
- * come before which other one, and there must be no circle.
+ * As in Elle (Kingsbury and Alvaro, 2020), each list reveals the order of its appends. This yields a dependency graph
+ * of the transactions, which must have no cycle.
  */
 export function findAnomaly(
   transactions: readonly ListTransaction[],
@@ -72,7 +75,9 @@ export function findAnomaly(
 
 const newNode = (transaction: ListTransaction | undefined): GraphNode => ({ transaction, next: new Set() })
 
-/** Adds the answers in their order. */
+/**
+ * Orders each transaction after all that completed before it began. The edges run through a chain of response nodes.
+ */
 function addRealTimeEdges(nodes: ReadonlyMap<ListTransaction, GraphNode>): void {
   const answered = [...nodes.keys()].filter(({ answeredAt }) => answeredAt !== undefined)
   answered.sort((a, b) => a.answeredAt! - b.answeredAt!)

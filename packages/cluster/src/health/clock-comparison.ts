@@ -13,14 +13,19 @@ import {
 import { type ClusterClock, canBeOutvoted } from './cluster-clock.js'
 
 const readingTtlMs = 5000
-/** A starting node whose peers disagree waits so long for more of them. */
+/** A starting node that finds no majority of agreeing clocks waits this long for more readings before it falls back. */
 const disagreementMs = 1000
 
-/** Keeps the latest reading of each member's clock, and corrects the `ClusterClock` by them. */
+/**
+ * Keeps the latest reading of each member's clock, and corrects the local `ClusterClock` to the majority's time.
+ * `Health` feeds it a reading for each ping round trip, and calls `decide`.
+ *
+ * Readings expire after 5 seconds. The rules are the pure functions in clock-policy.ts.
+ */
 export class ClockComparison {
-  /** See `clockOffsetMs`. */
+  /** The local clock's offset from the median clock of the cluster. See `clockOffsetMs`. */
   offsetMs = 0
-  /** A majority has confirmed this node's time since its start. */
+  /** Whether a majority has confirmed this node's time since startup. */
   isConfirmed = false
   readonly #self: MemberNumber
   readonly #clock: ClusterClock
@@ -41,13 +46,19 @@ export class ClockComparison {
     return this.#readings.has(member)
   }
 
-  /** A slow round trip would agree with a wrong clock. It is used only by a node that has no time at all. */
+  /**
+   * Stores a peer's clock reading. A reading with a slow round trip is too imprecise to expose a wrong clock, so it is
+   * kept only while this node's time is unknown.
+   */
   record(member: MemberNumber, reading: PeerClock, atMs: number): void {
     if (reading.roundTripMs <= clockOffsetMaxMs || !this.#clock.isKnown)
       this.#readings.set(member, { ...reading, atMs })
   }
 
-  /** After a jump of that member's clock, or without a member, of the local one. */
+  /**
+   * Discards a member's reading after its clock has jumped. Without a member, discards all readings, because the local
+   * clock has jumped.
+   */
   forget(member?: MemberNumber): void {
     if (member === undefined) this.#readings.clear()
     else this.#readings.delete(member)
@@ -57,14 +68,16 @@ export class ClockComparison {
     const clock = this.#clock
     for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingTtlMs) this.#readings.delete(member)
     const readings = [...this.#readings.values()]
-    // An outvoted clock must not make a right one look wrong while other members are away.
+    // Apply the peers' corrections, so that an outvoted clock cannot make a correct one look wrong while other members
+    // are down.
     this.offsetMs = clockOffsetMs(readings.map((each) => ({ ...each, peerMs: each.peerMs + (each.correctionMs ?? 0) })))
     const members = [...presentMembers(topology).values()]
       .filter((member) => isPlaced(member) || this.#hasReading(member.number))
       .map(({ number }) => number)
     clock.isGuarded = canBeOutvoted(topology, this.#self)
     if (presentMembers(topology).size < 3 && clock.isGuarded) {
-      // The first node leads everything. A store that ran ahead of it would spread its time once a third node has joined.
+      // In a two-node cluster, the second node follows the clock of the first, which leads all partitions. Otherwise
+      // its store could run ahead, and spread that time once a third node joins.
       const first = this.#readings.get(topology.voters[0]!)
       if (first !== undefined) clock.correct(correctionTo(first))
       this.#isOutvoted = false
@@ -77,11 +90,14 @@ export class ClockComparison {
       this.#isOutvoted = correctionMs !== 0
     } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
     else if (isCorrectionRefuted(readings, members, clock.correctionMs)) clock.correct(0)
-    // Without a majority nobody is wrong. While members are only silent, the last decision stands.
+    // If all members responded but no majority agrees, no clock counts as wrong. While some are unresponsive, the last
+    // decision stands.
     else if (members.every((member) => this.#hasReading(member))) this.#isOutvoted = false
   }
 
-  /** A node that could serve must not wait for a majority of clocks that may never come. */
+  /**
+   * Picks a time without a majority of clocks, so that a starting node that could serve requests does not wait forever.
+   */
   #fallBack({ etcd, voters, rows }: Topology, readings: readonly PeerClock[], nowMs: number): void {
     const clock = this.#clock
     const countWithReading = (members: readonly MemberNumber[]) =>

@@ -1,38 +1,43 @@
 import { majorityOf } from '../port/partition-config.js'
 
-/* Decides which time a member uses: docs/cluster/health.md#cluster-time. */
+/* The rules by which a member chooses its time from the clocks of all members: docs/cluster/health.md#cluster-time. */
 
 /** Clocks that differ by more than this disagree. */
 export const clockOffsetMaxMs = 1000
 
-/** One round trip to another node. */
+/** A sample of another node's clock, taken in one round trip. */
 export interface ClockReading {
-  /** The local clock when the request left. */
+  /** Local wall clock time at which the request was sent. */
   readonly localMs: number
   readonly peerMs: number
-  /** The round-trip time. */
   readonly roundTripMs: number
 }
 
 export interface PeerClock extends ClockReading {
-  /** What the peer adds to its clock. `undefined`: no majority has confirmed its time. */
+  /** The correction that the peer adds to its clock, or `undefined` if no majority has confirmed its time. */
   readonly correctionMs: number | undefined
 }
 
-/** The least distance that a reading proves. Network delay never counts as an offset. */
+/**
+ * Returns how far the local clock is provably ahead of the peer's (negative: behind). Network delay never counts as an
+ * offset.
+ */
 const provenLeadMs = ({ localMs, peerMs, roundTripMs }: ClockReading): number =>
   peerMs < localMs ? localMs - peerMs : Math.min(0, localMs + Math.ceil(roundTripMs) - peerMs)
 
-/** The best estimate of what must be added to the local clock to get the other one. */
+/** Estimates the peer's clock minus the local clock, assuming symmetric network delay. */
 const gapMs = ({ localMs, peerMs, roundTripMs }: ClockReading): number => Math.round(peerMs - localMs - roundTripMs / 2)
 
-/** The correction that follows one other clock: 0 if the two agree. */
+/** Returns the correction that aligns the local clock with one peer's clock, or 0 if the two agree. */
 export const correctionTo = (reading: ClockReading): number =>
   Math.abs(provenLeadMs(reading)) <= clockOffsetMaxMs ? 0 : gapMs(reading)
 
 const lowerMedian = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[(values.length - 1) >> 1]!
 
-/** How far the local clock is at least ahead of the median clock; negative: behind. Two nodes that differ both report it. */
+/**
+ * Returns how far the local clock is provably ahead of the median clock (negative: behind). If the only two nodes
+ * disagree, both report an offset.
+ */
 export function clockOffsetMs(readings: readonly ClockReading[]): number {
   const offsets = [0, ...readings.map(provenLeadMs)].sort((a, b) => a - b)
   const [lower, upper] = [offsets[(offsets.length - 1) >> 1]!, offsets[offsets.length >> 1]!]
@@ -40,8 +45,9 @@ export function clockOffsetMs(readings: readonly ClockReading[]): number {
 }
 
 /**
- * What this node must add to its clock to get the time of a majority of `members`: 0 if it belongs to that majority, and
- * `undefined` if there is none. A clock that `isCorrected` must come twice as close to be used again.
+ * Returns what this node must add to its clock to match a majority of `members`: 0 if it belongs to that majority, or
+ * `undefined` if no majority agrees. For hysteresis, a clock that `isCorrected` must come twice as close before it is
+ * used again.
  */
 export function majorityCorrectionMs(
   readings: readonly ClockReading[],
@@ -59,9 +65,9 @@ export function majorityCorrectionMs(
 }
 
 /**
- * The correction of a starting node that finds no majority. It prefers peers with a confirmed time. Otherwise it takes the
- * median clock, and of two the earlier one, because expiry cannot be undone. Corrections below `minMs` would lead to a
- * time before the node's last run.
+ * Returns the correction for a starting node that finds no majority of clocks. Peers with a confirmed time are
+ * preferred. Otherwise the median clock wins, or the earlier of two, because expiry cannot be undone. Corrections well
+ * below `minMs` are avoided, because they give a time before the node's last run.
  */
 export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number): number {
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
@@ -74,8 +80,9 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number)
 }
 
 /**
- * Whether a majority of the clocks is much nearer to the local one than its correction is long. The jump behind that correction
- * was then real, as after a suspend, even if these clocks are too far apart to agree.
+ * Whether the current correction is wrong: a majority of clocks differs from the uncorrected local clock by less than a
+ * third of the correction. The clock jump that caused the correction was then real, as after a suspend, even if those
+ * clocks are too far apart to agree.
  */
 export const isCorrectionRefuted = (
   readings: readonly ClockReading[],

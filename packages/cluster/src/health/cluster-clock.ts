@@ -6,40 +6,50 @@ import { clockOffsetMaxMs } from './clock-policy.js'
 export interface MachineClocks {
   readonly wallMs: () => number
   readonly monotonicMs: () => number
-  /** The wall clocks of all members, if they run in this process. A common jump then takes effect without a round trip. */
+  /**
+   * Returns the wall clocks of all members, if they all run in this process. A jump of all clocks then takes effect
+   * without a round trip.
+   */
   readonly allWallsMs?: (() => readonly number[]) | undefined
 }
 
-/** The two clocks of a machine may differ in speed by this share without a jump. */
+/**
+ * Fraction by which the rates of the wall clock and the monotonic clock may differ before the difference counts as a
+ * jump.
+ */
 const driftShare = 0.125
 
-/** Whether others can overrule the clock of this member: a majority, or the first of two nodes. */
+/** Whether this member's clock can be overruled, by a majority or by the first node of a two-node cluster. */
 export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean =>
   protocolOf(topology) >= gates.health.protocol &&
   (presentMembers(topology).size >= 3 || !topology.voters.includes(member))
 
 /**
- * The wall clock for everything that a node stamps or expires: the machine's clock plus a correction, which is 0 while
- * that clock agrees with the majority. A jump of the machine's clock is cancelled in the very reading that finds it, until
- * `ClockComparison` has asked the other members.
+ * The wall clock for all timestamps and expiry on a node: the system clock plus a correction, which is 0 while the
+ * system clock agrees with the majority. `ClockComparison` sets the correction.
+ *
+ * While `isGuarded` is set, the call of `now` that detects a jump of the system clock also cancels it, until the other
+ * members have been consulted. Between `distrust` and the first correction, `now` returns only a lower bound.
  */
 export class ClusterClock {
   /** The last reading of the machine's wall clock. */
   machineMs: number
   correctionMs = 0
-  /** The first correction after the start. */
+  /** The first correction applied after startup. */
   startCorrectionMs = 0
   /** Number of jumps of the machine's clock. */
   jumps = 0
-  /** False from `distrust` to `correct`. The time is then only a lower bound. */
+  /**
+   * Whether the cluster time is known. False from `distrust` until `correct`, when `now` returns only a lower bound.
+   */
   isKnown = true
-  /** The monotonic time of a start or jump that the other members have not judged yet. */
+  /** Monotonic time of a startup or clock jump that has not been checked against the other members yet. */
   unconfirmedSinceMs: number | undefined
-  /** False: the time follows jumps at once. */
+  /** Whether jumps of the system clock are cancelled. If false, `now` follows them immediately. */
   isGuarded = false
   readonly #machine: MachineClocks
   #readAtMs: number
-  /** The lower bound minus the monotonic time. */
+  /** Base from which `lowerBoundMs` advances with the monotonic clock. */
   #boundBaseMs = 0
 
   constructor(machine: MachineClocks) {
@@ -48,14 +58,17 @@ export class ClusterClock {
     this.#readAtMs = machine.monotonicMs()
   }
 
-  /** Milliseconds since 1970. Reads the monotonic clock only when the wall clock has changed, so about once a millisecond. */
+  /**
+   * Returns the cluster time in milliseconds since 1970. It reads the monotonic clock only when the wall clock has
+   * changed, so about once per millisecond.
+   */
   readonly now = (): number => {
     const wallMs = this.#machine.wallMs()
     if (wallMs !== this.machineMs) this.#advance(wallMs)
     return this.isKnown ? wallMs + this.correctionMs : Math.min(wallMs, this.lowerBoundMs)
   }
 
-  /** A time that has certainly been reached. Only valid while the time is not known. */
+  /** A lower bound of the true time. Valid only while `isKnown` is false. */
   get lowerBoundMs(): number {
     return Math.floor(this.#boundBaseMs + this.#readAtMs * (1 - driftShare))
   }
@@ -65,7 +78,10 @@ export class ClusterClock {
     this.#boundBaseMs = Math.max(1, timeMs) - this.#readAtMs * (1 - driftShare)
   }
 
-  /** Call it before a member opens its records, which then expire nothing until the time is known. */
+  /**
+   * Marks the time as unknown. Call this before a member opens its stores, so that no record expires by an unverified
+   * clock.
+   */
   distrust(): void {
     this.isGuarded = true
     this.lowerBoundMs = 0
@@ -74,7 +90,10 @@ export class ClusterClock {
     this.unconfirmedSinceMs = this.#readAtMs
   }
 
-  /** Falls back to the machine's clock if the time is not known. For multi-master requests, which must work without peers. */
+  /**
+   * Falls back to the system clock if the time is unknown. Multi-master requests need this, because they must work
+   * without peers.
+   */
   trust(): void {
     if (!this.isKnown) this.correct(0)
   }
@@ -91,7 +110,8 @@ export class ClusterClock {
     const elapsedMs = nowMs - this.#readAtMs
     const jumpMs = wallMs - this.machineMs - elapsedMs
     const isJump = Math.abs(jumpMs) > clockOffsetMaxMs + driftShare * elapsedMs
-    // A pause of the process between the two readings looks like a jump backwards.
+    // A process pause between the two clock reads looks like a backward jump, so read the wall clock again to rule that
+    // out.
     if (isJump && jumpMs < 0 && this.#machine.wallMs() - wallMs > clockOffsetMaxMs / 2) return
     this.machineMs = wallMs
     this.#readAtMs = nowMs

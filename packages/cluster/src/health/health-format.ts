@@ -4,28 +4,28 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 import { type HealthMetrics, type UnfitReason, unfitReasons } from './verdict-policy.js'
 
-/* docs/cluster/peer-formats.md#health-format */
+/* Encoding of health messages and of the stored crash count: docs/cluster/peer-formats.md#health-format. */
 
 export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
 
 const version = 1
-/** It shares a byte with the reasons. */
+/** The bit for `isWarming`, in the byte that also holds the unfit reasons. */
 const warmingBit = 0x80
 
-/** What a member says about itself. */
+/** A member's report on its own health. */
 export interface HealthReport extends HealthMetrics {
   readonly reasons: readonly UnfitReason[]
-  /** See warmup-policy.ts. */
+  /** Whether the member is still preloading its tables after startup. See warmup-policy.ts. */
   readonly isWarming: boolean
 }
 
 export interface HealthMessage extends HealthReport {
-  /** Identifies a ping. Its pong repeats it. */
+  /** Identifies a ping, and is echoed in its pong. */
   readonly token: number
   readonly machineMs: number
-  /** The cluster time at the sender. 0: no majority has confirmed it. */
+  /** The cluster time at the sender, or 0 if no majority has confirmed it. */
   readonly confirmedMs: number
-  /** See `ClusterClock.jumps`. */
+  /** Number of jumps of the sender's system clock. See `ClusterClock.jumps`. */
   readonly jumps: number
 }
 
@@ -63,7 +63,10 @@ export function decodeHealth(body: Uint8Array): HealthMessage {
   return message
 }
 
-/** The name of the metadata with the number of crashes that the next start has if this run crashes too. */
+/**
+ * Metadata key of the crash count. The stored count already includes the current run, and applies only if that run
+ * crashes.
+ */
 export const crashesName = 'crashes'
 
 export const encodeCrashes = (crashes: number): Uint8Array => Uint8Array.of(version, Math.min(crashes, 255))

@@ -36,13 +36,16 @@ import { nextProgress, progressAtStart, type WarmupProgress } from './warmup-pol
 export interface HealthOptions {
   /** The source of `Now.wallMs`. */
   readonly clock: ClusterClock
-  /** See `StarvationMeter`. */
+  /** Returns the CPU time used so far, in milliseconds. See `StarvationMeter`. */
   readonly cpuMs?: () => number
-  /** Syncs the node's own state to disk, whatever the durability is. Absent: `ReplicaStore.sync` does that. */
+  /**
+   * Fsyncs the store with the node's metadata, regardless of the durability setting. If absent, `ReplicaStore.sync` is
+   * relied on.
+   */
   readonly stateSync?: Omit<SyncSource, 'quietMs'>
-  /** See `Store.warmupBytesLeft`. */
+  /** Returns how many bytes of tables remain to be preloaded. See `Store.warmupBytesLeft`. */
   readonly warmupBytesLeft?: (() => number) | undefined
-  /** For test clusters, whose nodes are killed on purpose. */
+  /** Disables crash loop detection, for test clusters whose nodes are killed on purpose. */
   readonly ignoresCrashes?: boolean | undefined
 }
 
@@ -52,27 +55,36 @@ export interface HealthDeps extends HealthOptions {
   readonly store: ReplicaStore
   readonly send: SendCold
   readonly event: NodeSink['event']
-  /** The verdict of a member has changed. */
+  /** Called when any member's unfit reasons have changed. */
   readonly changed: () => void
 }
 
 const roundMs = 1000
-/** After a start or a jump of the clock, pings are repeated this often, for `fastPingMs`. */
+/**
+ * After startup or a clock jump, pings are sent at this interval until the time is confirmed, for at most `fastPingMs`.
+ */
 const retryMs = 100
 const fastPingMs = 2000
-/** Work that needs the time waits at most so long for the other members. */
+/** Maximum time for which requests wait until the other members have confirmed this node's clock. */
 const confirmWaitMsMax = 500
-/** A report counts for so many rounds. Counting rounds ignores pauses of this process. */
+/**
+ * Number of rounds for which a peer's report stays valid. Ages are counted in rounds, so that a pause of this process
+ * expires no reports.
+ */
 const reportRounds = 4
 const pingsMax = 64
-/** A run that lasts so much longer than its probation resets the count of crashes. */
+/** The crash count is reset once the uptime exceeds `crashProbationMs` by this much. */
 const stableMs = 60_000
 const stateQuietMs = 10_000
 const noReasons: readonly UnfitReason[] = []
 
 /**
- * Measures this node, runs the verdict once a second, and exchanges reports and clock readings with all other members:
- * docs/cluster/health.md.
+ * Detects gray failures of this node: stalled fsyncs, CPU starvation, a wrong clock and crash loops
+ * (docs/cluster/health.md). Once per second, it takes measurements, decides whether the node is fit to lead, and
+ * exchanges reports and clock readings with all other members.
+ *
+ * `CoordinatedNode` owns and drives it. Leader placement and re-replication read the results. Each member evaluates
+ * only itself, and an unfit node keeps running.
  */
 export class Health implements ColdReceiver, Fitness {
   readonly clocks: ClockComparison
@@ -82,7 +94,7 @@ export class Health implements ColdReceiver, Fitness {
   readonly #meter: StarvationMeter
   readonly #syncs: SyncWatch[] = []
   readonly #reports = new Map<MemberNumber, HealthMessage & { readonly round: number }>()
-  /** Tokens of recent pings: their monotonic times in microseconds. */
+  /** Tokens of recent pings. A token is the monotonic send time in microseconds. */
   #pings: number[] = []
   #verdict = fitVerdict
   #ownReport: HealthReport = { reasons: noReasons, isWarming: false, syncMs: 0, starvedShare: 0, crashes: 0 }
@@ -110,7 +122,7 @@ export class Health implements ColdReceiver, Fitness {
       quietMs: stateQuietMs,
       synced: () => stateSync?.synced() ?? store.durableTicket,
       sync: () => {
-        // This write also gives an idle register something to sync.
+        // Rewriting the crash count also gives an idle metadata store something to fsync.
         this.#storeCrashes()
         return stateSync?.sync() ?? store.ticket
       },
@@ -136,7 +148,7 @@ export class Health implements ColdReceiver, Fitness {
     return (member === this.#deps.self ? this.#ownReport : this.#reports.get(member))?.isWarming
   }
 
-  /** Such a member counts as dead for re-replication. */
+  /** Whether the member has a stalled disk or is in a crash loop. Re-replication treats such a member as dead. */
   cannotStore(member: MemberNumber): boolean {
     return this.isStalled(member) || this.reasonsOf(member).includes('crash-loop')
   }
@@ -151,7 +163,7 @@ export class Health implements ColdReceiver, Fitness {
     return this.#peers.some(({ reasons }) => reasons.length === 0)
   }
 
-  /** Whether the other members are about to confirm or correct this node's time. */
+  /** Whether requests should still wait for the other members to confirm or correct this node's time. */
   awaitsTime({ monotonicMs }: Now): boolean {
     return monotonicMs < this.#unconfirmedSinceMs + confirmWaitMsMax
   }
@@ -173,13 +185,16 @@ export class Health implements ColdReceiver, Fitness {
     return protocolOf(this.#deps.topology()) >= gates.health.protocol
   }
 
-  // Turns
+  // Timers
 
   get wakeAtMs(): number {
     return Math.min(this.#meter.wakeAtMs, this.#pingsAtMs)
   }
 
-  /** Call it first in each turn. Returns whether the clock may have been corrected. */
+  /**
+   * Runs due measurements and pings, and returns whether the clock may have been corrected. Must be called first in
+   * each turn.
+   */
   onTimer({ monotonicMs: nowMs }: Now): boolean {
     this.#meter.onTurn(nowMs)
     this.#checkForJump()
@@ -204,7 +219,10 @@ export class Health implements ColdReceiver, Fitness {
     this.#pingsAtMs = 0
   }
 
-  /** Not in the first round with an offset: the only reading so far may be that of the wrong clock. */
+  /**
+   * Logs `clock-differs` in the second consecutive round with a large offset. In the first round, the only reading may
+   * come from a peer whose own clock is wrong.
+   */
   #reportOffset(): void {
     const { offsetMs } = this.clocks
     this.#offsetRounds = Math.abs(offsetMs) > clockOffsetMaxMs ? this.#offsetRounds + 1 : 0
@@ -241,9 +259,9 @@ export class Health implements ColdReceiver, Fitness {
   }
 
   #syncMs(elapsedMs: number, peers: readonly HealthReport[]): number {
-    // While a stall begins elsewhere, this node tests its own disk: the two may share the cause.
+    // When a peer's fsyncs begin to stall, probe the local disk too, because both may share the cause.
     const isUrgent = this.isStalled(this.#deps.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
-    // A paused process cannot see a sync end, so a pause counts as one round.
+    // A paused process cannot observe an fsync completing, so a pause counts as only one round.
     return Math.max(...this.#syncs.map((watch) => watch.check(Math.min(elapsedMs, roundMs), isUrgent)))
   }
 
@@ -264,7 +282,7 @@ export class Health implements ColdReceiver, Fitness {
     if (jumps !== before?.jumps) this.clocks.forget(member)
     if (type === healthType.ping) {
       this.#send(from, healthType.pong, token)
-      // A node that waits for its time asks a peer as soon as that appears.
+      // A node whose time is still unknown pings a newly seen peer immediately.
       if (!clock.isKnown && !this.clocks.has(member) && nowMs - (this.#pings.at(-1) ?? 0) / 1000 > retryMs / 10)
         this.#pingsAtMs = 0
     } else if (this.#pings.includes(token)) {

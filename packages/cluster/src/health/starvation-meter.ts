@@ -1,16 +1,19 @@
-/** The meter wants a turn at least this often. The heartbeats of strong partitions need as many. */
+/** Maximum interval between the meter's wake-ups. The heartbeats of strong partitions wake the node just as often. */
 const turnEveryMs = 125
-/** Shorter delays are ordinary scheduling. */
+/** Timer delays up to this length are ordinary scheduling jitter, and are ignored. */
 const delayMsMin = 30
 
-/** Measures the share of the time in which the process was due to run and did not. */
+/** Measures CPU starvation: the fraction of time in which the process was due to run but did not. */
 export class StarvationMeter {
   wakeAtMs: number
   readonly #cpuMs: () => number
   #lateMs = 0
   #usedMs: number
 
-  /** `cpuMs`: the CPU time used so far. A node that is late because it works is busy, and its load would only move with it. */
+  /**
+   * `cpuMs` returns the CPU time used so far. Delays caused by the node's own work are not starvation, because that
+   * load would move along with leadership.
+   */
   constructor(nowMs: number, cpuMs: () => number = () => 0) {
     this.wakeAtMs = nowMs
     this.#cpuMs = cpuMs
@@ -19,12 +22,12 @@ export class StarvationMeter {
 
   onTurn(nowMs: number): void {
     const lateMs = nowMs - this.wakeAtMs
-    // On average the process has stopped halfway to the turn that was due.
+    // On average, the stall began half an interval before the timer was due.
     if (lateMs > delayMsMin) this.#lateMs += lateMs + turnEveryMs / 2
     this.wakeAtMs = nowMs + turnEveryMs
   }
 
-  /** The share since the last call, which was `elapsedMs` ago. */
+  /** Returns the starved fraction of the `elapsedMs` since the last call, and starts a new sample. */
   sample(elapsedMs: number): number {
     const usedMs = this.#cpuMs()
     const starvedMs = Math.min(this.#lateMs, elapsedMs - (usedMs - this.#usedMs))

@@ -1,16 +1,19 @@
 import { storeErrorOf } from '../store/store-error.js'
 
-/** A file whose syncs are watched. */
+/** A file or store whose fsyncs are monitored for stalls. */
 export interface SyncSource {
-  /** Rises when a sync ends. */
+  /** Returns a counter that increases whenever an fsync completes. */
   synced(): number
-  /** Begins a sync. Returns the value of `synced` after it. */
+  /** Starts an fsync. Returns the value that `synced` will reach when it completes. */
   sync(): number
-  /** A sync is begun if none has ended for so long. A busy node syncs more often by itself, so it pays nothing. */
+  /**
+   * A probe fsync starts if none has completed for this long. A busy node fsyncs more often anyway, and needs no
+   * probes.
+   */
   readonly quietMs: number
 }
 
-/** Measures for how long a file has finished no sync although one was requested. */
+/** Detects disk stalls by measuring how long a requested fsync has been pending while none completed. */
 export class SyncWatch {
   readonly #source: SyncSource
   #synced = 0
@@ -22,7 +25,10 @@ export class SyncWatch {
     this.#source = source
   }
 
-  /** Returns the time waited. `isUrgent` begins a sync before `quietMs` is over. */
+  /**
+   * Returns how long the pending fsync has been waiting, and starts a probe fsync if one is due. `isUrgent` starts the
+   * probe without waiting for `quietMs`.
+   */
   check(elapsedMs: number, isUrgent: boolean): number {
     const source = this.#source
     const synced = source.synced()
@@ -31,7 +37,7 @@ export class SyncWatch {
     this.#synced = synced
     this.#quietMs = hasAdvanced ? 0 : this.#quietMs + elapsedMs
     this.#waitedMs = isWaiting && !hasAdvanced ? this.#waitedMs + elapsedMs : 0
-    // A disk that refuses the write is full or has failed. `Refusals` handles that.
+    // Store errors mean a full or failed disk. They are ignored here, because `Refusals` handles them.
     if (!isWaiting && (isUrgent || this.#quietMs >= source.quietMs))
       storeErrorOf(() => {
         this.#awaited = source.sync()

@@ -1,16 +1,16 @@
 /* Decides whether a node that answers heartbeats is fit to lead: docs/cluster/health.md#the-verdict. */
 
-/** The order is that of the bits in `health-format.ts`. */
+/** The reasons why a node can be unfit, in the order of their bits in `health-format.ts`. */
 export const unfitReasons = ['disk-stalled', 'starved', 'wrong-clock', 'crash-loop'] as const
 export type UnfitReason = (typeof unfitReasons)[number]
 
 /** Measurements that members compare with each other. */
 export interface HealthMetrics {
-  /** Age of the oldest unfinished sync. */
+  /** Age of the oldest pending fsync. */
   readonly syncMs: number
-  /** Share of the time in which the process had work and did not run, from 0 to 1. */
+  /** Fraction of the time in which the process was runnable but did not run, from 0 to 1. */
   readonly starvedShare: number
-  /** Consecutive short runs that ended without a clean stop. */
+  /** Number of consecutive short runs that ended without a clean shutdown. */
   readonly crashes: number
 }
 
@@ -18,7 +18,7 @@ export interface HealthSample extends HealthMetrics {
   /** Time since the previous sample. */
   readonly elapsedMs: number
   readonly uptimeMs: number
-  /** A majority of the members agrees on a time that is far from this machine's. */
+  /** Whether a majority of members agrees on a time that is far from this machine's clock. */
   readonly isClockWrong: boolean
   /** Number of members, including this node. */
   readonly members: number
@@ -26,21 +26,24 @@ export interface HealthSample extends HealthMetrics {
   readonly peers: readonly HealthMetrics[]
 }
 
-/** The hysteresis of one reason. */
+/** Hysteresis state for one unfit reason. */
 interface Latch {
   readonly isSet: boolean
-  /** Rises while the symptom is present, and falls half as fast while it is absent. */
+  /**
+   * Accumulated symptom time. It rises while the symptom is present, and falls half as fast while it is absent. The
+   * latch is set at `tripMs`.
+   */
   readonly evidenceMs: number
   /** Time since the symptom was last present. */
   readonly clearMs: number
-  /** Number of recent times that the latch was set. Each one doubles the recovery time. */
+  /** Number of times that the latch was set recently. Each relapse doubles the recovery time. */
   readonly trips: number
 }
 
 export type HealthVerdict = Readonly<Record<UnfitReason, Latch>>
 
 interface Rule {
-  /** `isSet` lets a rule use a lower threshold for recovery. */
+  /** Whether the sample shows the symptom. `isSet` lets a rule use a lower threshold for recovery. */
   isPresent(sample: HealthSample, isSet: boolean): boolean
   readonly tripMs: number
   readonly recoveryMs: number
@@ -54,7 +57,7 @@ const sampleMsMax = 2500
 const recoveryMsMax = 600_000
 const tripsResetMs = 3_600_000
 
-/** The uptime that ends a crash loop. */
+/** Returns the uptime after which a node with this many crashes is no longer in a crash loop. */
 export const crashProbationMs = (crashes: number): number => 10_000 * Math.min(6, Math.max(0, crashes - crashesMin + 1))
 
 const rules: Readonly<Record<UnfitReason, Rule>> = {
@@ -104,7 +107,7 @@ function nextLatch(latch: Latch, { isPresent, tripMs, recoveryMs }: Rule, sample
   }
 }
 
-/** Empty if the node is fit. */
+/** Returns the reasons why the node is unfit. The list is empty if the node is fit. */
 export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
   unfitReasons.filter((reason) => verdict[reason].isSet)
 

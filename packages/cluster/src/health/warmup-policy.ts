@@ -1,4 +1,7 @@
-/* Decides for how long a started node asks the others to keep its partitions: docs/cluster/health.md#a-warming-node. */
+/*
+ * Decides how long a restarted node counts as warming up, and so leaves leadership to other nodes:
+ * docs/cluster/health.md#a-warming-node.
+ */
 
 export interface WarmupProgress {
   readonly bytesLeft: number
@@ -6,14 +9,17 @@ export interface WarmupProgress {
   readonly changedAtMs: number
 }
 
-/** So few bytes are loaded before a hand-over ends. */
+/**
+ * A node with at most this many bytes left to preload counts as warm, because it loads them before a leadership
+ * transfer would finish.
+ */
 const negligibleBytes = 16 << 20
 const stallMs = 60_000
 const uptimeMsMax = 900_000
 
 export const progressAtStart: WarmupProgress = { bytesLeft: Number.POSITIVE_INFINITY, changedAtMs: 0 }
 
-/** `undefined`: the node counts as warm for the rest of its run. */
+/** Returns the updated warm-up progress, or `undefined` once the node counts as warm for the rest of its run. */
 export function nextProgress(before: WarmupProgress, bytesLeft: number, uptimeMs: number): WarmupProgress | undefined {
   if (bytesLeft <= negligibleBytes || uptimeMs >= uptimeMsMax) return undefined
   if (bytesLeft !== before.bytesLeft) return { bytesLeft, changedAtMs: uptimeMs }

@@ -3,8 +3,8 @@ import type { GossipUpdate } from './gossip-update.js'
 import { updateBytes } from './membership-format.js'
 
 /**
- * λ log n: after this many transmissions each node has received a rumour, except with a probability of about n^-λ
- * (SWIM, section 4.1).
+ * Returns how often each update is transmitted: λ log n times. It then reaches each node, except with a probability of
+ * about n^-λ (SWIM, section 4.1).
  */
 export const transmitLimit = (nodes: number, retransmitMult: number): number =>
   retransmitMult * Math.ceil(Math.log10(nodes + 1))
@@ -14,7 +14,10 @@ interface QueuedBroadcast {
   sent: number
 }
 
-/** Rumours to send: one per node, those sent least often first. */
+/**
+ * Gossip updates waiting to be broadcast, at most one per node. The least transmitted updates go first, as in
+ * memberlist's `TransmitLimitedQueue`.
+ */
 export class BroadcastQueue {
   readonly #broadcasts = new Map<NodeId, QueuedBroadcast>()
 
@@ -22,7 +25,7 @@ export class BroadcastQueue {
     return this.#broadcasts.size === 0
   }
 
-  /** Replaces an older rumour about the same node. */
+  /** Queues an update, replacing any queued update about the same node. */
   add(update: GossipUpdate): void {
     this.#broadcasts.set(update.id, { update, sent: 0 })
   }
@@ -31,7 +34,7 @@ export class BroadcastQueue {
     this.#broadcasts.delete(id)
   }
 
-  /** Takes as many as fit into `bytesMax`. Each is dropped after `limit` transmissions. */
+  /** Returns as many updates as fit into `bytesMax`. An update leaves the queue after `limit` transmissions. */
   take(bytesMax: number, limit: number): GossipUpdate[] {
     const updates: GossipUpdate[] = []
     let bytes = 0

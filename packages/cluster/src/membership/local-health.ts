@@ -1,9 +1,9 @@
 /**
- * How likely it is that this node itself is slow, from 0 (healthy) to `max`. A slow node misses answers and takes other
- * nodes for dead, so its probes wait (score + 1) times as long.
+ * A score of how likely this node itself is slow, from 0 (healthy) to `max`. A slow node misses acks and would declare
+ * healthy nodes dead, so its probe timeouts are multiplied by score + 1.
  *
- * This is Lifeguard's local health multiplier (section IV-A). In addition, the delay of the event loop counts: it shows
- * a slow node earlier than missed answers do.
+ * This is Lifeguard's local health multiplier (section IV-A). The score also reflects event loop delay, which reveals a
+ * slow node earlier than missed acks do.
  */
 export class LocalHealth {
   readonly #max: number
@@ -24,25 +24,25 @@ export class LocalHealth {
     return this.score + 1
   }
 
-  /** By the delay of the event loop alone. */
+  /** The timeout multiplier from event loop delay alone, ignoring missed acks. */
   get loopMultiplier(): number {
     return this.#loopScore + 1
   }
 
-  /** A probe was answered in time. */
+  /** Lowers the score after a probe was acknowledged in time. */
   recordSuccess(): void {
     if (this.#score > 0) this.#score--
   }
 
   /**
-   * Counts one for each sign of a slow node: a probe without any answer, a helper without a nack, a suspicion of this
-   * node that had to be refuted.
+   * Raises the score by one for each sign that this node is slow: a probe without any response, a missing nack, a late
+   * timer, or a suspicion that this node had to refute.
    */
   recordFailure(by = 1): void {
     this.#score = Math.min(this.#max, this.#score + by)
   }
 
-  /** The current delay of the event loop. Each quarter of the probe timeout counts one. */
+  /** Records the current event loop delay. Each quarter of the probe timeout scores one point. */
   setLoopDelay(ms: number): void {
     this.#loopScore = Math.min(this.#max, Math.floor((4 * ms) / this.#probeTimeoutMs))
   }

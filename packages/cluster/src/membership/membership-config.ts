@@ -1,33 +1,33 @@
 /** Timing of the failure detector. The defaults are those of hashicorp/memberlist for a local network. */
 export interface MembershipConfig {
-  /** One node is probed each interval. */
+  /** Time between probes. Each probe targets one node. */
   readonly probeIntervalMs: number
-  /** Without an answer for this time, other nodes are asked to probe too. Less than the interval. */
+  /** Time to wait for a direct ack before requesting indirect probes. Must be less than `probeIntervalMs`. */
   readonly probeTimeoutMs: number
-  /** How many other nodes are asked. */
+  /** Number of nodes that are asked to probe an unresponsive node indirectly. */
   readonly indirectProbes: number
-  /** A suspicion lasts at least this × log10(nodes) probe intervals ... */
+  /** The minimum suspicion timeout is this factor × max(1, log10(nodes)) probe intervals. */
   readonly suspicionMult: number
-  /** ... and at most this many times as long. */
+  /** The maximum suspicion timeout, as a multiple of the minimum. */
   readonly suspicionMaxMult: number
-  /** λ: each rumour is sent λ × log10(nodes) times. */
+  /** The retransmit factor λ: each gossip update is sent about λ × log10(nodes) times. */
   readonly retransmitMult: number
-  /** While there are rumours to send, they go to `gossipNodes` nodes in each interval. */
+  /** Interval at which queued updates are gossiped to `gossipNodes` random nodes. */
   readonly gossipIntervalMs: number
   readonly gossipNodes: number
-  /** How often the whole state is exchanged with one node. */
+  /** Interval between full state exchanges (push-pull) with one random node. */
   readonly pushPullIntervalMs: number
   /**
-   * How often a node with the verdict dead is contacted. After a network partition has healed, the two sides find each
-   * other this way.
+   * Interval between attempts to contact a dead node. These attempts reunite the two sides of a healed network
+   * partition.
    */
   readonly reconnectIntervalMs: number
   /**
-   * Dead nodes that are not in the topology are forgotten after this time. Earlier, an old rumour could bring them back
-   * as alive.
+   * How long a dead node outside the topology is remembered. If it were forgotten sooner, a stale update could revive
+   * it.
    */
   readonly deadMemoryMs: number
-  /** Most bytes of rumours in one message. */
+  /** Maximum size of the gossip updates piggybacked on one message. */
   readonly piggybackBytesMax: number
   /** Highest local health score. */
   readonly healthMax: number
@@ -49,5 +49,5 @@ export const defaultMembershipConfig: MembershipConfig = {
   healthMax: 8,
 }
 
-/** The most nodes that are remembered, so that a faulty peer cannot fill the memory. */
+/** Maximum number of nodes to track, so that a faulty peer cannot exhaust the memory. */
 export const nodesMax = 4096

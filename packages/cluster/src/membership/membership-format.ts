@@ -7,7 +7,10 @@ import { messageTypeBase } from '../wire/message-type.js'
 import type { GossipUpdate } from './gossip-update.js'
 import { nodesMax } from './membership-config.js'
 
-/* docs/cluster/peer-formats.md. Every message ends with its rumours: their number (2 bytes), then each of them. */
+/*
+ * Encoding of membership messages: docs/cluster/peer-formats.md#membership-format. Every message ends with a 2-byte
+ * count and that many gossip updates.
+ */
 
 const base = messageTypeBase.membership
 
@@ -22,9 +25,9 @@ export const membershipType = {
 } as const
 
 export interface MembershipMessage {
-  /** The number of the probe, chosen by the node that probes; 0 if the message belongs to no probe. */
+  /** Sequence number of the probe, chosen by the probing node, or 0 if the message is not part of a probe. */
   readonly sequence: number
-  /** In a ping request: the node to ping. Otherwise `nobody`. */
+  /** The node to ping, in a ping request. Otherwise `noNodeId`. */
   readonly target: NodeId
   readonly updates: readonly GossipUpdate[]
 }

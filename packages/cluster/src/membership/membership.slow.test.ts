@@ -15,7 +15,7 @@ describe('verdicts', () => {
     const world = new MembershipWorld(1, 12)
     world.run(10_000)
     world.crash(5)
-    // Within two rounds some node probes it.
+    // Some node probes the crashed node within two rounds.
     world.run(2 * 12 * config.probeIntervalMs + suspicionBounds(12, config).maxMs, () => world.verdicts(5).has('dead'))
     world.run(2000)
     expect(world.verdicts(5)).toEqual(all('dead'))
@@ -151,7 +151,7 @@ describe('verdicts', () => {
     world.meet(2, [0, 1, 2, 3, 4, 5])
     world.run(5000)
     expect(world.isSupplanted(2)).toBe(true)
-    // The same if the copy was made after the last start.
+    // The node is also supplanted if the disk copy was made after its last start.
     world.crash(2)
     world.start(2, 5)
     world.meet(2, [0, 1, 2, 3, 4, 5])

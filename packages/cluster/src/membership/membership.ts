@@ -11,23 +11,23 @@ import { Prober } from './prober.js'
 import { Suspicion } from './suspicion.js'
 import { suspicionBounds } from './suspicion-timeout.js'
 
-/** The identity of this process of this node. */
+/** The identity of the local node and its current process. */
 export interface MembershipSelf {
   readonly id: NodeId
   readonly incarnation: number
-  /** How often the process has been started. Must be durable before the first message is sent. */
+  /** Number of process starts. Must be durable before the first message is sent. */
   readonly boot: number
   readonly run: number
   readonly address: string
 }
 
 export interface MembershipSink {
-  /** The message may get lost. */
+  /** Sends a message without any delivery guarantee. */
   send(to: NodeId, type: number, body: Uint8Array): void
   changed(node: NodeId, verdict: Verdict): void
   /**
-   * Called once, when another node knows of a later process of this node in the same incarnation. Either the disk here
-   * is an old copy, or another process uses the same identity.
+   * Called once, when gossip reveals a later process of this node in the same incarnation. Either the local disk is an
+   * old copy, or another process uses the same identity.
    */
   supplanted(): void
 }
@@ -35,31 +35,35 @@ export interface MembershipSink {
 export interface MembershipOptions {
   readonly self: MembershipSelf
   readonly config: MembershipConfig
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   readonly sink: MembershipSink
 }
 
-/** What is known of another node. */
+/** The failure detector's state for another node. */
 interface NodeState {
   update: GossipUpdate
   suspicion: Suspicion | undefined
-  /** When the present verdict was reached. */
+  /** Monotonic time at which `update` was applied. */
   sinceMs: number
-  /** The topology contains it, so it is never forgotten. */
+  /** Whether the node is in the topology. Such a node is never forgotten. */
   isMember: boolean
 }
 
-/** If a timer fires later than this part of the probe timeout, all running timeouts are extended. */
+/** If a timer is late by this fraction of the probe timeout or more, all running timeouts are extended. */
 const lateShare = 0.25
-/** The sequence of a ping whose answer is not awaited. */
+/** Sequence number of a ping whose ack is not awaited. */
 const noProbe = 0
-/** After its start a node asks this many others for their whole state, until one has answered. */
+/** After startup, each push-pull round contacts this many nodes until one has replied. */
 const firstPushPulls = 3
 
 /**
- * Who is alive, as far as this node can tell: SWIM (Das, Gupta, Motivala 2002) with the extensions of Lifeguard (2017).
- * The verdicts decide which nodes are asked first. Only `Recopy` changes who owns data because of them.
+ * The failure detector: SWIM (Das, Gupta, Motivala 2002) with the Lifeguard extensions (2017), as in
+ * hashicorp/memberlist. It holds this node's verdict on every other node: alive, suspect, dead or left.
+ * `CoordinatedNode` passes it messages and timer ticks, and it does no I/O except through its sink.
+ *
+ * Verdicts steer requests and trigger failover, but the topology defines who is a member. Only `Recopy` moves data
+ * because of a verdict. Updates are totally ordered, so nodes that have received the same gossip agree.
  */
 export class Membership implements Liveness {
   readonly health: LocalHealth
@@ -123,7 +127,7 @@ export class Membership implements Liveness {
     return this.#nodes.get(id)?.update.address
   }
 
-  /** What is known of every node, this one included, ordered by node id. */
+  /** Returns the latest state of every known node, including this one, ordered by node id. */
   updates(): GossipUpdate[] {
     return [this.#self, ...Array.from(this.#nodes.values(), ({ update }) => update)].sort((a, b) =>
       a.id < b.id ? -1 : 1,
@@ -131,8 +135,8 @@ export class Membership implements Liveness {
   }
 
   /**
-   * Adds the members of the topology, as alive until a probe fails. Nodes outside the topology may be forgotten from
-   * now on.
+   * Adds the topology's members, which count as alive until a probe fails. Nodes outside the topology become eligible
+   * to be forgotten.
    */
   syncMembers(
     members: readonly { readonly id: NodeId; readonly incarnation: number; readonly address: string }[],
@@ -163,10 +167,10 @@ export class Membership implements Liveness {
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now): void {
     const { sequence, target, updates } = decodeMembership(body)
-    // After a pause, messages may come before the timer.
+    // After a process pause, messages may arrive before the overdue timer fires.
     this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
-    // Before the message's rumours are applied: a node that runs on an old copy of its disk must learn of its later
-    // process, and not get its own assertion back.
+    // Reply before applying the received updates. A node that runs on an old copy of its disk must learn of its later
+    // process, and not just get its own alive version back.
     if (type === membershipType.pushPull) this.#sendFullState(from, membershipType.pushPullReply)
     for (const update of updates) this.#onUpdate(update, now)
     switch (type) {
@@ -207,14 +211,14 @@ export class Membership implements Liveness {
     this.#scheduleWake(now)
   }
 
-  /** Called by the runtime about once a second. */
+  /** Records the event loop delay. The runtime calls this whenever the node's timer fires. */
   onLoopDelay(ms: number): void {
     this.health.setLoopDelay(ms)
   }
 
   /**
-   * Announces that this node stops, so that the others need not detect it. The node must run for some more turns to
-   * send it all.
+   * Announces a graceful shutdown, so that other nodes need not detect it as a failure. The node must keep running for
+   * a few more turns to finish gossiping it.
    */
   leave(now: Now): void {
     this.#self = { ...this.#self, verdict: 'left' }
@@ -248,12 +252,12 @@ export class Membership implements Liveness {
       this.#self = { ...this.#self, refutation: update.refutation + 1 }
       this.health.recordFailure()
     }
-    // Also if this node has refuted it before: the accuser may have been unreachable then, and no other node repeats
-    // it.
+    // Gossip the refutation even if it was sent before: the accuser may have been unreachable then, and no other node
+    // repeats it.
     this.#queue.add(this.#self)
   }
 
-  /** False if the table of nodes is full. */
+  /** Starts tracking a node. Returns false if the node table is full. */
   #addNode(update: GossipUpdate, now: Now): boolean {
     if (this.#nodes.size >= nodesMax) return false
     const state: NodeState = { update, suspicion: undefined, sinceMs: now.monotonicMs, isMember: false }
@@ -293,7 +297,7 @@ export class Membership implements Liveness {
     this.#onUpdate({ ...this.#nodes.get(id)!.update, verdict: 'dead', accuser: noNodeId }, now)
   }
 
-  /** The process was paused or is overloaded. Answers may be waiting unread, so all running timeouts are extended. */
+  /** Extends all running timeouts after a process pause or overload, because acks may be waiting unread. */
   #onLateTimer(lateMs: number): void {
     if (lateMs < lateShare * this.#config.probeTimeoutMs) return
     this.#prober.extend(lateMs)
@@ -302,8 +306,8 @@ export class Membership implements Liveness {
   }
 
   /**
-   * The ping tells a suspect that it is suspected, so that it can refute at once (Lifeguard's buddy system, section
-   * IV-C).
+   * Sends a ping. A ping to a suspect carries the suspicion, so that the suspect can refute it immediately (Lifeguard's
+   * buddy system, section IV-C).
    */
   #ping(target: NodeId, sequence: number): void {
     const state = this.#nodes.get(target)
@@ -368,7 +372,7 @@ export class Membership implements Liveness {
 
   #scheduleWake(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
-    // This node notices its own pauses by late timers. So it wakes often while it suspects another.
+    // A node detects its own pauses through late timers, so it wakes frequently while it suspects another node.
     if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
     for (const { endsAtMs, notifyAtMs } of this.#suspects.values()) wakeAtMs = Math.min(wakeAtMs, endsAtMs, notifyAtMs)
     this.#wakeAtMs = Math.max(wakeAtMs, now.monotonicMs)

@@ -1,8 +1,8 @@
 import type { NodeId } from '../port/identity.js'
 
 /**
- * The order in which nodes are probed: all of them in a random order, then all in another one (SWIM, section 4.3). So
- * each node is probed within two rounds. With a random choice each time, some nodes would not be probed for long.
+ * Chooses probe targets round-robin, and reshuffles the list after each round (SWIM, section 4.3). Every node is thus
+ * probed within two rounds, whereas independent random choices could skip a node for a long time.
  */
 export class ProbeOrder {
   readonly #random: () => number
@@ -13,7 +13,7 @@ export class ProbeOrder {
     this.#random = random
   }
 
-  /** At a random place, so that nodes which join together are not probed one right after the other. */
+  /** Inserts a node at a random position, so that nodes that join together are not probed consecutively. */
   add(id: NodeId): void {
     const at = Math.floor(this.#random() * (this.#order.length + 1))
     this.#order.splice(at, 0, id)
@@ -27,7 +27,7 @@ export class ProbeOrder {
     if (at < this.#next) this.#next--
   }
 
-  /** Makes it the next one. */
+  /** Makes the node the next probe target. */
   prefer(id: NodeId): void {
     this.remove(id)
     this.#order.splice(this.#next, 0, id)
@@ -54,7 +54,7 @@ export class ProbeOrder {
   }
 }
 
-/** Takes up to `count` random items out of `items`. */
+/** Removes up to `count` random items from `items`, and returns them. */
 export function sample<T>(items: T[], count: number, random: () => number): T[] {
   const chosen: T[] = []
   while (chosen.length < count && items.length > 0) chosen.push(...items.splice(Math.floor(random() * items.length), 1))

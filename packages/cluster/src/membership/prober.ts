@@ -9,9 +9,9 @@ export interface ProberSink {
   nack(to: NodeId, sequence: number): void
   /** The node to probe now; `undefined` if there is none. */
   next(): NodeId | undefined
-  /** Other nodes, to be asked to probe the target. */
+  /** Chooses the nodes that will probe the target indirectly. */
   helpers(target: NodeId): NodeId[]
-  /** Neither this node nor a helper got an answer from the target. */
+  /** Called when neither the direct nor any indirect probe of the target was acknowledged. */
   failed(target: NodeId, nowMs: number): void
 }
 
@@ -21,12 +21,12 @@ interface Probe {
   readonly isUrgent: boolean
   timeoutAtMs: number
   endsAtMs: number
-  /** How many helpers were asked; 0 before the timeout. */
+  /** Number of nodes asked to probe indirectly. It is 0 until the direct probe times out. */
   helpers: number
   nacks: number
 }
 
-/** A ping that this node sends as a helper of another. */
+/** A ping that this node sends on behalf of another node. */
 interface IndirectProbe {
   readonly requester: NodeId
   readonly requesterSequence: number
@@ -34,13 +34,16 @@ interface IndirectProbe {
   endsAtMs: number
 }
 
-/** The most relays at the same time. Further ping requests are ignored. */
+/** Maximum number of concurrent indirect probes. Further ping requests are ignored. */
 const indirectProbesMax = 1024
 
 /**
- * Probes one node after the other: first directly, after a timeout through helpers. If no answer has come by the end of
- * the interval, the probe has failed. A helper that gets no answer either says so with a nack (Lifeguard). A node that
- * does not even get nacks is probably itself the slow or disconnected one.
+ * Runs SWIM's probe cycle for `Membership`, one target at a time: a direct ping, then after a timeout, indirect pings
+ * through other nodes (helpers). The probe fails if no ack arrives by the end of the interval. The prober also serves
+ * other nodes' ping requests.
+ *
+ * A helper that gets no ack sends a nack (Lifeguard). A node that does not even receive nacks is probably slow or
+ * disconnected itself, so its local health score rises.
  */
 export class Prober {
   readonly #config: MembershipConfig
@@ -50,7 +53,7 @@ export class Prober {
   #sequence = 0
   #probe: Probe | undefined
   #nextAtMs: number
-  /** The next probes of these nodes are urgent. */
+  /** Nodes whose next probe is urgent. See `probeUrgently`. */
   readonly #urgent = new Set<NodeId>()
 
   constructor(config: MembershipConfig, health: LocalHealth, firstAtMs: number, sink: ProberSink) {
@@ -108,8 +111,9 @@ export class Prober {
   }
 
   /**
-   * The next probe of the target is urgent. It replaces a running one that is not, and only a slow event loop makes it wait longer: for
-   * many seconds after a network partition, the score of all nodes is high, although none is slow.
+   * Marks the target's next probe as urgent, and cancels any running probe that is not. An urgent probe's timeout
+   * scales only with event loop delay, not with the full local health score. That score stays high on all nodes for
+   * many seconds after a network partition, although none is slow.
    */
   probeUrgently(target: NodeId, nowMs: number): void {
     this.#urgent.add(target)
@@ -118,7 +122,7 @@ export class Prober {
     this.#nextAtMs = Math.min(this.#nextAtMs, nowMs)
   }
 
-  /** Extends the running probe by a time in which this node did not read its messages. */
+  /** Extends the running probe's deadlines by the time for which this node was not reading messages. */
   extend(ms: number): void {
     if (this.#probe === undefined) return
     this.#probe.timeoutAtMs += ms

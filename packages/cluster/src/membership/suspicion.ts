@@ -1,10 +1,10 @@
 import type { NodeId } from '../port/identity.js'
 import { type SuspicionBounds, suspicionTimeoutMs } from './suspicion-timeout.js'
 
-/** No notification in the last part of a suspicion: a refutation would come too late. */
+/** A suspect is not notified within this time of its deadline, because the refutation would arrive too late. */
 const notifyMsMin = 250
 
-/** One suspected node, with the start of the suspicion and the accusers. */
+/** The suspicion timer of one node, which shrinks as more accusers confirm the suspicion. */
 export class Suspicion {
   readonly #bounds: SuspicionBounds
   readonly #accusers: Set<NodeId>
@@ -23,8 +23,8 @@ export class Suspicion {
   }
 
   /**
-   * When to notify the suspect next: halfway to the end, then halfway again. It may have been unreachable when the
-   * rumour was spread, and if the accuser is in bad health, its probes can be a minute apart.
+   * When to notify the suspect next: halfway to the deadline, then halfway through the remainder, and so on. The
+   * suspect may have missed the gossip, and an unhealthy accuser's probes can be a minute apart.
    */
   get notifyAtMs(): number {
     const { endsAtMs } = this
@@ -35,14 +35,17 @@ export class Suspicion {
     this.#notifiedMs = nowMs
   }
 
-  /** False if this is no news, so that the rumour need not be passed on. */
+  /**
+   * Counts a confirmation. Returns false for a known accuser or if there are enough confirmations, in which case the
+   * update need not be gossiped.
+   */
   confirm(accuser: NodeId): boolean {
     if (this.#accusers.size > this.#bounds.confirmations || this.#accusers.has(accuser)) return false
     this.#accusers.add(accuser)
     return true
   }
 
-  /** Extends the suspicion by a time in which this node did not read its messages. */
+  /** Extends the suspicion by the time for which this node was not reading messages. */
   extend(ms: number): void {
     this.#sinceMs += ms
     this.#notifiedMs += ms

@@ -1,8 +1,8 @@
 import type { Checker, Violation } from './history.js'
 
 /**
- * The answers to topology changes are true: a created bucket exists, a refused one does not, and epochs rise with time.
- * In the end all nodes have the same topology.
+ * Checks the responses to topology changes: a created bucket exists, a rejected one does not, and epochs never
+ * decrease. At the end, all nodes must have the same topology epoch.
  */
 export const agreement: Checker = ({ changes, finalTopologies }) => {
   const violations: Violation[] = []
@@ -19,7 +19,7 @@ export const agreement: Checker = ({ changes, finalTopologies }) => {
   const done = changes.filter(({ outcome }) => outcome === 'ok').sort((a, b) => a.endedAtMs - b.endedAtMs)
   for (const change of done) {
     const before = done.filter(({ endedAtMs }) => endedAtMs < change.beganAtMs).at(-1)
-    // Epochs may be equal: the answer to a change without effect contains the present epoch.
+    // Epochs may be equal, because a change without effect returns the current epoch.
     if (before !== undefined && change.epoch < before.epoch)
       report(`a change was answered with epoch ${change.epoch} after another with epoch ${before.epoch}`)
   }

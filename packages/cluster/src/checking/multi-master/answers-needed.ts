@@ -1,7 +1,10 @@
 import type { Level } from '../../port/client-request.js'
 import type { Bucket } from './history.js'
 
-/** How many owners must answer a read and acknowledge a write at each level, as the checkers expect it. */
+/**
+ * Returns how many replicas must respond to a read (`r`) and acknowledge a write (`w`) at a consistency level, as the
+ * checkers expect.
+ */
 export function answersNeeded({ n, r, w }: Bucket, level: Level): { r: number; w: number; strict: boolean } {
   switch (level) {
     case 'one':
@@ -12,7 +15,7 @@ export function answersNeeded({ n, r, w }: Bucket, level: Level): { r: number; w
       return { r: n, w: n, strict: true }
     case 'eventual':
       return { r: 1, w, strict: false }
-    // `session-reads` checks the promise of a session read. Writes are the same as at `quorum`.
+    // The `session-reads` checker verifies the guarantee of session reads. Session writes behave as at `quorum`.
     case 'session':
       return { r: 1, w, strict: true }
   }

@@ -10,8 +10,9 @@ import {
 import { KeyHistory } from './key-history.js'
 
 /**
- * A later read knows everything that an earlier read has shown, if it asks at least as many owners: a read that finds
- * different records writes their merge back before it answers. Does not apply to reads of a single owner.
+ * Checks that reads are monotonic: a later read reflects every write that an earlier read returned, if it queries at
+ * least as many replicas. This holds because a read completes read repair before it responds. Reads with r = 1 are
+ * exempt.
  */
 export const backwardReads: Checker = (history) => {
   const violations: Violation[] = []
@@ -41,8 +42,9 @@ const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * An `lww` write may have two stamps, because its client retried it or its minter minted it again. Unless the earlier
- * read had to find the acknowledged stamp, the one that it showed counts.
+ * Returns the write with the timestamp that later reads must reach. An `lww` write may have two timestamps, because its
+ * client retried it or its minter stamped it again. The timestamp that `read` returned counts, unless `read` was
+ * guaranteed to find the acknowledged one.
  */
 function asShown(write: Operation, read: Operation): Operation {
   const isSettled = !write.contested && write.endedAtMs < read.beganAtMs && quorumsMeet(read, write)

@@ -1,6 +1,6 @@
 import { type Checker, keysBeyondRepair, type ReplicaCopy, type Violation } from './history.js'
 
-/** After the faults have ended and repair has run, all owners of a key have identical records. */
+/** Checks that all replicas of a key have identical records after the faults have ended and repair has run. */
 export const convergence: Checker = (history) => {
   const { copies } = history
   const beyondRepair = keysBeyondRepair(history)

@@ -1,7 +1,7 @@
 import { byKey, type Checker, describeOperation, type Violation } from './history.js'
 import { KeyHistory } from './key-history.js'
 
-/** A read does not return a value that had expired by the clock of every node when the read began. */
+/** Checks that no read returns a value that had expired by every node's clock when the read began. */
 export const expiredReads: Checker = (history) => {
   const violations: Violation[] = []
   for (const operations of byKey([...history.operations, ...history.finalReads]).values()) {

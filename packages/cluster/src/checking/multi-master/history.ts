@@ -6,18 +6,22 @@ export type Rule = 'lww' | 'siblings' | 'union'
 export interface Bucket {
   readonly name: string
   readonly rule: Rule
-  /** Its quorums change during the run. Reads meet writes, but it is not known whether two writes meet. */
+  /**
+   * Whether the bucket's quorums change during the run. Read quorums still overlap write quorums, but two write quorums
+   * may not overlap.
+   */
   readonly isAltered?: boolean
   readonly n: number
-  /** How many owners must answer a read and a write at the level `quorum`. */
+  /** Number of replicas that must respond to a read (`r`) and a write (`w`) at the level `quorum`. */
   readonly r: number
   readonly w: number
 }
 
 /**
+ * The outcome of an operation, as its client saw it.
  * - `ok`: the operation succeeded.
- * - `uncertain`: it may have happened, or may still happen. Includes operations without an answer.
- * - `failed`: the cluster reported that it has not happened and will not happen.
+ * - `uncertain`: the operation may have taken effect, or still may. This includes operations without a response.
+ * - `failed`: the cluster reported that the operation has not taken effect and never will.
  */
 export type Outcome = 'ok' | 'uncertain' | 'failed'
 
@@ -29,7 +33,10 @@ export interface Operation {
   readonly bucket: Bucket
   readonly key: string
   readonly level: Level
-  /** How many owners must answer a read or a write. `strict`: hints on fallbacks do not count. */
+  /**
+   * Number of replicas that must respond to a read (`r`) or a write (`w`). With `strict`, hints on fallback nodes do
+   * not count.
+   */
   readonly r: number
   readonly w: number
   readonly strict: boolean
@@ -40,37 +47,39 @@ export interface Operation {
   readonly value: string
   /** The values that the context of a put or delete covers, and that the operation therefore replaces. */
   readonly seen: readonly string[]
-  /** On the world's clock. Infinity: never. */
+  /** Expiry time of the written value by the reference clock, or Infinity if the value never expires. */
   readonly expiresAtMs: number
   readonly beganAtMs: number
-  /** Infinity: no answer. */
+  /** Time of the response, or Infinity if there was none. */
   endedAtMs: number
   outcome: Outcome
-  /** Error code. */
+  /** The error code, or an empty string. */
   code: string
   /** The values that a get returned. */
   values: readonly string[]
-  /** The version in the answer. */
+  /** The version in the response. */
   version?: number
   /**
-   * The timestamp of the latest value, or of the written one. Writes in the same millisecond cannot be distinguished.
+   * The timestamp of the latest value read, or of the written value. Writes in the same millisecond cannot be
+   * distinguished.
    */
   timestampMs: number | undefined
   /**
-   * The write may have been minted more than once, because its client retried it after an uncertain outcome.
-   * Its stamp is then unknown, and it may reappear after it was replaced (see docs/cluster/multi-master.md#a-write).
+   * Whether the write may have been applied more than once, because its client retried it after an uncertain outcome.
+   * Its timestamp is then unknown, and it may reappear after being overwritten (see
+   * docs/cluster/multi-master.md#a-write).
    */
   contested: boolean
-  /** A node should have answered by the deadline, and did not. */
+  /** Whether a node should have responded by the deadline, and did not. */
   unanswered: boolean
 }
 
-/** The copy of a key at one of its owners, at the end of the run. */
+/** One replica's record of a key at the end of the run. */
 export interface ReplicaCopy {
   readonly node: number
-  /** Includes the name of the bucket. */
+  /** The key, prefixed with its bucket's name and a slash. */
   readonly key: string
-  /** The record in hexadecimal. Undefined if the owner has none, or cannot read it. */
+  /** The record in hexadecimal, or `undefined` if the replica has none or cannot read it. */
   readonly record: string | undefined
   readonly damaged?: boolean
 }
@@ -87,10 +96,10 @@ export interface SeenChange {
   /** The name of the bucket to create. Empty for other changes. */
   readonly bucket: string
   readonly beganAtMs: number
-  /** Infinity: no answer. */
+  /** Time of the response, or Infinity if there was none. */
   endedAtMs: number
   outcome: Outcome
-  /** The epoch in the answer. */
+  /** The topology epoch in the response. */
   epoch: number
 }
 
@@ -101,13 +110,13 @@ export interface FinalTopology {
   readonly buckets: readonly string[]
 }
 
-/** Everything that the checkers examine. It is plain data, so that tests can build it by hand. */
+/** Everything that the checkers examine. It is plain data, so that tests can construct it. */
 export interface History {
-  /** In the order of their beginnings. */
+  /** The clients' operations, ordered by start time. */
   readonly operations: readonly Operation[]
   /** Reads of every key at the level `all`, after the faults have ended and repair has run. */
   readonly finalReads: readonly Operation[]
-  /** Reads and writes after the faults have ended and the time for recovery has passed. Each must succeed. */
+  /** Reads and writes issued after the faults have ended and the recovery period has passed. Each must succeed. */
   readonly probes: readonly Operation[]
   readonly copies: readonly ReplicaCopy[]
   readonly topologies: readonly TopologySighting[]
@@ -116,18 +125,20 @@ export interface History {
   /** The greatest error of any node's wall clock, in milliseconds. Expiry is uncertain by this much. */
   readonly clockErrorMaxMs: number
   /**
-   * How many copies of a key may have been lost on damaged disks whose nodes continued as members. A write may be lost
-   * if no more owners acknowledged it.
+   * Number of replicas of a key that may have been lost to disk corruption on nodes that remained members. A write may
+   * be lost if at most this many replicas acknowledged it.
    */
   readonly damagedNodes: number
   /**
-   * How many nodes had their disk replaced by an empty one. Writes may be lost as above. But such a node is a new
-   * member and is no owner at first, so reads do not ask it.
+   * Number of nodes whose disk was replaced by an empty one. A write may be lost if at most this many replicas
+   * acknowledged it. Unlike a node with corrupt data, such a node rejoins as a new member without partitions, so reads
+   * do not query it.
    */
   readonly lostDisks: number
   /**
-   * Partitions may have moved without an owner that was out. No write may be lost by that. But a request to a single owner may
-   * have gone to that one, so it need not meet one to all owners.
+   * Whether any member was down long enough to be marked out, so that its partitions may have moved without it. That
+   * must not lose a write. However, a single-replica request may have gone to that member, so it need not overlap a
+   * request at the level `all`.
    */
   readonly wasAnyOut?: boolean
 }
@@ -148,8 +159,8 @@ export interface Finding {
 export type Checker = (history: History) => Finding
 
 /**
- * How many disks have lost data. A write may be lost if no more owners acknowledged it. Both kinds of loss happen to
- * the same node.
+ * Returns how many disks have lost data. A write may be lost if at most this many replicas acknowledged it. Corruption
+ * and disk replacement hit the same node, so the two counts are not added.
  */
 export const disksWithLoss = ({ damagedNodes, lostDisks }: Pick<History, 'damagedNodes' | 'lostDisks'>): number =>
   Math.max(damagedNodes, lostDisks)
@@ -173,8 +184,8 @@ export function byKey(operations: readonly Operation[]): Map<string, Operation[]
 }
 
 /**
- * Keys whose only copy was on a damaged disk. They cannot be repaired, and must not be reported as absent: reads of all
- * owners fail until the key is written again.
+ * Returns the keys whose only record was on a corrupt disk. These keys cannot be repaired, and must not be reported as
+ * absent: reads at the level `all` fail until the key is written again.
  */
 export function keysBeyondRepair({ copies }: Pick<History, 'copies'>): Set<string> {
   const alive = new Set(copies.filter(({ record }) => record !== undefined).map(({ key }) => key))

@@ -2,8 +2,8 @@ import { byKey, type Checker, describeOperation, type Violation } from './histor
 import { KeyHistory } from './key-history.js'
 
 /**
- * A read returns only values that were written to this key, by a write that began before the read ended and was not
- * reported as failed.
+ * Checks that a read returns only values that were written to its key, by a write that began before the read ended and
+ * was not reported as failed.
  */
 export const inventedValues: Checker = (history) => {
   const violations: Violation[] = []

@@ -1,6 +1,6 @@
 import { type History, isWrite, type Operation } from './history.js'
 
-/** The writes of one key. Tells whether they explain what a read returned. */
+/** Indexes the writes of one key, and decides whether they explain what a read returned. */
 export class KeyHistory {
   readonly operations: readonly Operation[]
   readonly #writes: readonly Operation[]
@@ -19,8 +19,8 @@ export class KeyHistory {
   }
 
   /**
-   * Whether the result of `read` is consistent with `write`: it contains the written value, or the value has expired,
-   * or another write may have replaced it. That write may in turn have been replaced.
+   * Whether the result of `read` is consistent with `write`: the result contains the written value, or the value may
+   * have expired or been overwritten. The overwriting write is checked recursively.
    */
   accountsFor(read: Operation, write: Operation, visited = new Set<Operation>()): boolean {
     if (write.kind === 'put' && (read.values.includes(write.value) || this.#mayHaveExpired(write, read.endedAtMs)))

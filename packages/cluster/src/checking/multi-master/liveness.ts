@@ -1,6 +1,6 @@
 import { type Checker, describeOperation, keysBeyondRepair } from './history.js'
 
-/** Every operation succeeds after the faults have ended and the time for recovery has passed. */
+/** Checks that every operation succeeds after the faults have ended and the recovery period has passed. */
 export const liveness: Checker = (history) => {
   const beyondRepair = keysBeyondRepair(history)
   const violations = [...history.probes, ...history.finalReads]

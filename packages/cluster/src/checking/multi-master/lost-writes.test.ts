@@ -87,7 +87,7 @@ test('lww: a deletion with a later stamp explains that nothing is found', () => 
   const deleted = (at: number) => lww().put('a', { timestampMs: 5 }).delete({ timestampMs: at }).finally([])
   expect(lost(deleted(6))).toEqual([])
   expect(lost(deleted(4))).toEqual([[1, 3]])
-  // The deletion may have been minted again with a later stamp.
+  // A retried deletion may have been applied again with a later timestamp.
   const contested = lww().put('a', { timestampMs: 5 }).delete({ timestampMs: 4, contested: true })
   expect(lost(contested.finally([]))).toEqual([])
 })

@@ -9,7 +9,7 @@ import {
 } from './history.js'
 import { KeyHistory } from './key-history.js'
 
-/** Counts acknowledged lww writes that lost to a concurrent write. This is what the rule `lww` costs. */
+/** Counts acknowledged `lww` writes that lost to a concurrent write. Last-write-wins allows such losses. */
 function discarded(operations: readonly Operation[]): number {
   const writes = operations.filter((each) => isWrite(each) && each.outcome === 'ok' && each.timestampMs !== undefined)
   return writes.filter((write) =>
@@ -18,8 +18,8 @@ function discarded(operations: readonly Operation[]): number {
 }
 
 /**
- * No acknowledged write is lost, except in `lww` buckets to a write with a later stamp. Checked with the final reads,
- * which ask every owner.
+ * Checks that no acknowledged write is lost, except in `lww` buckets to a write with a later timestamp. It uses the
+ * final reads, which query every replica.
  */
 export const lostWrites: Checker = (history) => {
   const violations: Violation[] = []

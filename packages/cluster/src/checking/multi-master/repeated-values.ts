@@ -1,6 +1,6 @@
 import { type Checker, describeOperation, type Violation } from './history.js'
 
-/** A write is one sibling, however often it was sent. So no answer contains a value twice. */
+/** Checks that no read returns a value twice: a write must yield one sibling, however often it was retried. */
 export const repeatedValues: Checker = ({ operations, finalReads }) => {
   const violations: Violation[] = []
   for (const read of [...operations, ...finalReads]) {

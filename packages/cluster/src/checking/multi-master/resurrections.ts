@@ -10,7 +10,7 @@ import {
 } from './history.js'
 import { KeyHistory } from './key-history.js'
 
-/** Whether the acknowledged write has replaced this value. */
+/** Whether the acknowledged write has overwritten this value. */
 function replaced(write: Operation, value: string, key: KeyHistory): boolean {
   if (write.bucket.rule === 'union') return false
   const old = key.writeOf(value)
@@ -20,8 +20,8 @@ function replaced(write: Operation, value: string, key: KeyHistory): boolean {
 }
 
 /**
- * A value that an acknowledged write or deletion has replaced does not reappear in later reads whose quorum overlaps
- * with the write's, nor in the final reads.
+ * Checks that an overwritten or deleted value does not reappear. After an acknowledged write, the old value must be
+ * absent from the final reads, and from later reads whose quorum overlaps the write's.
  */
 export const resurrections: Checker = (history) => {
   const violations: Violation[] = []

@@ -1,7 +1,10 @@
 import { byKey, type Checker, describeOperation, disksWithLoss, isWrite, type Violation } from './history.js'
 import { KeyHistory } from './key-history.js'
 
-/** A `session` read knows all earlier writes of its session, whatever their level was. */
+/**
+ * Checks read-your-writes: a `session` read reflects all earlier writes of its session, whatever their consistency
+ * level.
+ */
 export const sessionReads: Checker = (history) => {
   const violations: Violation[] = []
   for (const operations of byKey(history.operations).values()) {

@@ -9,7 +9,7 @@ import {
 } from './history.js'
 import { KeyHistory } from './key-history.js'
 
-/** A read knows every write that was acknowledged before the read began, if their quorums overlap. */
+/** Checks that a read reflects every write that was acknowledged before the read began, if their quorums overlap. */
 export const staleReads: Checker = (history) => {
   const violations: Violation[] = []
   for (const operations of byKey(history.operations).values()) {

@@ -1,6 +1,6 @@
 import type { Checker, TopologySighting, Violation } from './history.js'
 
-/** There is only one topology for each epoch. */
+/** Checks that all nodes saw the same topology for each epoch. */
 export const topologies: Checker = (history) => {
   const violations: Violation[] = []
   const epochs = new Map<number, TopologySighting>()

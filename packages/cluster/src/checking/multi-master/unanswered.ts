@@ -1,6 +1,6 @@
 import { type Checker, describeOperation } from './history.js'
 
-/** A node that is up and not paused answers every request by its deadline. */
+/** Checks that a node that is up and not paused responds to every request by its deadline. */
 export const unanswered: Checker = ({ operations, probes, finalReads }) => ({
   violations: [...operations, ...probes, ...finalReads]
     .filter((operation) => operation.unanswered)

@@ -1,6 +1,9 @@
 import { type Checker, describeOperation, type Operation, type Violation } from './history.js'
 
-/** Answers with the same version have the same values, so `ifVersion` holds only for what its client has seen. */
+/**
+ * Checks that reads with the same version return the same values, so that `ifVersion` matches only what its client has
+ * seen.
+ */
 export const versions: Checker = ({ operations, finalReads }) => {
   const violations: Violation[] = []
   const firsts = new Map<string, Operation>()

@@ -9,8 +9,9 @@ import {
 } from './history.js'
 
 /**
- * Under `lww`, a write replaces each write that was acknowledged before it began, if their quorums overlap. Unlike the
- * other checkers this one does not trust timestamps: the order must hold whatever the clocks say.
+ * Checks real-time order under `lww`: a write overwrites every write that was acknowledged before it began, if their
+ * quorums overlap. Unlike the other checkers, this one ignores timestamps, because the order must hold despite clock
+ * skew.
  */
 export const writeOrder: Checker = (history) => {
   const violations: Violation[] = []

@@ -6,7 +6,9 @@ const epochs = 2 ** 32
 export const memberNumberMax = 2 ** 21 - 1
 export const mintingEpochMax = epochs - 1
 
-/** The actor of a member in one of its minting epochs: the identity under which it mints dots. */
+/**
+ * Returns the actor id of a member in one minting epoch. Dots and version vector entries use it to identify the writer.
+ */
 export function actorOf(member: MemberNumber, epoch: number): Actor {
   if (!(Number.isInteger(member) && member >= 1 && member <= memberNumberMax))
     throw new RangeError(`a member number must be an integer from 1 to ${memberNumberMax}, not ${member}`)
@@ -19,11 +21,12 @@ export const memberOfActor = (actor: Actor): MemberNumber => Math.floor(actor / 
 export const epochOfActor = (actor: Actor): number => actor % epochs
 
 /**
- * Nothing is minted in epoch 0. In a version vector, an entry for it is a fold: it covers all dots of the member's
- * epochs up to its counter, and these epochs have no entries of their own.
+ * Returns the actor id for epoch 0 of the same member. No write uses epoch 0, so a version vector entry for it is a
+ * summary, called a fold. A fold with counter c covers all dots of the member's epochs 1 to c, which then have no
+ * entries of their own.
  */
 export const foldOf = (actor: Actor): Actor => actor - (actor >>> 0)
 
-/** Whether this entry of a vector is a fold that covers the actor. */
+/** Whether a version vector entry is a fold (see `foldOf`) that covers all dots of the actor. */
 export const folds = (entry: Actor, counter: number, actor: Actor): boolean =>
   entry < actor && entry === foldOf(actor) && actor - entry <= counter

@@ -1,43 +1,46 @@
-/** Largest logical part of a stamp: 16 bits. */
+/** Maximum logical counter of a timestamp: 16 bits. */
 export const logicalMax = 0xffff
-/** Largest milliseconds of a stamp: 48 bits. */
+/** Maximum millisecond part of a timestamp: 48 bits. */
 export const stampMsMax = 2 ** 48 - 1
 
-/** Negative if the first stamp is earlier, 0 if both are equal. */
+/** Compares two hybrid timestamps. The result is negative if the first is earlier, and 0 if both are equal. */
 export const compareStamps = (aMs: number, aLogical: number, bMs: number, bLogical: number): number =>
   aMs - bMs || aLogical - bLogical
 
 /**
- * Hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014): stays close to the wall clock, but each
- * stamp is later than every stamp that the clock has made or observed. It never goes back, even if the wall clock does.
+ * Hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014), which timestamps a node's multi-master
+ * writes. It stays close to the wall clock, but each timestamp is later than all that it has issued or accepted. It
+ * never goes back, even if the wall clock does.
  *
- * A stamp has two numbers, `ms` (48 bits) and `logical` (16 bits). They are separate because together they exceed a
- * safe integer, and a BigInt would be allocated for each write. Two actors can make equal stamps: the actor breaks the
- * tie.
+ * A timestamp (stamp) is two numbers, `ms` (48 bits) and `logical` (16 bits). Together they exceed a safe integer, and
+ * a BigInt would need an allocation per write. Two actors can issue equal timestamps, in which case the actor id breaks
+ * the tie.
  */
 export class HybridClock {
-  /** The latest stamp made, or observed and accepted. */
+  /** The latest timestamp that the clock has issued or accepted. */
   ms = 0
   logical = 0
-  /** The stamp that the last `tick` made. */
+  /** The timestamp issued by the last `tick`. */
   stampMs = 0
   stampLogical = 0
   /**
-   * Observed stamps that were refused because they were too far ahead. If this is not 0, a clock in the cluster or of a
-   * client is wrong.
+   * Number of observed timestamps that were rejected as too far in the future. If it is not 0, a node's or client's
+   * clock is wrong.
    */
   refused = 0
   readonly #maxSkewMs: number
 
-  /** `maxSkewMs`: how far an observed stamp may be ahead of this node's wall clock. */
+  /** `maxSkewMs` is how far an observed timestamp may be ahead of this node's wall clock. */
   constructor(maxSkewMs: number) {
     this.#maxSkewMs = maxSkewMs
   }
 
   /**
-   * Makes the next stamp, in `stampMs` and `stampLogical`. It is later than all stamps before it, and than the given
-   * one, which is that of the write being replaced. If the given stamp is too far ahead, the new stamp still follows
-   * it, but the clock does not move: a wrong clock affects only the keys it wrote, and these can be overwritten.
+   * Issues the next timestamp into `stampMs` and `stampLogical`. It is later than the clock and than the given
+   * timestamp, which belongs to the write being overwritten.
+   *
+   * If the given timestamp is too far in the future, the result still exceeds it, but the clock does not advance to it.
+   * A wrong clock thus affects only the keys that it wrote, and those can still be overwritten.
    */
   tick(wallMs: number, afterMs = 0, afterLogical = 0): void {
     const isAccepted = this.observe(afterMs, afterLogical, wallMs)
@@ -46,7 +49,8 @@ export class HybridClock {
       this.logical = 0
     } else if (this.logical < logicalMax) this.logical++
     else {
-      // 65,536 stamps in one millisecond, or the wall clock went back: use the next millisecond.
+      // The logical counter is exhausted, after 65,536 timestamps or because the wall clock went back. Use the next
+      // millisecond.
       this.ms++
       this.logical = 0
     }
@@ -56,8 +60,8 @@ export class HybridClock {
   }
 
   /**
-   * Makes later stamps follow this one, which comes from another node. Returns false, and counts it, if the stamp is
-   * more than `maxSkewMs` ahead of the wall clock: otherwise one wrong clock would move the clocks of all nodes.
+   * Advances the clock to a timestamp from another node. Returns false and counts it in `refused` if it is more than
+   * `maxSkewMs` ahead of the wall clock, so that one wrong clock cannot advance the clocks of all nodes.
    */
   observe(ms: number, logical: number, wallMs: number): boolean {
     if (ms > wallMs + this.#maxSkewMs) {
@@ -72,8 +76,8 @@ export class HybridClock {
   }
 
   /**
-   * Makes all later stamps follow this time, whatever the wall clock says. For promises made before the process
-   * restarted.
+   * Advances the clock to at least `ms`, regardless of the wall clock. Repair uses this to keep new timestamps above
+   * its fence, also after a restart.
    */
   raise(ms: number): void {
     if (ms <= this.ms) return

@@ -2,8 +2,8 @@ import { folds } from './actor.js'
 import type { VersionVector } from './version-vector.js'
 
 /**
- * A version vector as bytes, as part of records and contexts: 13 bytes per entry, actors ascending. Each entry has the
- * member (u24), the minting epoch (u32) and the counter (u48), all big-endian.
+ * Size of one encoded version vector entry in records and contexts: member (u24), minting epoch (u32) and counter
+ * (u48), all big-endian. Entries are sorted by actor.
  */
 export const vectorEntryBytes = 13
 
@@ -18,7 +18,7 @@ export function readU48(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 8) | bytes[at + 1]!) * 0x1_0000_0000 + readU32(bytes, at + 2)
 }
 
-/** Member u24 and epoch u32 as one actor. */
+/** Reads a member (u24) and a minting epoch (u32) as one actor id. */
 export function readActor(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!) * 0x1_0000_0000 + readU32(bytes, at + 3)
 }
@@ -39,7 +39,7 @@ export function writeU48(bytes: Uint8Array, at: number, value: number): void {
   writeU32(bytes, at + 2, value >>> 0)
 }
 
-/** Writes an entry of a vector, or a dot, and returns its end. */
+/** Writes a version vector entry or a dot, and returns its end offset. */
 export function writeEntry(bytes: Uint8Array, at: number, actor: number, counter: number): number {
   const member = Math.floor(actor / 0x1_0000_0000)
   bytes[at] = member >>> 16
@@ -64,8 +64,8 @@ export function readVector(bytes: Uint8Array, at: number, entries: number): Vers
 }
 
 /**
- * Says why the entries are not a valid vector; `undefined` if they are valid. Checks order and counters, not the
- * length.
+ * Returns why an encoded version vector is invalid, or `undefined` if it is valid. It checks actors, their order and
+ * counters, but not the buffer's length.
  */
 export function findVectorProblem(bytes: Uint8Array, at: number, entries: number): string | undefined {
   let before = 0
@@ -79,13 +79,18 @@ export function findVectorProblem(bytes: Uint8Array, at: number, entries: number
   return undefined
 }
 
-/** Copies `source[start, end)` and returns the end. For a few tens of bytes a loop is faster than a view and `set`. */
+/**
+ * Copies `source[start, end)` to `target`, and returns the end offset there. For a few tens of bytes, a loop is faster
+ * than a view and `set`.
+ */
 export function copyEntries(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): number {
   while (start < end) target[at++] = source[start++]!
   return at
 }
 
-/** Bits of the result of `vectorOrder`. None: the vectors are equal. Both: they are concurrent. */
+/**
+ * Bits in the result of `vectorOrder`. If neither is set, the vectors are equal. If both are set, they are concurrent.
+ */
 export const leftKnowsMore = 1
 export const rightKnowsMore = 2
 
@@ -118,11 +123,11 @@ export function vectorOrder(
   return order
 }
 
-/** Whether the entry before `at` is a fold that covers the actor. */
+/** Whether the entry before offset `at` is a fold (see `foldOf`) that covers the actor. */
 const isFolded = (bytes: Uint8Array, at: number, start: number, actor: number) =>
   at > start && folds(readActor(bytes, at - vectorEntryBytes), readCounter(bytes, at - vectorEntryBytes), actor)
 
-/** `counterOf` for an encoded vector. */
+/** Returns the actor's counter in an encoded version vector: 0 if it is absent, or Infinity if a fold covers it. */
 export function findCounter(bytes: Uint8Array, at: number, entries: number, actor: number): number {
   for (let entry = at; entries > 0; entries--, entry += vectorEntryBytes) {
     const found = readActor(bytes, entry)

@@ -2,8 +2,9 @@ import type { Actor } from '../../port/identity.js'
 import { folds } from './actor.js'
 
 /**
- * Which dots (writes) a record or a client has seen: of each actor, all dots up to a counter. Flat: actor, counter,
- * actor, counter, … Actors ascend and counters are at least 1, so that equal vectors are equal arrays.
+ * A version vector: the writes (dots) that a record or client has seen, as the highest counter of each actor. The
+ * layout is flat: actor, counter, actor, counter, … Actors ascend and counters are at least 1, so equal vectors are
+ * equal arrays.
  *
  * After Parker et al., "Detection of Mutual Inconsistency in Distributed Systems" (1983).
  */
@@ -11,7 +12,7 @@ export type VersionVector = readonly number[]
 
 export const emptyVector: VersionVector = []
 
-/** The highest counter of an actor that the vector has seen; 0 if none, Infinity if it is folded. */
+/** Returns the actor's counter in the vector: 0 if it is absent, or Infinity if a fold (see `foldOf`) covers it. */
 export function counterOf(vector: VersionVector, actor: Actor): number {
   for (let i = 0; i < vector.length; i += 2) {
     if (vector[i] === actor) return vector[i + 1]!

@@ -4,11 +4,11 @@ import { leafCount, leafOfKey } from '../replication/stored-key.js'
 const never = Number.POSITIVE_INFINITY
 
 /**
- * For each leaf of a partition, a lower bound of the time at which one of its records becomes collectable. Writes only lower the
- * bounds. The scan of a leaf makes its bound exact again.
+ * For each hash tree leaf of a partition, a lower bound on the time at which one of its records can be purged. Writes
+ * only lower the bounds, and scanning a leaf makes its bound exact again.
  */
 export class CollectableTimes {
-  /** Allocated with the first record that is deleted or expires. */
+  /** The bounds by leaf. Allocated lazily, for the first deleted or expiring record. */
   #byLeaf: Float64Array | undefined
 
   add(key: Uint8Array, record: Uint8Array): void {
@@ -19,7 +19,10 @@ export class CollectableTimes {
     if (atMs < this.#byLeaf[leaf]!) this.#byLeaf[leaf] = atMs
   }
 
-  /** The leaves that may have collectable records, ascending. The caller must `add` the records that it leaves in them. */
+  /**
+   * Returns the leaves that may hold purgeable records, in ascending order, and resets their bounds. The caller must
+   * `add` again each record that it keeps in these leaves.
+   */
   takeDue(repairedMs: number): number[] {
     const due: number[] = []
     this.#byLeaf?.forEach((atMs, leaf, all) => {
@@ -30,7 +33,7 @@ export class CollectableTimes {
     return due
   }
 
-  /** Makes all leaves due. */
+  /** Marks every leaf as needing a scan. */
   markAllDue(): this {
     this.#byLeaf = new Float64Array(leafCount)
     return this

@@ -11,9 +11,9 @@ import {
 } from '../../testing/small-cluster.js'
 
 /*
- * A copy of a record may be delayed, by the network or by a process that slept, until its key has been deleted, the
- * partition repaired past the deletion, and the tombstone collected everywhere. Such a late copy must not bring the
- * record back, whichever message carries it.
+ * A record may be delayed, by the network or by a paused process, until its key has been deleted, the partition has
+ * been repaired past the deletion, and all replicas have purged the tombstone. Such a late record must not resurrect
+ * the value, whichever message carries it.
  */
 
 const config: Partial<NodeConfig> = { repairIntervalMs: 500, tombstoneGraceMs: 50, hintBytesMax: 1 << 20 }
@@ -23,9 +23,7 @@ const remove = (of: SmallCluster, through: number) =>
   of.resultOf(of.request(through, { type: 'delete', key: text('key') }))
 const isGone = (of: SmallCluster, ...members: number[]) =>
   members.every((member) => of.stored(member, 'key') === undefined)
-/**
- * Takes the frames that are on their way between two members out of the network. The returned function delivers them.
- */
+/** Removes the frames in flight between two members from the network. The returned function delivers them. */
 const taken = (of: SmallCluster, from: number, to: number) => {
   const frames = of.sent.filter((each) => each.from === from && each.to === to)
   of.sent.splice(0, of.sent.length, ...of.sent.filter((each) => !frames.includes(each)))
@@ -46,7 +44,7 @@ test('a late write-back of a read', () => {
   of.put(1, 'key', 'value')
   of.run(50)
   of.link = () => true
-  // Read through member 4, which is no owner, so that it writes back to member 3, which has no record.
+  // Read through member 4, which is not a replica, so that it sends a read repair to member 3, which has no record.
   const id = of.request(4, { type: 'get', key: text('key'), level: 'all', deadlineMs: of.nowMs + 100 })
   of.run(2)
   const late = taken(of, 4, 3)
@@ -103,7 +101,7 @@ test('a late answer to an owner that pulls', () => {
   of.link = () => false
   of.put(1, 'key', 'value'.repeat(200), { level: 'one' })
   of.link = () => true
-  // Beside the pulls of the rounds, which go on while it waits.
+  // Start an extra pull, so that the repair rounds can continue while its response is delayed.
   of.nodes[3]!.repair.pulls.pull(0, [{ n: 3, member: 1 }], 'repair', () => {})
   const listing = ({ from, to, frame }: { from: number; to: number; frame: Uint8Array }) =>
     from === 1 && to === 3 && frame.length > 1000

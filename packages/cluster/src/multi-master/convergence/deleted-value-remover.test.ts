@@ -21,7 +21,10 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
   const remove = (of: SmallCluster, member: number, key: string) =>
     of.stores[member]!.remove(0, storedKey(number, text(key)))
 
-  /** The tombstones of `gone` and `again` are collected, and `again` has a new value. `uncover` brings back the old records. */
+  /**
+   * Builds a cluster in which the tombstones of `gone` and `again` are purged, and `again` has a new value. `uncover`
+   * resurrects the old records on a member.
+   */
   function deleted(options: SmallClusterOptions = {}) {
     const of = new SmallCluster({ config, ...options })
     const written = ['gone', 'again', 'live'].map((key) => {
@@ -32,7 +35,7 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
     for (const each of written.slice(0, 2)) of.resultOf(of.request(1, { type: 'delete', bucket, ...each }))
     of.run(3000)
     expect(of.stored(1, 'gone', number)).toBeUndefined()
-    // Another actor than before, so that the new history does not cover the old value.
+    // Write through another replica, so that the new history does not cover the old value.
     of.put(of.topology.claim[0]!.at(-1)!, 'again', 'new', { bucket, level: 'eventual' })
     of.run(10)
     const uncover = (member: number) => losses[member]!(() => true)

@@ -15,15 +15,15 @@ import { otherReplicas, type ReplicaPoll } from './replica-poll.js'
 
 const namedKeysMax = 10
 
-/** What one pull from several owners has found. */
+/** Collects the results of the search for resurrected values during one anti-entropy pull from several replicas. */
 export class PullFindings {
-  /** Owners that were refetching the partition themselves. */
+  /** Replicas that were themselves recovering the partition from corruption. */
   readonly incomplete = new Set<MemberNumber>()
-  /** Number of keys of which a deleted value was removed or hidden. */
+  /** Number of keys in which a resurrected value was removed or hidden. */
   removed = 0
-  /** Number of keys with a value that stays, although some replicas confirm its deletion. */
+  /** Number of keys with a value that was kept, although some replicas confirm its deletion. */
   undecided = 0
-  /** The first stored keys of both kinds. */
+  /** The first few stored keys counted in `removed` or `undecided`. */
   readonly keys: Uint8Array[] = []
 
   count(kind: 'removed' | 'undecided', key: Uint8Array): void {
@@ -35,16 +35,20 @@ export class PullFindings {
 export interface RemovalJob {
   readonly partition: number
   readonly bucket: Bucket
-  /** The owner whose records were compared with the own ones. */
+  /** The replica whose records were compared with the local ones. */
   readonly source: MemberNumber
-  /** Values with the verdict `unconfirmed` go to `HiddenValues`. Otherwise they stay. */
+  /** Whether values with the verdict `unconfirmed` move to `HiddenValues`. Otherwise they stay visible. */
   readonly hides: boolean
   readonly findings: PullFindings
 }
 
 /**
- * Removes deleted values that have reappeared on this node, because it lost a tombstone that the other owners have
- * already collected (docs/cluster/repair.md#removing-deleted-values).
+ * Removes resurrected values: deleted values that reappeared on this node because it lost a tombstone that the other
+ * replicas have already purged (docs/cluster/repair.md#removing-deleted-values).
+ *
+ * `PullScheduler` passes it suspect keys, and it reads each key at all other live replicas. A value is removed only if
+ * all other replicas confirm the deletion. During a refetch, a value whose deletion only some can confirm is moved to
+ * `HiddenValues`.
  */
 export class DeletedValueRemover {
   readonly #deps: MultiMasterDeps
@@ -57,7 +61,10 @@ export class DeletedValueRemover {
     this.#hidden = hidden
   }
 
-  /** Asks the other replicas about at least one key. Calls `done` once, with whether all were judged. */
+  /**
+   * Polls the other replicas for each key, and removes resurrected values. `keys` must not be empty. Calls `done` once,
+   * with whether every key could be evaluated.
+   */
   check(job: RemovalJob, keys: readonly Uint8Array[], now: Now, done: (isComplete: boolean) => void): void {
     const route = this.#deps.routes.route(job.partition, job.bucket.n)
     let [remaining, isComplete] = [keys.length, true]
@@ -72,13 +79,17 @@ export class DeletedValueRemover {
       })
   }
 
-  /** Returns false if the store has refused a write. @throws the store's errors */
+  /**
+   * Removes or hides the resurrected values of one key. Returns false if the store rejected a write.
+   *
+   * @throws the store's errors
+   */
   #evaluate(job: RemovalJob, route: Route, key: Uint8Array, responses: readonly ReplicaResponse[]): boolean {
     const { store, local, self } = this.#deps
     const { partition, bucket, findings } = job
     const stored = store.get(partition, key)
     if (stored === undefined) return true
-    // A replica that has replaced a value has seen it, and a merge removes it.
+    // If a replica has overwritten a local value, an ordinary merge with its record removes that value.
     for (const response of responses) {
       const replaces = decodeRecord(stored).siblings.some((value) => hasReplaced(response, value))
       if (replaces && local.mergeAndStore(partition, key, response.record!, bucket) !== replyStatus.ok) return false
@@ -88,7 +99,7 @@ export class DeletedValueRemover {
     const others = otherReplicas(route, self)
     const isTarget = !(route.readSets[0]! & (1 << route.members.indexOf(self)))
     const repairedMs = Math.max(0, ...responses.map((response) => response.repairedMs))
-    // Tombstones and expired values are left to the tombstone collection.
+    // Skip tombstones and expired values, which `TombstoneCollection` purges.
     const values = state.siblings.filter((value) => isVisible(value, repairedMs))
     const withVerdict = (verdict: ValueVerdict) =>
       values.filter((value) => evaluateValue(value, responses, others.length, isTarget) === verdict)
@@ -96,7 +107,7 @@ export class DeletedValueRemover {
     const removed = [...withVerdict('deleted'), ...hidden]
     if (removed.length === 0) {
       const confirmers = responses.filter((response) => values.some((value) => confirmsDeletion(response, value)))
-      // The comparison with each of them finds the key. It counts once.
+      // The pass from each confirming replica finds this key, so count it only for the lowest member number.
       if (Math.min(...confirmers.map(({ member }) => member)) === job.source) findings.count('undecided', key)
       return true
     }
@@ -116,7 +127,10 @@ const hasReplaced = (response: ReplicaResponse, value: Siblings[number]): boolea
   hasSeen(response, value) &&
   !response.state!.siblings.some(({ actor, counter }) => actor === value.actor && counter === value.counter)
 
-/** A history without the hidden values. With them, a merge would also remove them from a replica that has them. */
+/**
+ * Builds a version vector for the remaining siblings that does not cover the hidden values. If it covered them, a merge
+ * would also remove them from a replica that still has them.
+ */
 function historyOf(siblings: Siblings, responses: readonly ReplicaResponse[]): RecordState['history'] {
   const isContained = ({ state }: ReplicaResponse): boolean =>
     state?.siblings.every(({ actor, counter }) =>

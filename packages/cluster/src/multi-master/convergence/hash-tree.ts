@@ -2,13 +2,16 @@ import { absorb, finish, hash } from '../record/bytes-hash.js'
 import { readSiblingEnd, readValueStart, siblingsAt } from '../record/record-format.js'
 import { leafOfKey } from '../replication/stored-key.js'
 
-/** Levels below the root. Each node has 16 children, so there are 4096 leaves. */
+/** Number of levels below the root. Each node has 16 children, so there are 4096 leaves. */
 export const treeLevels = 3
 const fanout = 16
-/** For each level, the number of nodes above it. */
+/** Index of each level's first node, which is the number of nodes above that level. */
 const levelOffsets = [0, 1, 17, 273, 4369]
 
-/** Leaves the 64-bit hash of a record in `hash`. Its values are not read: dots and stamps identify them. */
+/**
+ * Computes a record's 64-bit hash into the shared `hash` array. Values are skipped, because dots and timestamps
+ * identify them.
+ */
 export function hashRecord(key: Uint8Array, record: Uint8Array): void {
   hash[0] = finish(0x2545f491 + key.length)
   hash[1] = finish(0x4f6cdd1d + record.length)
@@ -22,9 +25,11 @@ export function hashRecord(key: Uint8Array, record: Uint8Array): void {
 }
 
 /**
- * Summarizes the records of one replica of a partition in 35 KB (docs/cluster/repair.md). The hash of a node is the
- * XOR of the 64-bit hashes of all records under it. A write therefore changes one hash per level, the order of writes
- * does not matter, and nothing is ever recomputed from the children. After Merkle (1987) as used by Dynamo.
+ * A Merkle-style tree (Merkle 1987, as in Dynamo) that summarizes one replica's records of a partition in 35 KB, for
+ * anti-entropy (docs/cluster/repair.md). `PartitionTrees` builds and updates it.
+ *
+ * A node's hash is the XOR of the 64-bit hashes of all records below it. A write therefore changes one hash per level,
+ * the order of writes does not matter, and no hash is ever recomputed from its children.
  */
 export class HashTree {
   /** The two halves of the hash of every node, level by level from the root. */
@@ -34,7 +39,7 @@ export class HashTree {
     return this.#hashes[0] === 0 && this.#hashes[1] === 0
   }
 
-  /** Adds a record to the hashes, or takes it out again. */
+  /** XORs a record's hash into the tree, which adds the record if it is absent and removes it otherwise. */
   toggle(key: Uint8Array, record: Uint8Array): void {
     hashRecord(key, record)
     const high = hash[0]!
@@ -46,13 +51,15 @@ export class HashTree {
     }
   }
 
-  /** The hashes of the given nodes of a level (0 is the root), two halves each. */
+  /** Returns the hashes of the given nodes of a level (0 is the root), each as two 32-bit halves. */
   hashesOf(level: number, indexes: readonly number[]): number[] {
     const hashes = this.#hashes.subarray(2 * levelOffsets[level]!)
     return indexes.flatMap((index) => [hashes[2 * index]!, hashes[2 * index + 1]!])
   }
 
-  /** The given nodes whose hashes differ from `theirs`, the result of `hashesOf` on another replica. */
+  /**
+   * Returns the given nodes whose hashes differ from `theirs`, which is the result of `hashesOf` on another replica.
+   */
   differing(level: number, indexes: readonly number[], theirs: readonly number[]): number[] {
     const own = this.hashesOf(level, indexes)
     return indexes.filter((_, i) => own[2 * i] !== theirs[2 * i] || own[2 * i + 1] !== theirs[2 * i + 1])

@@ -13,9 +13,12 @@ const pageSize = 64
 const checkEveryMs = 1000
 
 /**
- * Values whose deletion an intact replica has confirmed during a refetch, while another replica could not answer. They
- * wait in the node's metadata, where no read, pull or move finds them. A value is removed when all other replicas confirm
- * its deletion, and restored if one has it.
+ * Quarantines values that are probably resurrected: during a refetch, an intact replica confirmed their deletion, but
+ * another replica could not respond. `DeletedValueRemover` adds the values, and `Repair` runs the timer that polls the
+ * replicas again.
+ *
+ * The values are kept in the node's metadata, where no read, pull or move finds them. A value is dropped when all other
+ * replicas confirm its deletion, and restored if one replica has it.
  */
 export class HiddenValues {
   wakeAtMs = 0
@@ -29,7 +32,11 @@ export class HiddenValues {
     this.#poll = poll
   }
 
-  /** `record` has only the hidden values as siblings. @throws the store's errors */
+  /**
+   * Stores the hidden values of a key. `record` must have only those values as siblings.
+   *
+   * @throws the store's errors
+   */
   add(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#deps.store.putMeta(`${hiddenPrefix}${partition}/${Buffer.from(key).toString('hex')}`, record)
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) this.wakeAtMs = 0

@@ -10,13 +10,15 @@ const retryMs = 1000
 const partitionsPerTurn = 32
 
 /**
- * Removes the records that this node does not own: after a move has finished or was aborted, after the `n` of a bucket
- * was lowered, and after a start, if an earlier process did not get to it. The owners have pulled them before,
- * or get them from `PartitionHandoff`.
+ * Drops the records of partitions that this node does not replicate: after a move has finished or was aborted, after a
+ * bucket's `n` was lowered, and at startup, in case the previous process did not finish. `Repair` drives it.
+ *
+ * The current replicas have already pulled the records, or get them from `PartitionHandoff`. The minting epoch is
+ * raised before each drop, so that no dot is reused.
  */
 export class PartitionDrop {
   wakeAtMs = 0
-  /** Partitions that have not been checked since their owners changed. */
+  /** Partitions that have not been checked since their replica set changed. */
   readonly unchecked = new Set<number>()
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -40,7 +42,7 @@ export class PartitionDrop {
     this.wakeAtMs = 0
   }
 
-  /** The store has lost writes, which may have dropped partitions. */
+  /** Rechecks all partitions after the store has lost writes, because the lost writes may include earlier drops. */
   checkAll(): void {
     this.#adoptedEpoch = 0
     this.adopt()
@@ -55,7 +57,9 @@ export class PartitionDrop {
     else if (this.unchecked.size === 0) this.wakeAtMs = Number.POSITIVE_INFINITY
   }
 
-  /** False: it needs more turns. */
+  /**
+   * Drops the partition's records in buckets that this node does not replicate. Returns false if that needs more turns.
+   */
   #check(partition: number, now: Now): boolean {
     const { routes, self, store, sink } = this.#deps
     for (const bucket of routes.topology.buckets) {

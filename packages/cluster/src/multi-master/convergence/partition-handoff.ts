@@ -7,21 +7,23 @@ import { replyStatus } from '../replication/reply-status.js'
 import { keyPrefix } from '../replication/stored-key.js'
 
 const pageSize = 64
-/** On a nearly full disk, a partition adds at most this many bytes of hints at a time. */
+/** On a nearly full disk, the handoff of a partition adds at most this many bytes of hints at a time. */
 const fullDiskBytesMax = 512 << 10
 
 /**
- * The moves away from a member that is out do not pull from it, so it may have the only copy of a write at the level `one` or
- * `eventual`. Before it drops a partition, it makes a hint for an owner of each record that no repair round has covered.
- * No tombstone is collected meanwhile, so that brings no deleted value back.
+ * Saves writes that may exist only on this node, before `PartitionDrop` drops a partition. Moves away from a member
+ * that is marked out do not pull from it, so it may hold the only copy of a write at the level `one` or `eventual`.
+ *
+ * Each record that no repair round has covered becomes a hint for a current replica. No tombstone is collected
+ * meanwhile, so the hints cannot resurrect deleted values.
  */
 export class PartitionHandoff {
   readonly #deps: MultiMasterDeps
   readonly #hints: HintStore
-  /** Which records are being read, and the last key of them that is done. */
+  /** Identifies the current scan by partition, bucket and replica epoch. `#cursor` is its last processed key. */
   #scanId = ''
   #cursor: Uint8Array | undefined
-  /** Size of the other hints. */
+  /** Total size of the hints when the current scan began. */
   #earlierBytes = 0
 
   constructor(deps: MultiMasterDeps, hints: HintStore) {
@@ -29,10 +31,14 @@ export class PartitionHandoff {
     this.#hints = hints
   }
 
-  /** Reads one page. The store makes writes durable in order, so after `done` the records may be dropped. */
+  /**
+   * Hands off one page of records. After `done`, the records may be dropped without an fsync, because the store makes
+   * writes durable in order.
+   */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
     const { routes, self, store, local, config, sink } = this.#deps
-    // The node may have missed epochs, so it cannot tell which moves have left it out.
+    // Only a member that has been marked out needs a handoff. It may have missed epochs, so it cannot know which moves
+    // skipped it.
     if (!routes.member(self)?.outages?.times) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`
@@ -45,7 +51,7 @@ export class PartitionHandoff {
     if (error !== undefined) sink.event('records-discarded', { partition, ranges: 1 })
     const replica = members.find((member) => isAlive(this.#deps, member)) ?? members[0]!
     for (const { key, record } of page) {
-      // The other half of the room is for the writes of clients.
+      // Leave half of the hint capacity for client writes.
       if (this.#hints.bytes > config.hintBytesMax / 2) return 'no room'
       const isRepaired = local.isRepaired(partition, record, bucket)
       const freesSpace = this.#hints.bytes - this.#earlierBytes < fullDiskBytesMax

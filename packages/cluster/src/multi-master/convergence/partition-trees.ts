@@ -8,7 +8,10 @@ import { HashTree } from './hash-tree.js'
 
 const pageSize = 128
 
-/** The hash trees of one partition. Buckets with different `n` have different owners, so each `n` has its own. */
+/**
+ * The hash trees of one partition, one per replication factor, because buckets with different `n` have different
+ * replicas.
+ */
 export class PartitionTree {
   /** The last key that was scanned. */
   cursor: Uint8Array = new Uint8Array(0)
@@ -23,11 +26,14 @@ export class PartitionTree {
 }
 
 /**
- * Keeps hash trees in memory. A tree is built by a scan when it is first asked for, and from then on updated with every
- * change. During the scan only changes to keys that were already scanned are applied; the scan will read the others.
+ * Owns the in-memory hash trees of all partitions, which anti-entropy compares. `LocalReplica` reports every record
+ * change to it, and `Repair` drives the scans.
+ *
+ * A partition's tree is built by an incremental scan on first use, and then updated with every change. During the scan,
+ * only changes to keys up to the cursor are applied, because the scan will read the others.
  */
 export class PartitionTrees implements RecordObserver {
-  /** Partitions in which a read or a scan has failed. They have no tree. */
+  /** Partitions in which a read or scan has failed. These partitions have no tree. */
   readonly unreadable = new Set<number>()
   readonly #store: ReplicaStore
   #routes: RoutingTable
@@ -44,13 +50,19 @@ export class PartitionTrees implements RecordObserver {
     return this.#building.size > 0 || this.#isSorting
   }
 
-  /** Whether a scan of the store is short now. If not, `build` goes on sorting the store's newest writes. */
+  /**
+   * Returns whether the store can be scanned without a long pause. If not, later calls of `build` continue sorting the
+   * store's newest writes.
+   */
   prepareScan(): boolean {
     this.#isSorting = this.#store.prepareScan?.() === false
     return !this.#isSorting
   }
 
-  /** `undefined` while the partition is being scanned, which the first call starts, and while it is unreadable. */
+  /**
+   * Returns the partition's trees, or `undefined` while they are being built or the partition is unreadable. The first
+   * call starts the build.
+   */
   of(partition: number): PartitionTree | undefined {
     if (this.#trees[partition] === undefined && !this.unreadable.has(partition)) {
       this.#trees[partition] = new PartitionTree()
@@ -72,21 +84,21 @@ export class PartitionTrees implements RecordObserver {
     this.unreadable.add(partition)
   }
 
-  /** Builds the tree anew, which reads all records of the partition. */
+  /** Rebuilds the partition's tree, which reads all its records. */
   rebuild(partition: number): void {
     if (this.unreadable.has(partition)) return
     this.discard(partition)
     this.of(partition)
   }
 
-  /** Drops the tree. It is built again when it is next asked for. */
+  /** Drops the partition's tree, which is rebuilt on its next use. */
   discard(partition: number): void {
     this.#trees[partition] = undefined
     this.#building.delete(partition)
     this.unreadable.delete(partition)
   }
 
-  /** Drops all trees if a bucket is new or has another `n`. */
+  /** Switches to a new topology. Drops all trees if a bucket is new or its `n` has changed. */
   adopt(routes: RoutingTable): void {
     const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketByNumber(number)?.n !== n)
     this.#routes = routes

@@ -1,18 +1,22 @@
 import { childrenOf, type HashTree, treeLevels } from './hash-tree.js'
 import type { PullQuery, PullResponse } from './repair-format.js'
 
-/** The most leaves whose records one request asks for. */
+/** Maximum number of leaves whose records one request fetches. */
 const leavesMax = 128
 const noBytes = new Uint8Array(0)
 
-/** Yields each question to the source, and is resumed with its answer. */
+/**
+ * One anti-entropy exchange, as a generator that yields each query for the source replica and is resumed with the
+ * response.
+ */
 export type PullPass = Generator<PullQuery, void, PullResponse>
 
 /**
- * Asks another owner for everything that it has of these buckets and this node may lack. It compares the hash trees from
- * the root down, then asks for the records of the leaves that differ. An owner without records asks for all at once.
+ * Fetches from another replica all records of these buckets that this node may be missing. The pass compares the hash
+ * trees from the root down, then requests the records of the differing leaves. If the local tree is empty, it requests
+ * all records directly.
  *
- * Records may change during the pass. It ends when it has asked about everything once, not when both owners are equal.
+ * Records may change during the pass. It ends after covering every key range once, not when both replicas are equal.
  */
 export function* pullPass(tree: HashTree, buckets: readonly number[]): PullPass {
   if (tree.isEmpty) return yield* recordsUnder(0, [0], buckets)
@@ -32,7 +36,7 @@ function* recordsUnder(level: number, indexes: readonly number[], buckets: reado
     for (let after: Uint8Array | undefined = noBytes; after !== undefined; ) {
       const response: PullResponse = yield { level, indexes, hashes: [], bucket, after }
       const last = response.hasMore ? response.records.at(-1)?.key : undefined
-      // The key is a view into the answer.
+      // Copy the key, because it is a view into the response.
       after = last && new Uint8Array(last)
     }
 }

@@ -18,33 +18,33 @@ import { decodePullResponse, encodePullRequest, type PullQuery, type PullRespons
 import { otherReplicas } from './replica-poll.js'
 import { unmatchedKeys } from './unmatched-keys.js'
 
-/** The most passes that run at the same time, if none is urgent. */
+/** Maximum number of concurrent passes, unless some are urgent. */
 const passesMax = 4
 /**
- * With urgent ones there are as many as bring about `fillBytes` in a round trip, within these bounds. A new node needs
- * thousands of passes, even if the buckets are almost empty.
+ * Concurrency of urgent passes: enough to fetch about `fillBytes` per round trip, between `fillsMin` and `fillsMax`. A
+ * new node needs thousands of passes, even if the buckets are almost empty.
  */
 const [fillsMin, fillsMax, fillBytes] = [8, 64, 256 << 10]
-/** After an idle time, at most the bytes allowed for this time may be pulled at once. */
+/** Burst size of the rate limit: an idle scheduler accumulates at most this much time's allowance. */
 const burstMs = 100
-/** A request without an answer is sent again after this time. */
+/** Timeout after which an unanswered request is resent. */
 const responseTimeoutMs = 1000
-/** The pause if the tree of either side is not ready. */
+/** Retry delay if either replica's hash tree is not ready. */
 const busyRetryMs = 50
-/** A pass fails if it has not advanced for this time, so that others can run. */
+/** A pass fails after this long without progress, so that other passes can run. */
 const stallTimeoutMs = 5000
-/** The most received keys about which the other replicas are asked at once. */
+/** Maximum number of received keys that are checked for resurrected values concurrently. */
 const checkedKeysMax = 128
 
-/** The member to pull from, and which keys: those of buckets with `n` replicas. */
+/** A member to pull from. The pull covers the buckets with replication factor `n`. */
 export interface PullSource {
   readonly n: number
   readonly member: MemberNumber
 }
 
 /**
- * With `mergeAndStore` (for a move) and `refetch`, this node may lack records that all owners once had. These are urgent. With
- * `repair` and `scrub`, it has had them.
+ * Why a partition is pulled. `fill` (for a move) and `refetch` (after corruption) are urgent, because this node may be
+ * missing records that all replicas once had. With `repair` and `scrub`, this node has already received such records.
  */
 type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
 
@@ -56,32 +56,35 @@ interface PassState extends PullSource {
   readonly purpose: PullPurpose
   readonly onDone: (isComplete: boolean) => void
   readonly findings: PullFindings
-  /** No other source was asked before. */
+  /** Whether this is the pull's first source for this replication factor. */
   readonly isFirstSource: boolean
-  /** A record was refused. The pass goes on, but will not be complete. */
+  /** Set if a record was rejected or the partition lost records. The pass continues, but ends as incomplete. */
   isPartial?: boolean
-  /** The keys that may have deleted values, in the range of the last answer. */
+  /** The running search for resurrected values in the key range of the last response. */
   deletionCheck?: { pages: Generator<Uint8Array[], void>; response: PullResponse; bucket: Bucket } | undefined
   steps?: PullPass
   query?: PullQuery
-  /** The number of the request that waits for its answer. */
+  /** Id of the request in flight, if any. */
   requestId: number | undefined
   wakeAtMs: number
   deadlineMs: number | undefined
 }
 
 /**
- * Runs passes (`pullPass`), with a limit on bytes per second, merges the records that they bring, and hands own values
- * that the source lacks to `DeletedValueRemover`. All state is in
- * memory: a pass that is interrupted leaves nothing behind but the records it has already merged.
+ * Runs this node's anti-entropy passes (`pullPass`) for repair rounds, moves, refetches and scrubs. It limits their
+ * concurrency and bytes per second, and starts moves and refetches first. It merges the received records, and passes
+ * local values that the source has not seen to `DeletedValueRemover`.
+ *
+ * `Repair` owns it and delivers the responses. All state is in memory, so an interrupted pass leaves behind only the
+ * records that it has already merged.
  */
 export class PullScheduler {
-  /** Completed passes, and bytes of the answers received. */
+  /** Number of completed passes. `bytes` is the total size of the responses received. */
   passes = 0
   bytes = 0
-  /** Those of the bytes that were for moves. */
+  /** Response bytes received for moves and refetches. */
   filledBytes = 0
-  /** Multiplies the limit for moves. */
+  /** Returns the factor by which moves and refetches may exceed the rate limit. */
   boost = (): number => 1
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #deps: MultiMasterDeps
@@ -91,12 +94,12 @@ export class PullScheduler {
   readonly #queued: Record<'fill' | 'repair', PassState[]> = { fill: [], repair: [] }
   readonly #running = new Set<PassState>()
   #nextRequestId: number
-  /** The length of the longest recent answers. */
+  /** Decaying maximum of recent response sizes. */
   #responseBytes = fillBytes / fillsMin
-  /** The bytes received so far allow the next request at this time. */
+  /** Earliest time at which the rate limit allows the next request. */
   #allowedAtMs = Number.NEGATIVE_INFINITY
 
-  /** `random` is in [0, 1). */
+  /** `random` is a number in [0, 1) that seeds the request ids. */
   constructor(
     deps: MultiMasterDeps,
     trees: PartitionTrees,
@@ -111,7 +114,10 @@ export class PullScheduler {
     this.#nextRequestId = Math.floor(random * 2 ** 32)
   }
 
-  /** Pulls everything that the given members have now. Calls `done` once, with whether all of it was received. */
+  /**
+   * Pulls all records of the partition that the given members currently have. Calls `done` once, with whether all were
+   * received.
+   */
   pull(
     partition: number,
     from: readonly PullSource[],
@@ -144,20 +150,23 @@ export class PullScheduler {
       ...pass,
       isFirstSource: from[index]!.n !== from[index - 1]?.n,
     })
-    // One source after the other, so that the later ones send only what is still lacking.
+    // An urgent pull queries its sources one at a time, so that later sources send only what is still missing.
     if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
     else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
   }
 
-  /** The partition loses records. Pulls that have begun will end as incomplete. */
+  /**
+   * Makes all queued and running passes of a partition end as incomplete, because the partition is about to lose
+   * records.
+   */
   invalidate(partition: number): void {
     for (const pass of [...this.#running, ...this.#queued.fill, ...this.#queued.repair])
       if (pass.partition === partition) pass.isPartial = true
   }
 
-  /** The other owners of the partition, once for each `n` of a bucket for which this node is an owner. */
+  /** Returns the partition's other replicas, once for each replication factor at which this node is a replica. */
   sourcesOf(partition: number): PullSource[] {
     const { routes, self } = this.#deps
     return [...new Set(routes.topology.buckets.map(({ n }) => n))].flatMap((n) => {
@@ -180,9 +189,13 @@ export class PullScheduler {
     }
   }
 
-  /** @throws MalformedFrameError, RecordError */
+  /**
+   * Handles a pull response, and charges its size to the rate limit.
+   *
+   * @throws MalformedFrameError, RecordError
+   */
   onResponse(from: MemberNumber, body: Uint8Array, now: Now): void {
-    // The answer may be needed in later turns.
+    // Copy the body, because the response may be needed in later turns.
     const response = decodePullResponse(new Uint8Array(body))
     const pass = [...this.#running].find(({ requestId, member }) => requestId === response.requestId && member === from)
     const isFill = isUrgent(pass?.purpose)
@@ -194,7 +207,8 @@ export class PullScheduler {
     if (pass === undefined) return
     pass.requestId = undefined
     this.wakeAtMs = 0
-    // An incomplete source may have deleted values. Only another damaged owner needs its records, and checks them.
+    // A source that is itself refetching may hold resurrected values. Only another refetch accepts its records, and
+    // checks them.
     const isUsable = response.status === replyStatus.damaged && pass.purpose === 'refetch'
     if (isUsable) pass.findings.incomplete.add(from)
     if (response.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
@@ -208,7 +222,8 @@ export class PullScheduler {
     const { partition, replicaEpoch, n, member } = pass
     const { routes } = this.#deps
     pass.deadlineMs ??= nowMs + stallTimeoutMs
-    // Few passes run at once, so the timeouts of hundreds of moves would add up to minutes.
+    // Fail a move's pass as soon as its source is dead. Few passes run concurrently, so the timeouts of hundreds of
+    // moves would add up to minutes.
     const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#deps, member)
     if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
@@ -220,7 +235,7 @@ export class PullScheduler {
       pass.steps = pullPass(tree, buckets)
       this.#advance(pass, pass.steps.next())
     } else {
-      // A repeated request keeps its number, so that a slow answer to the first one counts.
+      // A resent request keeps its id, so that a slow response to the first attempt still counts.
       pass.requestId ??= this.#nextRequestId++ >>> 0
       pass.wakeAtMs = nowMs + responseTimeoutMs
       const body = encodePullRequest({ ...pass.query, requestId: pass.requestId, partition, replicaEpoch, n })
@@ -239,17 +254,19 @@ export class PullScheduler {
     return replicaEpoch !== this.#deps.routes.replicaEpochOf(partition) || this.#trees.unreadable.has(partition)
   }
 
-  /** Merges the records of an answer, and starts the search for deleted values among them and among the own ones. */
+  /** Merges the records of a response, and starts searching the received and local records for resurrected values. */
   #applyResponse(pass: PassState, response: PullResponse, now: Now): void {
     const { store, local, routes } = this.#deps
     const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
-    // The pass from the next owner will not compare these with the earlier ones.
+    // Newly stored keys need their own check for resurrected values, because no pass will compare them with the earlier
+    // sources.
     const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
     for (const each of response.records) {
       const { ticket: lsn } = store
       const status = this.#applyRecord(pass, each, now)
-      // The source has a deleted sibling, which it must remove itself. Its other records are still worth having.
+      // `overloaded` means that the record has a resurrected sibling, which the source must remove itself. The source's
+      // other records are still merged.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
       else if (status !== replyStatus.ok) {
         this.#end(pass, false)
@@ -271,14 +288,17 @@ export class PullScheduler {
     this.#checkDeletedValues(pass, now)
   }
 
-  /** A repair round removes only what all other replicas lack, so the comparison with one of them finds it all. */
+  /**
+   * Whether to search the local records for values that this source has not seen. A repair round removes only values
+   * that all other replicas lack, so comparing with one of them is enough.
+   */
   #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
     const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
     if (purpose === 'repair') return member === others[0] && others.every((each) => isAlive(this.#deps, each))
     return status === replyStatus.ok && others.includes(member)
   }
 
-  /** Checks one page of keys that may have deleted values. The pass waits meanwhile. */
+  /** Checks one page of keys for resurrected values. The pass is suspended until the check ends. */
   #checkDeletedValues(pass: PassState, now: Now): void {
     const { partition, purpose, findings, member: source } = pass
     const { pages, response, bucket } = pass.deletionCheck!
@@ -300,7 +320,7 @@ export class PullScheduler {
       pass.wakeAtMs = Number.POSITIVE_INFINITY
       this.#remover.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
         this.wakeAtMs = pass.wakeAtMs = 0
-        // A round and a move have pulled everything even so.
+        // Repair rounds and moves tolerate an incomplete check, because they still receive all records.
         if (!isComplete && (purpose === 'refetch' || purpose === 'scrub')) this.#end(pass, false)
       })
     }
@@ -318,7 +338,8 @@ export class PullScheduler {
       purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
     if (isMissingOldRecords) return local.mergeAndStore(partition, key, record, bucket)
     const status = local.applyRepair(partition, key, record, bucket)
-    // A move must not wait for a source that has a deleted sibling: no repair round runs meanwhile.
+    // A move accepts a record with a resurrected sibling. Waiting would not help, because no repair round runs during
+    // the move.
     return status === replyStatus.overloaded && purpose === 'fill'
       ? local.mergeAndStore(partition, key, record, bucket)
       : status

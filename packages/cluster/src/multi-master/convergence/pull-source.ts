@@ -6,11 +6,14 @@ import { keyPrefix } from '../replication/stored-key.js'
 import type { PartitionTrees } from './partition-trees.js'
 import type { PullRequest, PullResponse } from './repair-format.js'
 
-/** An answer ends with the record that reaches this size. */
+/** Size limit of a pull response. The record that reaches the limit is the last one included. */
 const responseBytesMax = 128 << 10
 const pageSize = 64
 
-/** The answer to an owner that pulls. The source keeps no state between requests. During a refetch its status is `damaged`. */
+/**
+ * Serves an anti-entropy request from another replica, without keeping state between requests. While this node is
+ * refetching the partition, it still responds, but with the status `damaged`.
+ */
 export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: PullRequest): PullResponse {
   const { routes, store, self, local } = deps
   const { requestId, partition, replicaEpoch, n, level, indexes, hashes } = pull
@@ -33,7 +36,10 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
   return retryLater
 }
 
-/** A bucket is a range of keys, and so is each of its leaves. No other records are read. */
+/**
+ * Reads the requested records, up to the response size limit. Each bucket and each of its leaves is a contiguous key
+ * range, so no other records are read.
+ */
 function recordsFor({ partition, level, indexes, bucket, after }: PullRequest, store: ReplicaStore) {
   const records: KeyedRecord[] = []
   let bytes = 0

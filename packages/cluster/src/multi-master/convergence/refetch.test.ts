@@ -133,7 +133,8 @@ test('with N=5 and W=3, one damaged and one dead owner lose no write', () => {
 test('an owner that has lost records withdraws its pulled time, so that no tombstone is collected without it', () => {
   const of = cluster({ config: { tombstoneGraceMs: 0 } })
   of.put(1, 'key', 'value', { level: 'all' })
-  // Member 1 gets neither the deletion nor any records, while the others pull from all and report that.
+  // Member 1 receives neither the deletion nor any pulled records, while the others complete their pulls and report
+  // them.
   const { pulls } = of.nodes[1]!.repair
   const { onResponse } = pulls
   pulls.onResponse = () => {}
@@ -147,7 +148,7 @@ test('an owner that has lost records withdraws its pulled time, so that no tombs
   of.nodes[2]!.repair.findDamage()
   of.run(7000)
   expect(valuesOf(of.get(2, 'key', { level: 'one' }))).toEqual(['value'])
-  // Now member 1 pulls from all, and member 2 cannot.
+  // From here on, the pulls of member 1 succeed, and those of member 2 do not.
   pulls.onResponse = onResponse
   of.nodes[2]!.repair.pulls.onResponse = () => {}
   of.isolate()
@@ -196,7 +197,7 @@ test('a refetch reads a bounded number of records in each turn', () => {
 const single = { ...defaultBucket, n: 1, r: 1, w: 1 }
 const losses = (of: SmallCluster) => of.events.filter((each) => each.includes('writes-may-be-lost'))
 
-/** Member 1 has the only copy of two keys, and cannot read one of them. */
+/** Builds a cluster in which member 1 is the sole replica of two keys, and cannot read one of them. */
 function withDamagedSoleReplica(options: SmallClusterOptions): SmallCluster {
   const of = cluster(options)
   for (const key of ['damaged', 'readable']) of.put(1, key, 'value')
@@ -241,7 +242,7 @@ test.each([
   expect(of.nodes[1]!.repair.isDamaged(0)).toBe(false)
 })
 
-/** Expects all owners to have the same records. */
+/** Expects all replicas to have the same records. */
 const intact = (of: SmallCluster, keys: readonly string[]) => {
   for (const key of keys)
     for (const member of [1, 2, 3]) expect(of.stored(member, key), `${key} at ${member}`).toEqual(of.stored(1, key))
@@ -251,7 +252,7 @@ test('two damaged owners refetch from each other the records that they can read'
   const of = cluster()
   const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
   for (const key of keys) of.put(1, key, `value of ${key}`, { level: 'all' })
-  // Owner 3 misses these writes, so that after the damage each exists in one readable copy.
+  // Member 3 misses these writes, so that each has only one readable copy after the damage.
   of.link = (from, to) => from !== 3 && to !== 3
   for (const key of ['only1', 'only2']) of.put(1, key, 'new')
   of.run(2000)
@@ -297,7 +298,7 @@ test('after a power cut at any step of a refetch, the next start completes it', 
     of.stores[2]!.crash(before + survives)
     const replaced = damaged.filter((key) => isReadable(of, 2, key))
     of.start(2)
-    // If anything was forgotten, the node must mint as a new actor.
+    // If any record was discarded, the node must mint as a new actor.
     if (replaced.length > 0) expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(actor)
     of.run(4000)
     intact(of, keys)

@@ -18,29 +18,33 @@ export interface RefetchDeps {
   readonly trees: PartitionTrees
   readonly pulls: PullScheduler
   readonly epoch: MintingEpoch
-  /** The partition is about to lose records, so that earlier pulls of it prove nothing. */
+  /** Invalidates earlier and running pulls of a partition that is about to lose records. */
   invalidate(partition: number): void
 }
 
 /**
- * An owner that has lost a part of a partition discards the damage, and pulls from all other living owners. Until then it
- * answers no client's request for the partition, also after a restart. It keeps what it can read, and other damaged owners
- * may pull that. A dead owner is left out if another replica is intact (docs/cluster/repair.md#damaged-records).
+ * Recovers partitions from local corruption: it discards the corrupt ranges, and pulls from all other live replicas
+ * (docs/cluster/repair.md#damaged-records). A dead replica is skipped if another one is intact. `Repair` drives it.
  *
- * Damage in the only copy stays, so that its keys fail instead of appearing absent, until the node is drained or removed.
+ * Until the pull completes, this node serves no client requests for the partition, even after a restart. It keeps its
+ * readable records, which other damaged replicas may pull. A sole replica discards nothing until it is drained or
+ * removed, so that its corrupt keys fail instead of appearing absent.
  */
 export class Refetch {
   readonly #deps: MultiMasterDeps
   readonly #repair: RefetchDeps
-  /** Partitions in which this process has given up records that no other node may have. */
+  /** Partitions in which this process has discarded records that may exist on no other node. */
   readonly #lost = new Set<number>()
-  /** Partitions that were refetched without a dead owner, and whether only that one may have an acknowledged write. */
+  /**
+   * Partitions that were refetched without a dead replica. `mayMissWrites` is set if that replica may hold the only
+   * copy of an acknowledged write.
+   */
   readonly #behind = new Map<number, { readonly replicaEpoch: number; readonly mayMissWrites: boolean }>()
-  /** By partition: the dead owner that its refetch waits for. */
+  /** The dead replica that each partition's refetch is waiting for. */
   readonly #awaited = new Map<number, MemberNumber>()
   readonly #discarding = new Map<number, { after: Uint8Array | undefined; ranges: number }>()
   readonly #pulling = new Set<number>()
-  /** The store is giving up writes. */
+  /** True from `prepareLoss` to `onLostWrites`, while the store is discarding writes. */
   #isPaused = false
   #nextCheckAtMs = 0
 
@@ -56,14 +60,17 @@ export class Refetch {
     return hasWork ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
 
-  /** How many partitions are being refetched, or wait for that. Not those without another owner. */
+  /**
+   * Number of partitions that are being refetched or waiting for it. Partitions without another replica are not
+   * counted.
+   */
   get partitions(): number {
     const { incomplete } = this.#deps.local.watermarks
     const waiting = [...this.#repair.trees.unreadable].filter((each) => !incomplete.has(each) && this.#mayDiscard(each))
     return incomplete.size + waiting.length
   }
 
-  /** In how many partitions acknowledged writes may be lost, as far as this process has seen. */
+  /** Number of partitions in which this process has detected a possible loss of acknowledged writes. */
   get partitionsWithLosses(): number {
     const withMissingWrites = [...this.#behind]
       .filter(([, { mayMissWrites }]) => mayMissWrites)
@@ -71,7 +78,7 @@ export class Refetch {
     return new Set([...this.#lost, ...withMissingWrites]).size
   }
 
-  /** Describes damage that this node cannot repair at present. */
+  /** Describes corruption that this node cannot currently repair, or is `undefined` if there is none. */
   get blockedReason(): string | undefined {
     const { unreadable } = this.#repair.trees
     const sole = [...unreadable].find((each) => this.#redundancyOf(each).isSoleReplica && !this.#mayDiscard(each))
@@ -85,7 +92,12 @@ export class Refetch {
     return undefined
   }
 
-  /** The store is about to give up writes of any partitions, which may uncover deleted values. @throws the store's errors */
+  /**
+   * Marks all replicated partitions as incomplete before the store discards writes, because a lost tombstone may
+   * resurrect a value.
+   *
+   * @throws the store's errors
+   */
   prepareLoss(): void {
     this.#isPaused = true
     this.#repair.epoch.raise()
@@ -93,7 +105,10 @@ export class Refetch {
       if (this.#redundancyOf(partition).isReplicated) this.#markIncomplete(partition)
   }
 
-  /** The store has lost writes, of any partitions. */
+  /**
+   * Schedules a refetch of all replicated partitions after the store has lost writes, which may belong to any
+   * partition.
+   */
   onLostWrites(): void {
     this.#isPaused = false
     for (const partition of this.#deps.routes.topology.claim.keys()) {
@@ -101,7 +116,8 @@ export class Refetch {
       this.#repair.trees.discard(partition)
       if (!this.#redundancyOf(partition).isReplicated) continue
       if (storeErrorOf(() => this.#markIncomplete(partition)) === undefined) continue
-      // The partition must not be served even so. The discarding stores the mark.
+      // The mark could not be persisted, but the partition must still not be served. `#begin` persists the mark before
+      // it discards records.
       this.#deps.local.watermarks.incomplete.add(partition)
       this.#repair.trees.damaged(partition)
     }
@@ -126,17 +142,19 @@ export class Refetch {
     const { trees, pulls, epoch } = this.#repair
     if (!local.watermarks.incomplete.has(partition) && !this.#mayDiscard(partition)) return
     const living = pulls.sourcesOf(partition).filter(({ member }) => this.#isAlive(member))
-    // Older programs do not tell whether they are intact.
+    // Before protocol 9, replicas do not report whether they are intact, so the refetch waits for every dead replica.
     const dead =
       protocolOf(routes.topology) >= gates.refetchWithoutDead.protocol
         ? this.#awaitedReplica(partition, living, new Set())
         : this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member
-    // The refetch could not finish. If it has not begun, only the damaged keys are unavailable here.
+    // Wait if the refetch needs a dead replica. Until the refetch has begun, only the corrupt keys are unavailable on
+    // this node.
     if (dead !== undefined) this.#awaited.set(partition, dead)
     else if (!trees.unreadable.has(partition)) this.#pull(partition, living)
     else
       storeErrorOf(() => {
-        // The store makes writes durable in order: if the damage is gone after a crash, the mark is there.
+        // Persist the mark first. The store makes writes durable in order, so a crash cannot keep the discard and lose
+        // the mark.
         this.#markIncomplete(partition)
         epoch.raise()
         this.#discarding.set(partition, { after: undefined, ranges: 0 })
@@ -148,7 +166,9 @@ export class Refetch {
     this.#deps.local.watermarks.markIncomplete(partition)
   }
 
-  /** After an error the discarding begins again. */
+  /**
+   * Discards the corrupt ranges in one page of a partition. After an error, the discard restarts from the beginning.
+   */
   #discardPage(): void {
     const { store, sink } = this.#deps
     const [partition, progress] = this.#discarding.entries().next().value!
@@ -182,7 +202,10 @@ export class Refetch {
     this.#repair.pulls.pull(partition, from, 'refetch', onDone, findings)
   }
 
-  /** A replica that was not asked, in a bucket of which none of the others is intact. One that will not return is left out. */
+  /**
+   * Returns a replica that the refetch must wait for: one that was not queried, in a bucket where no queried replica is
+   * intact. Departing members are not awaited.
+   */
   #awaitedReplica(
     partition: number,
     queried: readonly PullSource[],
@@ -197,7 +220,10 @@ export class Refetch {
       .find((member) => !wasQueried(member) && !isDeparting(routes.member(member)!))
   }
 
-  /** A write is lost if all owners that acknowledged it were damaged or not asked. */
+  /**
+   * Records the replicas that a finished refetch skipped, and logs possible data loss. A write may be lost if every
+   * replica that acknowledged it was damaged or not queried.
+   */
   #recordMissingReplicas(
     partition: number,
     queried: readonly PullSource[],
@@ -224,7 +250,10 @@ export class Refetch {
     sink.event('writes-may-be-lost', { partition, reason })
   }
 
-  /** Pulls as soon as the dead owner is back. After a move or a restart, hints and repair rounds bring its writes. */
+  /**
+   * Pulls from a replica that the refetch skipped, as soon as it is alive again. After a move or a restart, hints and
+   * repair rounds deliver its writes instead.
+   */
   #catchUp(partition: number): void {
     const behind = this.#behind.get(partition)!
     if (behind.replicaEpoch !== this.#deps.routes.replicaEpochOf(partition)) {
@@ -245,7 +274,7 @@ export class Refetch {
     return isAlive(this.#deps, member)
   }
 
-  /** Of the buckets for which this node is an owner. */
+  /** Returns the partition's routes in the buckets for which this node is a replica. */
   #routesOf(partition: number): Route[] {
     const { routes, self } = this.#deps
     return routes.topology.buckets
@@ -253,7 +282,10 @@ export class Refetch {
       .filter(({ members }) => members.includes(self))
   }
 
-  /** Whether, in any bucket, this node has the only copy, or shares records. The target of a move has no copy yet. */
+  /**
+   * Returns whether this node is the partition's sole replica in any bucket, and whether another replica exists in any
+   * bucket. The target of a move does not count as a replica yet.
+   */
   #redundancyOf(partition: number): { isSoleReplica: boolean; isReplicated: boolean } {
     const areSole = this.#routesOf(partition).map((route) => route.readSets[0] === bitOf(route, this.#deps.self))
     return { isSoleReplica: areSole.includes(true), isReplicated: areSole.includes(false) }
@@ -274,7 +306,7 @@ export class Refetch {
     })
   }
 
-  /** The other owners, without those that are dead and will not return. */
+  /** Returns the other replicas, except dead members that are departing. */
   #viableSourcesOf(partition: number): PullSource[] {
     return this.#repair.pulls
       .sourcesOf(partition)

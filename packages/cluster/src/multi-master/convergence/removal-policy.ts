@@ -2,33 +2,38 @@ import type { MemberNumber } from '../../port/identity.js'
 import { covers, emptyVector } from '../causality/version-vector.js'
 import type { RecordState, Sibling } from '../record/record-state.js'
 
-/** What another replica has answered about a key. One that is dead or incomplete has no answer. */
+/** Another replica's response to a poll for one key. Dead and incomplete replicas have no response. */
 export interface ReplicaResponse {
   readonly member: MemberNumber
   readonly record: Uint8Array | undefined
   readonly state: RecordState | undefined
-  /** The replica's own repaired time. A new owner has none yet. */
+  /** The replica's repaired watermark. A new replica has none yet, and reports 0. */
   readonly repairedMs: number
 }
 
 export const hasSeen = ({ state }: ReplicaResponse, { actor, counter }: Sibling): boolean =>
   covers(state?.history ?? emptyVector, actor, counter)
 
-/** The replica has had every write up to its repaired time. If it does not know this one, it has collected its deletion. */
+/**
+ * Whether the response proves that the value was deleted. A replica has received every write up to its repaired
+ * watermark, so if it has no trace of such a value, it has purged the tombstone.
+ */
 export const confirmsDeletion = (response: ReplicaResponse, value: Sibling): boolean =>
   value.stampMs <= response.repairedMs && !hasSeen(response, value)
 
 /**
- * - `live`: no replica confirms a deletion.
- * - `deleted`: all other replicas confirm it.
- * - `unconfirmed`: some confirm it, and the others cannot tell.
- * - `disputed`: some confirm it, and another has the value.
+ * What the other replicas' responses imply about a local value.
+ * - `live`: no replica confirms its deletion.
+ * - `deleted`: all other replicas confirm its deletion.
+ * - `unconfirmed`: some confirm the deletion, and the others cannot decide.
+ * - `disputed`: some confirm the deletion, but another has the value.
  */
 export type ValueVerdict = 'live' | 'deleted' | 'unconfirmed' | 'disputed'
 
 /**
- * Judges a stored value by the answers of the other replicas, of which there are `others`. The target of a move
- * (`isTarget`) is no replica yet, and judges in place of the one that it has copied the value from.
+ * Decides from the other replicas' responses whether a local value was deleted. `others` is the number of those
+ * replicas. The target of a move (`isTarget`) is not a replica yet, and decides in place of the one replica that it
+ * copied the value from.
  */
 export function evaluateValue(
   value: Sibling,

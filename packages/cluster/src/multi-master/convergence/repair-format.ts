@@ -4,26 +4,32 @@ import { type ByteWriter, written } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { isTreeNode } from './hash-tree.js'
 
-/* docs/cluster/multi-master-formats.md#repair-format: the messages with which owners compare and repair partitions. */
+/*
+ * The anti-entropy messages with which replicas compare and repair partitions:
+ * docs/cluster/multi-master-formats.md#repair-format.
+ */
 
-/** With `hashes`: which of these nodes of the hash tree differ? Without: send the records of a bucket under them. */
+/**
+ * An anti-entropy query. With `hashes`, it asks which of the given hash tree nodes differ. Without, it requests a
+ * bucket's records below those nodes.
+ */
 export interface PullQuery {
   readonly level: number
-  /** Ascending. */
+  /** Indexes of tree nodes within `level`, in ascending order. */
   readonly indexes: readonly number[]
-  /** As from `HashTree.hashesOf`. */
+  /** The sender's hashes of the nodes, as returned by `HashTree.hashesOf`. */
   readonly hashes: readonly number[]
   readonly bucket: number
-  /** Only records with greater keys are wanted. */
+  /** Pagination cursor: only records with greater keys are returned. */
   readonly after: Uint8Array
 }
 
-/** It is about the keys of buckets with `n` replicas. */
+/** A `PullQuery` for one partition, covering the buckets with replication factor `n`. */
 export interface PullRequest extends PullQuery {
-  /** The number of the request, which its answer repeats. */
+  /** Identifies the request, and is echoed in the response. */
   readonly requestId: number
   readonly partition: number
-  /** The epoch since which the sender's topology has the present owners of the partition. */
+  /** Topology epoch of the last change to the partition's replica set, as known to the sender. */
   readonly replicaEpoch: number
   readonly n: number
 }
@@ -33,18 +39,21 @@ export interface PullResponse {
   readonly status: number
   readonly differing: readonly number[]
   readonly records: readonly KeyedRecord[]
-  /** Further records did not fit into this answer. */
+  /** Whether further records did not fit into this response. */
   readonly hasMore: boolean
 }
 
-/** What each member tells all others, see `RepairRounds`. */
+/** The repair watermarks that each member periodically sends to all others. See `RepairRounds`. */
 export interface RepairReport {
   readonly epoch: number
   readonly wallMs: number
   readonly fencedMs: number
-  /** Partitions for which the sender has hints or records that it does not own, or which it refetches. */
+  /**
+   * Partitions for which the sender's fence does not count, because it holds hints for them, may hold their records
+   * without being a replica, or is refetching them.
+   */
   readonly blocked: ReadonlySet<number>
-  /** By partition: the sender has everything that is stamped up to this time. */
+  /** The sender's pulled watermark for each partition: it has every write with a timestamp up to this time. */
   readonly pulledMs: ReadonlyMap<number, number>
 }
 

@@ -15,19 +15,21 @@ const checkEveryMaxMs = 1000
 export interface RoundDeps {
   readonly pulls: PullScheduler
   readonly send: SendCold
-  /** See `RepairReport.blocked`. */
+  /** Returns the partitions for which this node's fence does not count. See `RepairReport.blocked`. */
   blocked(): Iterable<number>
-  /** The partition's `repairedMs` has risen. */
+  /** Called when the partition's repaired watermark (`repairedMs`) has advanced. */
   onRepaired(partition: number): void
 }
 
 /**
- * Pulls each partition from its other owners once per `repairIntervalMs`, and proves with that how far it is repaired
- * (docs/cluster/repair.md). There is no leader. Each member reports to all others, and computes three minimums:
+ * Runs periodic anti-entropy: it pulls each partition from the other replicas once per `repairIntervalMs`, and derives
+ * which tombstones are safe to purge (docs/cluster/repair.md). `Repair` drives it. There is no leader: each member
+ * reports to all others, and computes three watermarks.
  *
- * 1. fenced: the slowest clock of all members, less the grace time. No new write with such a stamp is minted or accepted.
- * 2. pulled: the lowest fence of all members when a pull from all other owners began.
- * 3. repaired: the lowest pulled time of all owners. What was deleted up to then may be collected.
+ * 1. fenced: the slowest member's clock minus the grace period. No new write up to this timestamp is minted or
+ *    accepted.
+ * 2. pulled: the lowest fence of all members when the last complete pull from all other replicas began.
+ * 3. repaired: the lowest pulled time of all replicas. Tombstones up to this time may be purged.
  */
 export class RepairRounds {
   wakeAtMs = 0
@@ -35,7 +37,7 @@ export class RepairRounds {
   readonly #round: RoundDeps
   /** The last report of each member, this one included. */
   readonly #reports = new Map<MemberNumber, RepairReport>()
-  /** By partition. It is valid only for the owners of epoch `replicaEpoch`. */
+  /** This node's pulled watermark for each partition. It is valid only for the replica set of `replicaEpoch`. */
   readonly #pulled = new Map<number, { replicaEpoch: number; ms: number }>()
   readonly #dueAtMs: number[] = []
   readonly #pulling = new Set<number>()
@@ -50,7 +52,10 @@ export class RepairRounds {
     if (report.epoch <= this.#deps.routes.epoch) this.#reports.set(from, report)
   }
 
-  /** The partition loses records. The others learn at once that this node's pulled time no longer holds. */
+  /**
+   * Withdraws the pulled watermark of a partition that is about to lose records, and schedules an immediate report to
+   * the other members.
+   */
   invalidate(partition: number): void {
     this.#pulled.delete(partition)
     this.wakeAtMs = this.#nextReportAtMs = 0
@@ -64,7 +69,7 @@ export class RepairRounds {
     this.wakeAtMs = now.monotonicMs + Math.min(checkEveryMaxMs, intervalMs / checksPerInterval)
     if (buckets.length === 0 || intervalMs === Number.POSITIVE_INFINITY) return
     if (now.monotonicMs >= this.#nextReportAtMs) this.#report(now)
-    // While a partition moves, its new owners pull it anyway.
+    // Skip moving partitions, which their new replicas pull anyway.
     const moving = new Set(moves.map(({ partition }) => partition))
     for (const [partition, replicas] of claim.entries()) {
       if (!replicas.includes(self) || moving.has(partition)) continue
@@ -82,7 +87,8 @@ export class RepairRounds {
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
-    // Without this write, a power cut could undo what was pulled after others have relied on the report.
+    // Writing the fence also makes the pulled records durable. Otherwise a power loss could undo them after other
+    // members have relied on the report.
     const reachesDisk =
       storeErrorOf(() => local.watermarks.raiseFence(slowestMs - config.tombstoneGraceMs)) === undefined
     const { fencedMs } = local.watermarks
@@ -98,7 +104,10 @@ export class RepairRounds {
     for (const { id } of others) this.#round.send(id, messageType.repairReport, body)
   }
 
-  /** Owners that are dead are left out. Then the pull proves nothing. */
+  /**
+   * Pulls a partition from its live replicas. The pulled watermark advances only if the pull completes and no replica
+   * was dead.
+   */
   #pull(partition: number): void {
     const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)
     const members = this.#members.map(({ number }) => number)
@@ -119,7 +128,10 @@ export class RepairRounds {
     if (storeErrorOf(() => watermarks.markRepaired(partition, ms)) === undefined) this.#round.onRepaired(partition)
   }
 
-  /** 0 unless each of the members has reported since the partition has its present owners. */
+  /**
+   * Returns the minimum of `timeOf` over the members' reports, or 0 if any member has not reported under the
+   * partition's current replica set.
+   */
   #lowest(members: readonly MemberNumber[], partition: number, timeOf: (report: RepairReport) => number): number {
     const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)
     const reports = members.map((member) => this.#reports.get(member))

@@ -157,7 +157,7 @@ test('a round scans only the leaves that have something to collect', () => {
   expect(scannedIn(4000)).toBeLessThanOrEqual(129)
   expect(of.stored(1, 'soon', 1)).toBeUndefined()
   expect(scannedIn(2000)).toBe(0)
-  // The records that a scan has left are still collected later.
+  // Records that an earlier scan kept are still purged once they expire.
   of.wallMs += 1_000_000
   of.run(3000)
   expect(records(of, 1)).toHaveLength(0)
@@ -204,7 +204,7 @@ test('a session can read a key that was collected since it saw it', () => {
   of.resultOf(of.request(2, { type: 'delete', key: text('key') }))
   of.run(5000)
   expect(of.stored(1, 'key')).toBeUndefined()
-  // Once through an owner, and once through a node that is none.
+  // Read through a replica, and through a node that is not a replica.
   for (const through of [1, 4])
     expect(of.get(through, 'key', { level: 'session', sessionContext }).status, `through ${through}`).toBe('notFound')
   // Another client writes the key again. The new history does not contain what the session has seen.
@@ -214,7 +214,7 @@ test('a session can read a key that was collected since it saw it', () => {
     expect(valuesOf(read)).toEqual(['again'])
     sessionContext = joinContexts(sessionContext, contextOf(read))
   }
-  // What the session has seen since then must be found again.
+  // A session read must still find the session's newer writes.
   const ours = contextOf(of.put(1, 'key', 'ours', { level: 'session' }))
   sessionContext = joinContexts(sessionContext, ours)
   of.link = (from, to) => ![1, 2].includes(from) && ![1, 2].includes(to)

@@ -22,10 +22,17 @@ import { TombstoneCollection } from './tombstone-collection.js'
 
 export const repairTypes = [messageType.pull, messageType.pulled, messageType.repairReport]
 
-/** The results of so many scrubs are kept. Several nodes may run one at the same time. */
+/** Maximum number of scrubs whose results are kept. Several nodes may start scrubs concurrently. */
 const scrubsMax = 16
 
-/** Makes the owners of each partition equal, in the background. It only connects the parts that do so. */
+/**
+ * The background repair of multi-master partitions: anti-entropy, tombstone collection, recovery from corruption,
+ * scrubs, and dropping partitions that have moved away (docs/cluster/repair.md).
+ *
+ * This class only owns and connects the components. `MultiMasterNode` passes it timer ticks, topology changes and
+ * repair messages, and only members' messages are accepted. Scans advance in pages, so that they do not block the event
+ * loop.
+ */
 export class Repair implements ColdReceiver {
   readonly trees: PartitionTrees
   readonly pulls: PullScheduler
@@ -38,7 +45,7 @@ export class Repair implements ColdReceiver {
   readonly #drop: PartitionDrop
   readonly #deps: MultiMasterDeps
   readonly #send: SendCold
-  /** Partitions that are still to be read in search of damage. */
+  /** Partitions that remain to be scanned for corruption. */
   #unread: number[] = []
 
   constructor(deps: MultiMasterDeps, hints: HintStore, epoch: MintingEpoch, messenger: Messenger, send: SendCold) {
@@ -73,12 +80,12 @@ export class Repair implements ColdReceiver {
       blocked: () => [...hints.partitions.keys(), ...this.#drop.unchecked, ...watermarks.incomplete],
       onRepaired: (partition) => this.collection.schedule(partition),
     })
-    // The fence outlives the process: the clock must be past it, whatever the wall clock says.
+    // The fence is persistent, so after a restart the hybrid clock must start above it, regardless of the wall clock.
     deps.clock.raise(watermarks.fencedMs + 1)
   }
 
   get wakeAtMs(): number {
-    // One page per turn until all scans have ended.
+    // Wake immediately while any scan is running, because scans advance by one page per turn.
     if (this.trees.isBuilding || this.#unread.length > 0 || this.collection.cursors.size > 0) return 0
     let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
@@ -98,40 +105,45 @@ export class Repair implements ColdReceiver {
     this.pulls.onTimer(now)
   }
 
-  /** The store has a damaged block. Reads all partitions, and refetches those that it finds damaged. */
+  /** Scans all partitions after the store has reported a corrupt block. Partitions that fail to read are refetched. */
   findDamage(): void {
     this.#unread = [...this.#deps.routes.topology.claim.keys()]
   }
 
-  /** Call it before the store gives up writes of any partitions, and `refetchAll` afterwards, also after an error. @throws the store's errors */
+  /**
+   * Marks replicated partitions as incomplete. Call this before the store discards writes, and call `refetchAll`
+   * afterwards, even after an error.
+   *
+   * @throws the store's errors
+   */
   prepareLoss(): void {
     this.#refetch.prepareLoss()
   }
 
-  /** The store has lost writes, of any partitions. */
+  /** Refetches all replicated partitions after the store has lost writes, which may belong to any partition. */
   refetchAll(): void {
     this.#refetch.onLostWrites()
     this.#drop.checkAll()
   }
 
-  /** Begins the comparison with this id, unless it has begun. See `ReplicaScrub`. */
+  /** Starts the scrub with this id unless it exists, and returns its progress. See `ReplicaScrub`. */
   scrub(id: string): ReplicaScrubProgress {
     if (!this.#scrubs.has(id)) this.#scrubs.set(id, new ReplicaScrub(this.#deps, this.pulls))
     if (this.#scrubs.size > scrubsMax) this.#scrubs.delete(this.#scrubs.keys().next().value!)
     return this.#scrubs.get(id)!.progress
   }
 
-  /** See `Refetch.blockedReason`. */
+  /** Describes corruption that this node cannot currently repair, if any. */
   get blockedReason(): string | undefined {
     return this.#refetch.blockedReason
   }
 
-  /** See `Refetch.partitionsWithLosses`. */
+  /** Number of partitions in which acknowledged writes may have been lost. */
   get partitionsWithLosses(): number {
     return this.#refetch.partitionsWithLosses
   }
 
-  /** See `Refetch.partitions`. */
+  /** Number of partitions that are being refetched or waiting for it. */
   get damagedPartitions(): number {
     return this.#refetch.partitions
   }

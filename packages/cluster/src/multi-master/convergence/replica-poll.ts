@@ -14,7 +14,7 @@ const timeoutMs = 3000
 
 export interface PollResult {
   readonly responses: ReplicaResponse[]
-  /** Those that cannot read the key, or are refetching the partition. */
+  /** Replicas that cannot read the key, or are refetching the partition. */
   readonly incomplete: MemberNumber[]
 }
 
@@ -23,24 +23,32 @@ interface PendingPoll extends PendingRequest, PollResult {
   readonly done: (result: PollResult | undefined) => void
 }
 
-/** The owners that answer reads, without `self`. Unlike the target of a move, they have the whole partition. */
+/**
+ * Returns the replicas that serve reads, except `self`. Unlike the target of a move, they hold the entire partition.
+ */
 export const otherReplicas = ({ members, readSets }: Route, self: MemberNumber): MemberNumber[] =>
   members.filter((member, index) => member !== self && readSets[0]! & (1 << index))
 
-/** Reads one key at all other living replicas. Unlike a client's read, it neither merges nor writes back. */
+/**
+ * Reads one key from all other live replicas, to check whether a local value was deleted. Unlike a client's read, it
+ * does no merge or read repair.
+ */
 export class ReplicaPoll {
   readonly table: RequestTable<PendingPoll>
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
 
-  /** `random` is in [0, 1). */
+  /** `random` is a number in [0, 1) that seeds the request ids. */
   constructor(deps: MultiMasterDeps, messenger: Messenger, random: number) {
     this.table = new RequestTable(random)
     this.#deps = deps
     this.#messenger = messenger
   }
 
-  /** `done` gets `undefined` if a living replica does not answer, or the owners have changed. */
+  /**
+   * Starts a poll for one key. `done` receives `undefined` if a live replica times out or rejects the request, or if
+   * the replica set has changed.
+   */
   start(route: Route, key: Uint8Array, { monotonicMs }: Now, done: PendingPoll['done']): void {
     const { partition, replicaEpoch } = route
     const awaited = new Set(otherReplicas(route, this.#deps.self).filter((member) => isAlive(this.#deps, member)))

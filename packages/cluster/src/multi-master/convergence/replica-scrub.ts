@@ -5,21 +5,27 @@ import { PullFindings } from './deleted-value-remover.js'
 import type { PullScheduler, PullSource } from './pull-scheduler.js'
 import { otherReplicas } from './replica-poll.js'
 
-/** A pull fails after 5 seconds without progress, and the first hash tree of a large partition may take longer. */
+/**
+ * Maximum attempts per partition. A pull fails after 5 seconds without progress, and building the first hash tree of a
+ * large partition may take longer.
+ */
 const triesMax = 12
 const retryMs = 250
 
 /** A partition in which this node had values that other replicas have deleted. */
 export interface ReplicaDifference {
   readonly partition: number
-  /** See `PullFindings`. */
+  /**
+   * Number of keys whose resurrected values were removed. `undecided` counts the keys where they were kept. See
+   * `PullFindings`.
+   */
   readonly removed: number
   readonly undecided: number
-  /** The first keys, as Latin-1 text. */
+  /** The first few affected keys, as Latin-1 text. */
   readonly keys: readonly string[]
 }
 
-/** Plain data, which the scrub sends as JSON. */
+/** The progress and findings of one node's scrub. This is plain data, because it is sent as JSON. */
 export interface ReplicaScrubProgress {
   isDone: boolean
   readonly differences: ReplicaDifference[]
@@ -27,7 +33,10 @@ export interface ReplicaScrubProgress {
   readonly unchecked: number[]
 }
 
-/** This node's part in a scrub of the multi-master buckets: it pulls one partition after the other from all other replicas. */
+/**
+ * This node's share of a cluster-wide scrub of the multi-master buckets. It pulls one partition at a time from all
+ * other replicas, and records resurrected values.
+ */
 export class ReplicaScrub {
   readonly progress: ReplicaScrubProgress = { isDone: false, differences: [], unchecked: [] }
   wakeAtMs = 0
@@ -49,7 +58,7 @@ export class ReplicaScrub {
     if (this.progress.isDone) return
     const from = this.#sources()
     const living = from.filter(({ member }) => isAlive(this.#deps, member))
-    // A further try finds the undecided keys again.
+    // Reset the count, because a retry finds the undecided keys again.
     this.#findings.undecided = 0
     const onDone = (isComplete: boolean): void => {
       if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && living.length === from.length)
@@ -58,7 +67,7 @@ export class ReplicaScrub {
     this.#pulls.pull(this.#partition, living, 'scrub', onDone, this.#findings)
   }
 
-  /** The target of a move is left out, also if it is this node. */
+  /** Returns the replicas to compare with. The target of a move is skipped, and compares nothing if it is this node. */
   #sources(): PullSource[] {
     const { routes, self } = this.#deps
     return this.#pulls.sourcesOf(this.#partition).filter(({ n, member }) => {

@@ -8,13 +8,16 @@ import type { PartitionTrees } from './partition-trees.js'
 const pageSize = 128
 
 /**
- * Removes the records of deleted and expired keys from partitions that are repaired past them (docs/cluster/repair.md). It
- * scans only the leaves that have such records.
+ * Purges tombstones and expired records once all replicas are known to have them, that is, once the partition's
+ * repaired watermark has passed them (docs/cluster/repair.md).
+ *
+ * `Repair` schedules a partition whenever its watermark advances, and runs one page per turn. Only the hash tree leaves
+ * that may hold such records are scanned.
  */
 export class TombstoneCollection {
   /** Number of records removed. */
   collected = 0
-  /** The partitions to scan. Each step of a scan reads one page. */
+  /** The pending scans by partition. Each step of a scan reads one page. */
   readonly cursors = new Map<number, Iterator<void>>()
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -28,7 +31,10 @@ export class TombstoneCollection {
     if (!this.cursors.has(partition)) this.cursors.set(partition, this.#collect(partition))
   }
 
-  /** Scans one page of one partition. After an error the partition waits until it is repaired further. */
+  /**
+   * Scans one page of one partition. After a store error, the partition is not scanned again until its repaired
+   * watermark advances.
+   */
   step(): void {
     const [partition, scan] = this.cursors.entries().next().value!
     this.cursors.delete(partition)
@@ -40,7 +46,7 @@ export class TombstoneCollection {
   *#collect(partition: number): Generator<void> {
     const trees = this.#trees
     while (trees.of(partition) === undefined && !trees.unreadable.has(partition)) yield
-    // A damaged partition has no tree, so any of its leaves may have something to collect.
+    // A damaged partition has no tree and thus no per-leaf times, so all its leaves must be scanned.
     const times = trees.of(partition)?.collectable ?? new CollectableTimes().markAllDue()
     const leaves = times.takeDue(this.#deps.local.watermarks.repairedMs[partition]!)
     if (leaves.length === 0) return
@@ -52,7 +58,10 @@ export class TombstoneCollection {
     }
   }
 
-  /** Scans these leaves of a bucket, and gives `times` the records that stay. A page may cover many leaves. */
+  /**
+   * Purges the collectable records in these leaves of a bucket, and adds the remaining records to `times`. A page may
+   * span many leaves.
+   */
   *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
     const { store, local } = this.#deps
     let last: Uint8Array | undefined

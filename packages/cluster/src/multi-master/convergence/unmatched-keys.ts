@@ -8,8 +8,9 @@ import type { PullQuery, PullResponse } from './repair-format.js'
 const pageSize = 128
 
 /**
- * Compares the own records with those that another owner has sent for the same leaves. Each step reads about one page,
- * and yields the keys with a value that is stamped up to `throughMs` and that the other owner has not seen.
+ * Finds candidates for resurrected values by comparing the local records with those that another replica sent for the
+ * same leaves. Each step reads about one page. It yields the keys with a value that is timestamped up to `throughMs`
+ * and that the other replica has not seen.
  *
  * @throws the store's errors
  */

@@ -10,7 +10,10 @@ import {
 import { handleCompare, handleScan } from './replica-scan.js'
 import type { CompareRequest, CompareResponse, ScanRequest, ScanResponse } from './scan-format.js'
 
-/** The scans of one node over multi-master buckets. The caller carries the questions between the nodes. */
+/**
+ * A node's entry point for range scans of multi-master buckets. It starts quorum scans and serves the scan requests of
+ * other nodes. The caller transports the requests and responses.
+ */
 export class BucketScans {
   readonly #deps: MultiMasterDeps
 
@@ -18,7 +21,7 @@ export class BucketScans {
     this.#deps = deps
   }
 
-  /** See `QuorumScan.run`. */
+  /** Starts reading one page of a bucket at a quorum. See `QuorumScan.run`. */
   page(host: QuorumScanHost, range: QuorumScanRange): ScanRounds<ScannedPage | undefined> {
     return new QuorumScan(this.#deps, host, range).run()
   }
@@ -29,7 +32,10 @@ export class BucketScans {
       : handleCompare(this.#deps, request, wallMs)
   }
 
-  /** The node that should work on a partition of the bucket: its first living minter, or else this node. */
+  /**
+   * Returns the node that should run a range job on a partition of the bucket: the first live replica that may mint
+   * writes, or else this node.
+   */
   workerOf(bucket: number, partition: number): MemberNumber {
     const { routes, self } = this.#deps
     const { members, minters } = routes.writeRoute(partition, routes.bucketByNumber(bucket)!)

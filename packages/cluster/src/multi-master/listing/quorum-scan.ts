@@ -21,58 +21,72 @@ import {
   scanKeyText,
 } from './scan-format.js'
 
-/** The wanted part of a bucket. All keys are those of clients. */
+/** The part of a bucket to scan. All keys are client keys, without the storage prefix. */
 export interface QuorumScanRange {
   /** Number of the bucket. */
   readonly bucket: number
-  /** Ascending. */
+  /** The partitions to scan, in ascending order. */
   readonly partitions: readonly number[]
   readonly after: Uint8Array | undefined
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
   readonly detail: ScanDetail
-  /** For the answer of each owner. */
+  /** Maximum number of records in each replica's response. `bytesMax` limits their size. */
   readonly limit: number
   readonly bytesMax: number
-  /** Also compares with the living owners that the quorum does not need. */
+  /** Whether to compare with all live replicas, not just a read quorum. */
   readonly queriesAll?: boolean | undefined
 }
 
 export interface QuorumScanHost {
   readonly wallMs: () => number
-  /** Whether an earlier question to the member has failed recently. Such a member is asked last. */
+  /** Whether a request to the member has failed recently. Such a member is queried last. */
   hasFailed(member: MemberNumber): boolean
 }
 
 export interface ScannedKey {
   readonly key: Uint8Array
-  /** True: the owners differ, so the caller must read the key at a quorum. False: the key has a value at a quorum. */
+  /**
+   * Whether the replicas disagree, so that the caller must read the key at a quorum. If false, a quorum agrees that the
+   * key has a value.
+   */
   readonly differs: boolean
-  /** With `queriesAll`: a read needs this r to ask all owners that have answered. Absent: the bucket's r does that, or no r can. */
+  /**
+   * With `queriesAll`, the r that a read of the key needs to include all replicas that responded. Absent if the
+   * bucket's r is enough, or if no r is.
+   */
   readonly r?: number | undefined
-  /** What a quorum read would return, as far as the detail goes. Absent if the owners differ, and with the detail `none`. */
+  /**
+   * The result that a quorum read would return, reduced to the requested `detail`. Absent if the replicas disagree or
+   * the detail is `none`.
+   */
   readonly result?: KeyResult | undefined
 }
 
 export interface ScannedPage {
   readonly keys: ScannedKey[]
-  /** The page is complete up to this key. `undefined`: to the end of the partitions. */
+  /** The key up to which the page is complete, or `undefined` if the scan reached the end of the partitions. */
   readonly last: Uint8Array | undefined
 }
 
-/** A question to an owner, which may be this node. The caller passes on the answer, if one comes. */
+/** A request to a replica, which may be this node. The caller sends it, and passes any response to `onResponse`. */
 export interface ScanCall {
   readonly member: MemberNumber
   readonly request: ScanRequest | CompareRequest
   onResponse(response: ScanResponse | CompareResponse): void
 }
 
-/** Yields rounds of requests. It may go on when all of a round are answered or given up. */
+/**
+ * A generator that yields rounds of requests. The caller resumes it once every request of a round has been answered or
+ * abandoned.
+ */
 export type ScanRounds<Result> = Generator<ScanCall[], Result, undefined>
 
 type Position = Pick<ScannedRecord, 'partition' | 'key'>
 
-/** Bit i of each mask stands for `route.members[i]`. */
+/**
+ * The replicas of one partition that were queried and that responded. Bit i of each mask stands for `route.members[i]`.
+ */
 interface PartitionProgress {
   readonly route: Route
   queried: number
@@ -82,8 +96,12 @@ interface PartitionProgress {
 const comparePositions = (a: Position, b: Position): number => a.partition - b.partition || compareBytes(a.key, b.key)
 
 /**
- * Reads one page of a bucket with the guarantees of quorum reads (docs/cluster/range-jobs.md#multi-master-buckets). One owner of
- * each partition scans its records, and further owners compare their own with the hashes of these, until a read quorum has answered.
+ * Reads one page of a bucket with the guarantees of quorum reads (docs/cluster/range-jobs.md#multi-master-buckets).
+ * `BucketScans` creates one instance per page.
+ *
+ * As in a digest read, one replica of each partition returns its records, and further replicas compare their own
+ * against the hashes until a read quorum has responded. The scan repairs nothing: it flags differing keys for the
+ * caller to read.
  */
 export class QuorumScan {
   readonly #deps: MultiMasterDeps
@@ -95,7 +113,7 @@ export class QuorumScan {
   readonly #progress = new Map<number, PartitionProgress>()
   #records: ScannedRecord[] = []
   readonly #differing = new Set<ScannedRecord>()
-  /** Keys that only the comparing owners have reported. */
+  /** Keys that a comparing replica reported, because its record matched none of the hashes. */
   readonly #extra: Position[] = []
   #last: Position | undefined
 
@@ -117,7 +135,7 @@ export class QuorumScan {
       this.#progress.set(partition, { route: deps.routes.route(partition, this.#bucket.n), queried: 0, responded: 0 })
   }
 
-  /** `undefined`: too few owners have answered. */
+  /** Runs the scan. Returns the page, or `undefined` if too few replicas responded. */
   *run(): ScanRounds<ScannedPage | undefined> {
     const isScanned = yield* this.#queryUntil(
       ({ responded }) => responded !== 0,
@@ -134,13 +152,13 @@ export class QuorumScan {
     return this.#partitionsInPage.every((progress) => this.#hasQuorum(progress)) ? this.#page() : undefined
   }
 
-  /** The partitions that the page reaches. */
+  /** The partitions up to the current end of the page. */
   get #partitionsInPage(): PartitionProgress[] {
     const lastPartition = this.#last?.partition ?? Number.POSITIVE_INFINITY
     return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
   }
 
-  /** As for a read: enough owners have answered, and every later quorum read includes one of them. */
+  /** Whether enough replicas have responded for a quorum read, and every later read quorum includes one of them. */
   #hasQuorum({ route, responded }: PartitionProgress): boolean {
     const r = Math.min(this.#bucket.r, this.#bucket.n)
     return (
@@ -149,7 +167,10 @@ export class QuorumScan {
     )
   }
 
-  /** In each round, asks one more owner for each partition that is not done. False: some partition has no owner left. */
+  /**
+   * In each round, queries one more replica for each unfinished partition. Returns false if a partition runs out of
+   * replicas.
+   */
   *#queryUntil(
     isDone: (progress: PartitionProgress) => boolean,
     candidates: (progress: PartitionProgress) => number,
@@ -170,7 +191,10 @@ export class QuorumScan {
     }
   }
 
-  /** This node first, then responsive owners. The order of equal ones differs by partition, which spreads the work. */
+  /**
+   * Picks the next replica to query: this node first, then responsive replicas. Ties are broken differently for each
+   * partition, which spreads the load.
+   */
   #bestReplica(route: Route, candidates: number): MemberNumber | undefined {
     const { self, peers } = this.#deps
     const rankOf = (member: MemberNumber): number => {
@@ -217,7 +241,10 @@ export class QuorumScan {
     }
   }
 
-  /** Returns the partitions for which the answer counts. */
+  /**
+   * Records a response, and shortens the page if the response ended early. Returns the partitions that the replica
+   * could read.
+   */
   #recordResponse(
     member: MemberNumber,
     queried: number[],
@@ -254,7 +281,10 @@ export class QuorumScan {
     const extra = this.#extra.filter((each) => this.#isInPage(each)).sort(comparePositions)
     const keys: ScannedKey[] = []
     let next = 0
-    /** Adds the extra keys before the record, each once. Returns whether its own key is one of them. */
+    /**
+     * Adds the extra keys that sort before the record, without duplicates. Returns whether the record's own key is also
+     * an extra key.
+     */
     const addExtra = (record: Position | undefined): boolean => {
       let hasKey = false
       for (; next < extra.length; next++) {

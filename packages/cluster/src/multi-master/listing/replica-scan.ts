@@ -20,19 +20,28 @@ import {
   scanKeyText,
 } from './scan-format.js'
 
-/** Maximum work for a scan, which runs in one turn of the event loop. */
+/** Maximum number of records and bytes that one scan request reads, because it runs in a single event loop turn. */
 const scannedMax = 4096
 const scannedBytesMax = 8 << 20
-/** A comparison may do more, so that it usually reaches the end of the scan although the owners differ. */
+/**
+ * A comparison may read this many times as much as a scan, so that it usually covers the scanned range even if the
+ * replicas differ.
+ */
 const compareWorkFactor = 1.5
-/** Maximum total length of the keys in the answer to a comparison. */
+/** Maximum total size of the keys in a comparison's response. */
 const extraBytesMax = 128 << 10
 const noBytes = new Uint8Array()
 
-/** Gets borrowed bytes, and the record's hash as in `ScannedRecord`. Returns false to end the scan after this record. */
+/**
+ * Receives a borrowed key and record, and the record's hash as in `ScannedRecord`. Returns false to end the scan after
+ * this record.
+ */
 type Visitor = (partition: number, key: Uint8Array, record: Uint8Array, hash: number) => boolean
 
-/** The next records of this owner that have a value. `undefined`: this node has another topology. */
+/**
+ * Returns the next page of this replica's records that have a value, or `undefined` if its topology epoch differs from
+ * the request's.
+ */
 export function handleScan(deps: MultiMasterDeps, request: ScanRequest, wallMs: number): ScanResponse | undefined {
   const { detail, limit, bytesMax } = request
   const records = new ScannedRecordsWriter()
@@ -49,7 +58,10 @@ export function handleScan(deps: MultiMasterDeps, request: ScanRequest, wallMs: 
   return end && { ...end, records: records.toString() }
 }
 
-/** How the records of this owner differ from those with the given hashes. `undefined`: this node has another topology. */
+/**
+ * Compares this replica's records with the request's hashes, and returns the differences. Returns `undefined` if its
+ * topology epoch differs from the request's.
+ */
 export function handleCompare(
   deps: MultiMasterDeps,
   request: CompareRequest,
@@ -62,7 +74,7 @@ export function handleCompare(
   let indexes: Map<number, number> | undefined
   let next = 0
   const end = visitRange(deps, request, compareWorkFactor, wallMs, (_partition, key, _record, hash) => {
-    // Both owners have the same order, so the map is needed only after a difference.
+    // Both replicas scan in the same order, so the lookup map is built only after the first difference.
     if (hashes[next] !== hash) indexes ??= new Map(hashes.map((each, index) => [each, index]))
     const index = hashes[next] === hash ? next : indexes!.get(hash)
     if (index === undefined || hash === 0) {
@@ -79,7 +91,10 @@ export function handleCompare(
   return end && { ...end, missing, extra }
 }
 
-/** Visits the records that have a value, and those that are not durable: a crash could bring a deleted value back. */
+/**
+ * Visits the records in the range that have a value. It also visits all records that are not durable yet, because a
+ * crash could undo a deletion.
+ */
 function visitRange(
   { routes, store, local }: MultiMasterDeps,
   range: ScanRange & Pick<CompareRequest, 'last'>,

@@ -1,27 +1,33 @@
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 
-/* docs/cluster/range-jobs.md#scan-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
+/*
+ * Messages of multi-master range scans: docs/cluster/range-jobs.md#scan-format. They are versioned by the cluster
+ * protocol. Keys in JSON are Latin-1 strings.
+ */
 
 /** The records of one bucket in some partitions, in the order of the store: by partition, then by stored key. */
 export interface ScanRange {
-  /** Only a node with the same topology answers. */
+  /** The sender's topology epoch. Only a node with the same epoch responds. */
   readonly epoch: number
   /** Number of the bucket. */
   readonly bucket: number
-  /** Ascending. */
+  /** The partitions to scan, in ascending order. */
   readonly partitions: readonly number[]
   /** The scan begins after this stored key. */
   readonly after?: string | undefined
-  /** Bounds for the clients' keys. */
+  /** Inclusive lower bound on client keys. `lt` is the exclusive upper bound. */
   readonly gte: string
   readonly lt?: string | undefined
 }
 
-/** How much of each record is sent: nothing, all but the first byte of long values, or everything. */
+/**
+ * How much of each record is sent: nothing, the record with long values truncated to their first byte, or the entire
+ * record.
+ */
 export type ScanDetail = 'none' | 'metadata' | 'values'
 
-/** Asks an owner for its next records. */
+/** Requests the next page of records from a replica. */
 export interface ScanRequest extends ScanRange {
   readonly about: 'bucket-scan'
   readonly detail: ScanDetail
@@ -29,41 +35,41 @@ export interface ScanRequest extends ScanRange {
   readonly bytesMax: number
 }
 
-/** Asks another owner whether it has the same records. */
+/** Asks a further replica to compare its records with the hashes of a scanned page. */
 export interface CompareRequest extends ScanRange {
   readonly about: 'bucket-compare'
-  /** The comparison ends with this stored key. Absent: at the end of the partitions. */
+  /** The last stored key to compare. If absent, the comparison runs to the end of the partitions. */
   readonly last?: string | undefined
-  /** From `encodeHashes`. */
+  /** The hashes of the scanned records, encoded by `encodeHashes`. */
   readonly hashes: string
 }
 
 export interface ScanEnd {
-  /** The answer is complete up to this stored key. Absent: to the end of the question's range. */
+  /** The stored key up to which the response is complete. Absent if the response covers the entire requested range. */
   readonly last?: string | undefined
-  /** The partitions that this owner cannot read. The answer says nothing about them. */
+  /** Partitions that this replica cannot read, and that the response does not cover. */
   readonly refused: readonly number[]
 }
 
 export interface ScanResponse extends ScanEnd {
-  /** From `ScannedRecordsWriter`. */
+  /** The records, encoded by `ScannedRecordsWriter`. */
   readonly records: string
 }
 
 export interface CompareResponse extends ScanEnd {
-  /** Indexes of the hashes for which this owner has no durable record. */
+  /** Indexes of the hashes for which this replica has no durable record. */
   readonly missing: readonly number[]
-  /** Stored keys of this owner's records that match none of the hashes. */
+  /** Stored keys of this replica's records that match none of the hashes. */
   readonly extra: readonly string[]
 }
 
 export interface ScannedRecord {
   readonly partition: number
-  /** As stored. */
+  /** The stored key, including its bucket and leaf prefix. */
   readonly key: Uint8Array
-  /** Empty with the detail `none`. */
+  /** The encoded record. Empty if the requested detail is `none`. */
   readonly record: Uint8Array
-  /** 53 bits of the record's hash. 0: the record is not durable yet, so it matches no other. */
+  /** 53 bits of the record's hash, or 0 if the record is not durable yet. A hash of 0 never matches. */
   readonly hash: number
 }
 
@@ -73,7 +79,10 @@ const base64Of = ({ buffer, length }: ByteWriter): string => bufferOf(buffer).to
 export const scanKeyText = (key: Uint8Array): string => bufferOf(key).toString('latin1')
 export const scanKeyOf = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 
-/** Base64 of: partition u16 | key length u16 | key | record length u32 | record | hash u64, for each record. */
+/**
+ * Encodes scanned records as base64. Each record is: partition u16 | key length u16 | key | record length u32 | record
+ * | hash u64.
+ */
 export class ScannedRecordsWriter {
   readonly #writer = new ByteWriter()
 
@@ -109,7 +118,7 @@ export const decodeScannedRecords = (base64: string): ScannedRecord[] =>
     hash: reader.u53(),
   }))
 
-/** Base64 of one u64 for each record. */
+/** Encodes the records' hashes as base64, with one u64 per record. */
 export function encodeHashes(records: readonly ScannedRecord[]): string {
   const writer = new ByteWriter(8 + 8 * records.length)
   for (const { hash } of records) writer.u53(hash)

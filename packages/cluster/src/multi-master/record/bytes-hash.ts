@@ -1,4 +1,4 @@
-/** The hash being computed: two halves in the manner of MurmurHash3, with different multipliers. */
+/** Shared state of the hash being computed: two 32-bit halves, mixed as in MurmurHash3 with different multipliers. */
 export const hash: Int32Array = new Int32Array(2)
 
 export function absorb(bytes: Uint8Array, start: number, end: number): void {

@@ -14,13 +14,15 @@ import {
 import { compareWinners } from './record-state.js'
 
 /**
- * Whether the record contains only writes that were deleted or have expired by `throughMs`: each sibling is stamped up
- * to that time, and is a tombstone or expired by then. This depends on the record and on `throughMs` alone, which is
- * the same for all owners. So all owners decide alike, whatever their clocks say.
+ * Whether a record may be purged: each sibling is timestamped up to `throughMs`, and is a tombstone or has expired by
+ * then. The result depends only on the record and the repair watermark, not on a local clock, so all replicas decide
+ * alike.
  */
 export const isCollectable = (record: Uint8Array, throughMs: number): boolean => collectableAtMs(record) <= throughMs
 
-/** The lowest `throughMs` with which the record is collectable. Infinity: it has a value that does not expire. */
+/**
+ * Returns the lowest `throughMs` at which the record is collectable, or Infinity if it has a value that never expires.
+ */
 export function collectableAtMs(record: Uint8Array): number {
   let atMs = 0
   let at = siblingsAt(record)
@@ -32,7 +34,10 @@ export function collectableAtMs(record: Uint8Array): number {
   return atMs
 }
 
-/** Whether `received` has a value that `local` has not seen, stamped up to `throughMs` and not expired by then. */
+/**
+ * Whether `received` has a value that `local` has not seen, and that is timestamped up to `throughMs` and not expired
+ * by then.
+ */
 export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | undefined, throughMs: number): boolean {
   const history = local === undefined ? emptyVector : decodeRecord(local).history
   return decodeRecord(received).siblings.some(
@@ -41,8 +46,8 @@ export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | und
 }
 
 /**
- * Whether storing `record` in place of `before` is a deletion, which a full disk must not refuse. A new tombstone may bring
- * concurrent values along.
+ * Whether replacing `before` with `record` counts as a deletion, which a full disk must accept. It does unless the
+ * latest new sibling is a value, so a new tombstone may come with concurrent values.
  */
 export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): boolean {
   const history = before === undefined ? emptyVector : decodeRecord(before).history
@@ -50,7 +55,7 @@ export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): 
   return added.sort(compareWinners).at(-1)?.tombstone !== false
 }
 
-/** Whether every sibling is stamped up to `throughMs`. */
+/** Whether every sibling's timestamp is at most `throughMs`. */
 export function isStampedUpTo(record: Uint8Array, throughMs: number): boolean {
   let at = siblingsAt(record)
   for (let left = siblingCountOf(record); left > 0; left--, at = readSiblingEnd(record, at))

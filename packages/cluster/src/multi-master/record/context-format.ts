@@ -17,14 +17,20 @@ import { latestSiblingAt } from './read-record.js'
 import { RecordError } from './record-error.js'
 import { decodeRecord, flagsAt, historyAt, historyCountAt, siblingsAt, stampMsAt } from './record-format.js'
 
-/** What a client has seen of a key. Format: docs/cluster/multi-master-formats.md#context-format. */
+/**
+ * A causal context: the writes to a key that a client has seen. Format:
+ * docs/cluster/multi-master-formats.md#context-format.
+ */
 export interface Context {
-  /** CRC-32 of the stored key. For another key the history would cover writes that the client has never seen. */
+  /**
+   * CRC-32 of the stored key. It prevents use with another key, where the history would cover writes that the client
+   * has never seen.
+   */
   keyHash: number
   history: VersionVector
   /**
-   * The latest stamp that the client has seen. A write with this context gets a later one, even if the node's clock is
-   * behind.
+   * The latest timestamp that the client has seen. A write with this context gets a later one, even if the node's clock
+   * is behind.
    */
   stampMs: number
   stampLogical: number
@@ -32,7 +38,7 @@ export interface Context {
 
 export const contextMagic = 0xc2
 export const sessionMagic = 0xc5
-/** Of more contexts, the two oldest are joined. */
+/** Maximum number of contexts in a session. Beyond that, the two oldest are joined. */
 const sessionContextsMax = 8
 
 const stampAt = 1
@@ -54,7 +60,10 @@ export function encodeContext(context: Context): Uint8Array {
   return bytes
 }
 
-/** The context for a reader of the record. The history is copied: its bytes are the same in both formats. */
+/**
+ * Returns the causal context for a client that has read the record. The history is copied as bytes, because both
+ * formats encode it identically.
+ */
 export function contextOf(key: Uint8Array, record: Uint8Array): Uint8Array {
   const latestSibling = latestSiblingAt(record)
   const vectorEnd = siblingsAt(record)
@@ -67,9 +76,7 @@ export function contextOf(key: Uint8Array, record: Uint8Array): Uint8Array {
   return bytes
 }
 
-/**
- * Whether the context covers exactly the record's history, which is the usual case. Compares bytes, decodes nothing.
- */
+/** Whether the context's history equals the record's, which is the usual case. Compares bytes without decoding. */
 export function hasSeenRecord(context: Uint8Array, record: Uint8Array): boolean {
   const vectorEnd = siblingsAt(record)
   if (context[0] !== contextMagic || context.length !== vectorAt + vectorEnd - historyAt) return false
@@ -79,7 +86,7 @@ export function hasSeenRecord(context: Uint8Array, record: Uint8Array): boolean 
   return true
 }
 
-/** Throws CASKADE_BAD_CONTEXT for malformed bytes. */
+/** Decodes a single context. Throws CASKADE_BAD_CONTEXT for malformed bytes. */
 export function decodeContext(bytes: Uint8Array): Context {
   const entries = ((bytes[entriesAt] ?? 0) << 8) | (bytes[entriesAt + 1] ?? 0)
   if (bytes[0] !== contextMagic || bytes.length !== vectorAt + entries * vectorEntryBytes)
@@ -94,14 +101,15 @@ export function decodeContext(bytes: Uint8Array): Context {
   }
 }
 
-/** Throws CASKADE_BAD_CONTEXT for the context of another key. */
+/** Throws CASKADE_BAD_CONTEXT if the context belongs to another key. */
 export function checkContextKey({ keyHash }: Context, key: Uint8Array): void {
   if (keyHash !== crc32(key)) throw badContext('it belongs to another key')
 }
 
 /**
- * Whether everything that the session has seen is in the record, or was deleted or expired and then collected. The
- * second is certain if a context is not later than `repairedMs`, because then every owner has had what it has seen.
+ * Whether a record is recent enough for a session read: it covers each of the session's contexts. Contexts timestamped
+ * up to `repairedMs` are exempt: every replica has received their writes, so a missing write was deleted or expired,
+ * and then purged.
  */
 export function coversSession(
   record: Uint8Array | undefined,
@@ -113,13 +121,13 @@ export function coversSession(
 }
 
 /**
- * Joins two contexts of a session. Its operations may run through nodes that do not know of each other's writes.
+ * Joins two contexts of a session, whose operations may run on nodes that have not seen each other's writes.
  *
- * The result is for reads only. A write with it could replace values that the client has never seen together.
+ * The result is for reads only. A write with it could overwrite values that the client has never seen together.
  *
- * Two contexts are kept separately if neither covers the other. This happens when a key was deleted, collected and then
- * written again during the session: its new record does not contain the old history. Only the old context's stamp tells
- * whether a node may have collected what that context had seen.
+ * Two contexts stay separate if neither covers the other. This happens when a key is deleted, purged and written again
+ * during the session, because the new record does not contain the old history. Only the old context's timestamp shows
+ * whether a node may have purged the writes that it covers.
  */
 export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a
@@ -131,7 +139,10 @@ export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(sessionMagic, contexts.length), ...contexts.map(encodeContext)])
 }
 
-/** Adds a context. If one of two contexts covers the other, they become one, with the later stamp. */
+/**
+ * Adds a context to the list. If it covers or is covered by another context, the two are joined and keep the later
+ * timestamp.
+ */
 function addContext(contexts: Context[], added: Context): void {
   if (contexts.some(({ keyHash }) => keyHash !== added.keyHash)) throw badContext('it belongs to another key')
   const at = contexts.findIndex(({ history }) => descends(history, added.history) || descends(added.history, history))

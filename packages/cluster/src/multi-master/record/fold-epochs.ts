@@ -5,8 +5,8 @@ import { joinVectors } from '../causality/version-vector.js'
 import { decodeRecord, encodeRecord, historyAt, siblingsAt } from './record-format.js'
 
 /**
- * Replaces the history's entries for the earlier epochs of this actor's member by one that covers them all. The record
- * must have seen all dots of these epochs that exist for its key.
+ * Prunes the record's version vector: the entries for earlier epochs of the actor's member become one entry that covers
+ * them all (see `foldOf`). The record must have seen every dot of those epochs that exists for its key.
  */
 export function foldEpochs(record: Uint8Array, actor: Actor): Uint8Array {
   const fold = foldOf(actor)

@@ -10,12 +10,16 @@ export function mergeByRule(
   counters?: ResolutionCounters,
 ): RecordState {
   const siblings = resolution.rule === 'lww' ? [] : concurrentSiblings(a, b, counters)
-  // Under other rules only forged contexts leave no sibling. A record must not be empty.
+  // Without `lww`, only a forged context can leave no sibling. Fall back to the last writer then, because a record must
+  // not be empty.
   if (siblings.length === 0) siblings.push(lastWriter(a, b, counters))
   return { history: joinVectors(a.history, b.history), siblings }
 }
 
-/** A sibling stays if both states have it, or if the state without it has not seen it. */
+/**
+ * Merges the siblings of two dotted version vectors. A sibling is kept if both states have it, or if the other state
+ * has not seen it.
+ */
 function concurrentSiblings(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling[] {
   const siblings = b.siblings.filter((each) => !covers(a.history, each.actor, each.counter))
   for (const each of a.siblings) {
@@ -27,10 +31,10 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
 }
 
 /**
- * The sibling with the later stamp stays, even if the other history covers it. This gives the same record for every
- * order of merges. Merging by causality first would not: after one merge has dropped the loser, another could take the
- * remaining sibling for overwritten, and no sibling would be left. It never revives an overwritten value, because a
- * write always has a later stamp than everything it has seen.
+ * Returns the sibling with the latest timestamp, even if the other history covers it, so that every merge order gives
+ * the same record. Merging by causality first would not: after one merge has dropped the loser, another could treat the
+ * remaining sibling as overwritten, leaving none. An overwritten value never wins, because a write's timestamp is later
+ * than those of all writes that it has seen.
  */
 function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling {
   const left = winnerOf(a.siblings)
@@ -41,7 +45,10 @@ function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounter
   return winner
 }
 
-/** Siblings with the same dot are equal, unless data is corrupt. Then all nodes keep the same one: the later. */
+/**
+ * Chooses between two siblings with the same dot. They are equal unless data is corrupt, in which case all nodes keep
+ * the later one.
+ */
 function resolveSameDot(a: Sibling, b: Sibling, counters?: ResolutionCounters): Sibling {
   const order =
     compareWinners(a, b) ||

@@ -17,8 +17,8 @@ import {
 export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean => a.length === b.length && Buffer.compare(a, b) === 0
 
 /**
- * Merges two records under the bucket's rule. Returns `a` or `b` itself if the result equals it, so that the caller can
- * tell by identity whether there is anything to write.
+ * Merges two records under the bucket's rule. Returns `a` or `b` itself if the result equals it, so that an identity
+ * check shows the caller whether there is anything to write.
  */
 export function mergeRecords(
   a: Uint8Array,
@@ -34,8 +34,8 @@ export function mergeRecords(
 }
 
 /**
- * The usual case, which needs no decoding: each record has one sibling, and that of `next` is a new and later write
- * that has seen all of `old`.
+ * Fast path of a merge, without decoding. Returns true if each record has one sibling, and the sibling of `next` is a
+ * later write that has seen all of `old`.
  */
 function replaces(next: Uint8Array, old: Uint8Array): boolean {
   if (siblingCountOf(next) !== 1 || siblingCountOf(old) !== 1) return false

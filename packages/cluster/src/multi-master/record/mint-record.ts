@@ -28,33 +28,37 @@ import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /** A write as the client requested it. */
 export interface NewWrite {
-  /** Empty for a tombstone. */
+  /** The value to write. Empty for a tombstone. */
   value: Uint8Array
   tombstone: boolean
   /**
-   * Milliseconds since 1970. 0: never. Larger values than the format allows (the year 10889) are reduced to its
-   * maximum.
+   * Expiry time in milliseconds since 1970, or 0 for no expiry. Times beyond the format's maximum (the year 10889) are
+   * clamped.
    */
   expiresAt: number
   requestHigh: number
   requestLow: number
 }
 
-/** The actor that mints, and the settings of the bucket. Reused for all writes. */
+/** The writer's identity and clock, and the bucket's conflict rule. One object is reused for all writes. */
 export interface MintParams {
   actor: Actor
-  /** New counters are greater. The actor may have used those up to here for a record that is collected. */
+  /**
+   * New dots get counters above this floor. The actor may have used lower counters in a record that has since been
+   * purged.
+   */
   counterFloor?: number
   clock: HybridClock
   resolution: Resolution
 }
 
 /**
- * Returns the record after a write. An owner of the partition mints it on top of its own record. The write replaces
- * what the context covers (under `lww`: everything) and stays beside the rest. If the record already contains this
- * request, the write is a retry, and `existing` itself is returned.
+ * Applies a client's write to a replica's own record, and returns the new record. Minting assigns the write its dot and
+ * timestamp. The write overwrites the siblings that the context covers (under `lww`, all of them), and keeps the
+ * others. If the record already contains the request id, the write is a retry, and `existing` itself is returned.
  *
- * Throws CASKADE_TOO_MANY_SIBLINGS, CASKADE_BAD_CONTEXT, and CASKADE_CLOCK_SKEW if the context's stamp is too far ahead.
+ * Throws CASKADE_TOO_MANY_SIBLINGS, CASKADE_BAD_CONTEXT, or CASKADE_CLOCK_SKEW if the context's timestamp is too far in
+ * the future.
  */
 export function mintRecord(
   existing: Uint8Array | undefined,
@@ -77,8 +81,9 @@ const containsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }:
   siblings.some((each) => each.requestHigh === requestHigh && each.requestLow === requestLow)
 
 /**
- * Checks a context. It may cover writes of other actors that this replica has not received yet, but not unknown writes
- * of this actor itself. If it covers nothing new, its stamp is ignored: the record's own stamps are at least as late.
+ * Validates a client's context. It may cover other actors' writes that this replica has not received yet, but not
+ * unknown writes of this actor. If it covers nothing new, its timestamp is ignored, because the record's own timestamps
+ * are at least as late.
  */
 export function acceptContext(
   context: Context,
@@ -101,7 +106,8 @@ export function acceptContext(
 }
 
 /**
- * `mintRecord` for decoded records. The new dot's counter is greater than any that this actor has used for the key.
+ * Applies a write to a decoded record, like `mintRecord`. The new dot's counter exceeds any that this actor has used
+ * for the key.
  */
 export function mintState(
   before: RecordState,
@@ -110,8 +116,8 @@ export function mintState(
   { actor, counterFloor = 0, clock, resolution }: MintParams,
   wallMs: number,
 ): RecordState {
-  // The new stamp must be later than all stamps in the record, even if the write does not replace them. Otherwise
-  // last-writer-wins could prefer a value that this write replaces.
+  // The new timestamp must exceed all timestamps in the record, even those of siblings that the write keeps. Otherwise
+  // last-write-wins could prefer a value that this write overwrites.
   let latest: Pick<Sibling, 'stampMs' | 'stampLogical'> = context ?? { stampMs: 0, stampLogical: 0 }
   for (const each of before.siblings)
     if (compareStamps(each.stampMs, each.stampLogical, latest.stampMs, latest.stampLogical) > 0) latest = each
@@ -146,8 +152,8 @@ function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: Hybrid
 }
 
 /**
- * `mintRecord` for a write that replaces the whole record, which is the usual case: a put without a context under
- * last-writer-wins, or a write whose context covers exactly the record. It copies and patches the bytes of the history.
+ * Fast path of `mintRecord` for a write that overwrites all siblings: a put without a context under last-write-wins, or
+ * a write whose context matches the record exactly. It copies and patches the encoded history without decoding it.
  */
 function overwrite(
   existing: Uint8Array,

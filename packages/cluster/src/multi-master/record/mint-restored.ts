@@ -9,19 +9,26 @@ import { RecordError } from './record-error.js'
 import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './record-format.js'
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
-/** Limits of a copied record. They are above what 15 owners can accept independently: 255 siblings and 4 MiB each. */
+/**
+ * Sibling and size limits of a restored record. They exceed what 15 replicas can accept independently, at 255 siblings
+ * and 4 MiB each.
+ */
 export const restoredSiblingsMax = 4096
 export const restoredBytesMax: number = 64 << 20
 const replicasMax = 15
-/** Five replicas can accept 20 MiB. */
+/**
+ * Size limit of a record to which a restore adds values. It exceeds the 20 MiB that five replicas can accept
+ * independently.
+ */
 const addedBytesMax = 24 << 20
 
 /**
- * Returns the record after a restore or import has written all values of a key, each with its own dot. `siblingsMax` does
- * not apply, because merges can exceed it. The caller must have reserved a counter above `counterFloor` for each value.
+ * Returns the record after a restore or import has written all values of a key, each with its own dot. `siblingsMax`
+ * does not apply, because merges can exceed it. The caller must have reserved a counter above `counterFloor` for each
+ * value.
  *
- * Two owners may mint the same copy, if it is retried after UNCERTAIN. So a replacing copy derives request ids from its
- * values, and reads return each value once.
+ * Two replicas may apply the same restore, if it is retried after UNCERTAIN. A restore that replaces the record
+ * therefore derives request ids from its values, so that reads return each value once.
  */
 export function mintRestored(
   existing: Uint8Array | undefined,
@@ -32,7 +39,8 @@ export function mintRestored(
 ): Uint8Array {
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
   const seen = context && acceptContext(decodeContext(context), before, params, wallMs)
-  // An ordinary write yields the history, the first dot and stamp, and the siblings that the context does not cover.
+  // Mint a placeholder write to obtain the history, the first dot and timestamp, and the siblings that the context does
+  // not cover.
   const unlimited = { ...params, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
   const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
   const first = siblings.find(({ value }) => value === placeholder.value)!
@@ -59,7 +67,10 @@ export function mintRestored(
   return encodeRecord({ history: withDot(history, actor, counter), siblings: [...kept, ...restored].sort(compareDots) })
 }
 
-/** A copy that adds to a record can be repeated, so it must not grow it much beyond what merges can. */
+/**
+ * Whether a record with these values would have too many siblings or bytes. A restore that adds to a record can be
+ * repeated, so its growth is limited to roughly what merges can produce.
+ */
 function exceedsMergeLimits(values: RestoredRecord['values'], resolution: Resolution): boolean {
   const siblingsMax = resolution.rule === 'lww' ? 1 : resolution.siblingsMax
   const bytes = values.reduce((sum, { value }) => sum + value.length, 0)

@@ -14,8 +14,8 @@ import {
 import { compareWinners, type Sibling, sameRequest } from './record-state.js'
 
 /**
- * The siblings that are neither deleted nor expired, the latest first. If there are none, the key is not found. Values
- * are views into the record.
+ * Returns the siblings that are neither deleted nor expired, the latest first. If there are none, the key counts as
+ * absent. Values are views into the record.
  */
 export function visibleSiblings(record: Uint8Array, wallMs: number): Sibling[] {
   const visible: Sibling[] = []
@@ -26,14 +26,18 @@ export function visibleSiblings(record: Uint8Array, wallMs: number): Sibling[] {
   }
   if (visible.length < 2) return visible
   visible.sort((a, b) => compareWinners(b, a))
-  // A client's retry may have been minted by another owner than its first try.
+  // Deduplicate by request id, because a client's retry may have been applied by a different replica than its first
+  // attempt.
   return visible.filter((each, i) => !visible.some((other, j) => j < i && sameRequest(other, each)))
 }
 
 export const isVisible = ({ tombstone, expiresAt }: Sibling, wallMs: number): boolean =>
   !tombstone && (expiresAt === 0 || expiresAt > wallMs)
 
-/** Whether `visibleSiblings` would find one, without allocating. */
+/**
+ * Whether the record has a sibling that is neither deleted nor expired. Unlike `visibleSiblings`, this does not
+ * allocate.
+ */
 export function hasVisibleSibling(record: Uint8Array, wallMs: number): boolean {
   for (let at = siblingsAt(record); at < record.length; at = readSiblingEnd(record, at)) {
     const expiresAt = readExpiresAt(record, at)
@@ -43,8 +47,8 @@ export function hasVisibleSibling(record: Uint8Array, wallMs: number): boolean {
 }
 
 /**
- * The `version` of an answer: 48 bits of a hash over the dots and stamps of the visible siblings, or 0 if there are
- * none. It tells whether two answers have the same writes, not which one is newer.
+ * Returns the `version` that clients see: a 48-bit hash of the dots and timestamps of the visible siblings, or 0 if
+ * there are none. It shows whether two responses contain the same writes, but not which is newer.
  */
 export function recordVersion(record: Uint8Array, wallMs: number): number {
   let high = 0
@@ -57,23 +61,23 @@ export function recordVersion(record: Uint8Array, wallMs: number): number {
   return (high >>> 16) * 2 ** 32 + (low >>> 0)
 }
 
-/** The offset of the sibling with the latest stamp, which last-writer-wins chooses. */
+/** Returns the offset of the sibling with the latest timestamp, which is the winner under last-write-wins. */
 export function latestSiblingAt(record: Uint8Array): number {
   let latest = siblingsAt(record)
   let at = latest
   for (let left = siblingCountOf(record); left > 1; left--) {
     at = readSiblingEnd(record, at)
     const byMs = readStampMs(record, at) - readStampMs(record, latest)
-    // Siblings are in the order of their dots. Of equal stamps the greater dot wins.
+    // Siblings are sorted by dot, so `>=` lets the greater dot win if timestamps are equal.
     if (byMs > 0 || (byMs === 0 && readStampLogical(record, at) >= readStampLogical(record, latest))) latest = at
   }
   return latest
 }
 
-/** The latest stamp in the record, in milliseconds. */
+/** Returns the latest timestamp in the record, in milliseconds. */
 export const recordTimestampMs = (record: Uint8Array): number => readStampMs(record, latestSiblingAt(record))
 
-/** Whether the latest siblings of both records have the same dot and stamp. */
+/** Whether the latest siblings of both records have the same dot and timestamp. */
 export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
   if (a === b) return true
   const aAt = latestSiblingAt(a)
@@ -81,14 +85,20 @@ export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.compare(a.subarray(aAt, aAt + flagsAt), b.subarray(bAt, bAt + flagsAt)) === 0
 }
 
-/** For a listing of keys: cuts the values of a long record to their first byte, in which the server keeps the type. */
+/**
+ * Shrinks a large record for a key listing by truncating each value to its first byte, in which the server stores the
+ * value's type.
+ */
 export function withShortValues(record: Uint8Array): Uint8Array {
   if (record.length < 512) return record
   const { history, siblings } = decodeRecord(record)
   return encodeRecord({ history, siblings: siblings.map((each) => ({ ...each, value: each.value.subarray(0, 1) })) })
 }
 
-/** For the answer to a write, which does not repeat the only value. A small one costs less to send than to remove. */
+/**
+ * Strips the value from a large single-sibling record, because the response to a write need not echo it. Small values
+ * are cheaper to send than to strip.
+ */
 export function withoutLargeValue(record: Uint8Array): Uint8Array {
   if (record.length < 512 || siblingCountOf(record) > 1) return record
   const { history, siblings } = decodeRecord(record)

@@ -3,7 +3,7 @@ export type RecordErrorCode =
   | 'CASKADE_CORRUPTION'
   /** The context is malformed, or not one that this cluster has returned. */
   | 'CASKADE_BAD_CONTEXT'
-  /** The context's stamp is too far ahead of this node's clock. */
+  /** The context's timestamp is too far ahead of this node's clock. */
   | 'CASKADE_CLOCK_SKEW'
   /** The write would leave more siblings than the bucket allows. */
   | 'CASKADE_TOO_MANY_SIBLINGS'

@@ -86,7 +86,7 @@ describe('record format', () => {
         for (let bit = 0; bit < 8; bit++) {
           const changed = Buffer.from(intact)
           changed[at]! ^= 1 << bit
-          // It must either be refused or be another canonical record.
+          // The changed bytes must either be rejected or be another canonical record.
           if (accepts(changed)) expect(hex(encodeRecord(decodeRecord(changed)))).toBe(hex(changed))
         }
     }

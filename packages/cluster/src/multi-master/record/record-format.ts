@@ -16,7 +16,10 @@ import {
 import { RecordError } from './record-error.js'
 import type { RecordState, Sibling } from './record-state.js'
 
-/** Format: docs/cluster/multi-master-formats.md#record-format. It is canonical: equal states have equal bytes. */
+/**
+ * First byte of every record. The encoding is canonical, so equal states have equal bytes. See
+ * docs/cluster/multi-master-formats.md#record-format.
+ */
 export const recordMagic = 0xc1
 
 /** Offsets from the start of a record. */
@@ -38,7 +41,7 @@ export const requestFlag = 4
 export const expiresAtMax = 2 ** 48 - 1
 const historyEntriesMax = 0xffff
 /**
- * A write that would make the history longer is refused, so that merges of several such records still fit the format.
+ * Maximum history length for a new write. It is low enough that merges of several such records still fit the format.
  * Real histories have a few tens of entries.
  */
 const mintedEntriesMax = 1 << 14
@@ -70,14 +73,14 @@ export function readSiblingEnd(bytes: Uint8Array, sibling: number): number {
   return valueStart + readU32(bytes, valueStart - lengthBytes)
 }
 
-/** When the sibling expires. 0: never. */
+/** Returns the sibling's expiry time, or 0 if it never expires. */
 export const readExpiresAt = (bytes: Uint8Array, sibling: number): number =>
   bytes[sibling + flagsAt]! & expiresFlag ? readU48(bytes, sibling + siblingFixedBytes) : 0
 
 const readRequestAt = (bytes: Uint8Array, sibling: number) =>
   readValueStart(bytes, sibling) - lengthBytes - requestBytes
 
-/** Both halves are 0 if there is no request id. */
+/** Returns the high half of the sibling's request id. Both halves are 0 if there is none. */
 export const readRequestHigh = (bytes: Uint8Array, sibling: number): number =>
   bytes[sibling + flagsAt]! & requestFlag ? readU32(bytes, readRequestAt(bytes, sibling)) : 0
 export const readRequestLow = (bytes: Uint8Array, sibling: number): number =>
@@ -169,7 +172,7 @@ export function readSibling(bytes: Uint8Array, at: number): Sibling {
   }
 }
 
-/** Decodes a record that has passed `checkRecord`, such as one from the own store. Values are views. */
+/** Decodes a record that has passed `checkRecord`, such as one from the local store. Values are views into `bytes`. */
 export function decodeRecord(bytes: Uint8Array): RecordState {
   const siblings: Sibling[] = []
   for (let at = siblingsAt(bytes); siblings.length < siblingCountOf(bytes); at = readSiblingEnd(bytes, at))
@@ -178,9 +181,9 @@ export function decodeRecord(bytes: Uint8Array): RecordState {
 }
 
 /**
- * Throws CASKADE_CORRUPTION unless the bytes are a canonical record. To be called for all bytes from the network.
- * Afterwards no function here reads outside of the record. The cost depends on the number of history entries and
- * siblings, not on the size of the values.
+ * Throws CASKADE_CORRUPTION unless the bytes are a canonical record. Every record from the network must pass this
+ * check, after which no function in this file reads out of bounds. The cost depends on the number of history entries
+ * and siblings, not on the size of the values.
  */
 export function checkRecord(bytes: Uint8Array): void {
   const problem = findRecordProblem(bytes)

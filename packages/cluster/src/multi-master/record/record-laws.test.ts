@@ -14,12 +14,12 @@ import { winnerOf } from './record-state.js'
 
 /** A step of a generated history. Indexes are taken modulo the number of existing items. */
 type Step =
-  /** Reads at `reader`, then writes at `replica` with the context of that read. `blind`: without a context. */
+  /** Reads at `reader`, then writes at `replica` with the context of that read. A `blind` write has no context. */
   | { type: 'write'; replica: number; reader: number; blind: boolean; tombstone: boolean; wallMs: number }
   | { type: 'merge'; replica: number; from: number }
   /** The replica raises its minting epoch, as after a loss of data. */
   | { type: 'epoch'; replica: number }
-  /** Mints the request of an earlier write again, at this replica. */
+  /** Retries an earlier write at this replica, with the same request id. */
   | { type: 'retry'; replica: number; write: number; wallMs: number }
 
 const replicas = 4
@@ -46,7 +46,7 @@ const stepsWithRetries = fc.array(
   { maxLength: 30 },
 )
 
-/** The model of a replica: the numbers of the writes that it knows, and of those that it knows to be overwritten. */
+/** The model of a replica: the numbers of the writes that it has seen, and of those that it knows to be overwritten. */
 interface Knowledge {
   known: ReadonlySet<number>
   overwritten: ReadonlySet<number>
@@ -70,7 +70,7 @@ class KeyWorld {
   readonly records: Uint8Array[] = []
   /** All dots that were minted. */
   readonly dots: string[] = []
-  /** Stamps of the writes, by write number. */
+  /** Timestamps of the writes, by write number. */
   readonly stamps: [number, number, number][] = []
   readonly #requests: { context: Uint8Array | undefined; value: Uint8Array; seen: Knowledge }[] = []
   readonly #resolution: Resolution
@@ -173,7 +173,7 @@ const rules: [string, Resolution][] = [
 
 describe.each(rules)('%s', (_, resolution) => {
   const join = (a: Uint8Array, b: Uint8Array) => mergeRecords(a, b, resolution)
-  /** Three records that replicas have had at any time. */
+  /** Generates three records, each held by some replica at some point of one history. */
   const threeRecords = fc
     .tuple(steps, fc.nat(), fc.nat(), fc.nat())
     .map(([script, ...picks]) => ({ records: new KeyWorld(resolution).run(script).records, picks }))

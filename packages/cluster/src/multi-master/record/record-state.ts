@@ -6,12 +6,12 @@ import type { VersionVector } from '../causality/version-vector.js'
 export interface Sibling {
   actor: Actor
   counter: number
-  /** Stamp of the hybrid logical clock. Later than those of all writes that this one has seen. */
+  /** Hybrid logical timestamp of the write. It is later than the timestamps of all writes that this write has seen. */
   stampMs: number
   stampLogical: number
-  /** When the value expires, in milliseconds since 1970. 0: never. */
+  /** Expiry time in milliseconds since 1970, or 0 for no expiry. */
   expiresAt: number
-  /** A deletion; `value` is then empty. */
+  /** Whether the write is a deletion. `value` is then empty. */
   tombstone: boolean
   /** The id of the client's request, in two 32-bit halves. Both are 0 if there is none. A retry has the same id. */
   requestHigh: number
@@ -20,8 +20,9 @@ export interface Sibling {
 }
 
 /**
- * What a replica knows of one key: the history of all writes it has seen, and the siblings that remain of them. There
- * is at least one sibling. Siblings are in the order of their dots, and the history covers all of them.
+ * A replica's state for one key, as a dotted version vector set: the history of all writes that it has seen, and the
+ * siblings that are not overwritten. There is at least one sibling. Siblings are sorted by dot, and the history covers
+ * all of them.
  *
  * After Preguica et al., "Dotted Version Vectors" (2012), and dvvset in basho/riak_core.
  */
@@ -32,7 +33,10 @@ export interface RecordState {
 
 export const compareDots = (a: Sibling, b: Sibling): number => a.actor - b.actor || a.counter - b.counter
 
-/** The order of last-writer-wins: by stamp, then by dot. Positive if `a` wins. 0 only if both have the same dot. */
+/**
+ * Orders siblings for last-write-wins: by timestamp, then by dot. The result is positive if `a` wins, and 0 only if
+ * both have the same dot.
+ */
 export const compareWinners = (a: Sibling, b: Sibling): number =>
   compareStamps(a.stampMs, a.stampLogical, b.stampMs, b.stampLogical) || compareDots(a, b)
 

@@ -23,7 +23,10 @@ const mintOf = (member: number, resolution: Resolution): MintParams => ({
   resolution,
 })
 
-/** A record that two owners have written alternately, its predecessor, and a concurrent one by a third owner. */
+/**
+ * Returns a record that two replicas have written alternately, its predecessor, and a concurrent record from a third
+ * replica.
+ */
 function threeRecords(resolution: Resolution): [newer: Uint8Array, older: Uint8Array, other: Uint8Array] {
   const first = mintRecord(undefined, undefined, write, mintOf(1, resolution), wallMs)
   const older = mintRecord(first, contextOf(key, first), { ...write, requestLow: 2 }, mintOf(2, resolution), wallMs + 1)

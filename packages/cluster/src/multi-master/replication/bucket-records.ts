@@ -7,10 +7,10 @@ import { resultOfRead } from './key-result.js'
 import { RoutingTable } from './route.js'
 import { clientKeyOf, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
 
-/** A part of a listing. All keys are stored keys. */
+/** One page of a key listing. All keys are stored keys, with their bucket and leaf prefix. */
 export interface KeyPage {
   readonly keys: Uint8Array[]
-  /** Up to this key nothing is missing. `undefined`: this was the end. */
+  /** The key up to which the page is complete, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
@@ -20,8 +20,8 @@ const scannedBytesMax = 16 << 20
 const pageBytesMax = 1 << 20
 
 /**
- * What one node has of a multi-master bucket, for listings and explanations. Keys are in the order of the store, partition
- * by partition.
+ * Reads one node's local records of a multi-master bucket, without a quorum, for key listings and diagnostics. Keys are
+ * in store order, partition by partition.
  */
 export class BucketRecords {
   readonly #store: ReplicaStore
@@ -36,20 +36,20 @@ export class BucketRecords {
     this.#bucket = bucket
   }
 
-  /** The owners that answer reads. */
+  /** Returns the replicas that serve reads of the partition. */
   readers(partition: number): MemberNumber[] {
     const { members, readSets } = this.#routes.route(partition, this.#bucket.n)
     return members.filter((_, i) => (readSets[0]! >>> i) & 1)
   }
 
-  /** What a read of only this node would answer. */
+  /** Returns the result of reading a key from this node only. */
   read(key: Uint8Array, wallMs: number): KeyResult {
     const stored = storedKey(this.#bucket.number, key)
     const record = key.length > keyBytesMax ? undefined : this.#store.get(this.#partitionOf(stored), stored)
     return resultOfRead({ key: stored, bucket: this.#bucket }, record, new Map(), wallMs)
   }
 
-  /** The keys with this prefix that follow `after`, and have a value here. */
+  /** Returns the next page of keys after `after` that have this prefix and a local value. */
   page(prefix: Uint8Array, after: Uint8Array | undefined, limit: number, wallMs: number): KeyPage {
     const keys: Uint8Array[] = []
     let scanned = 0
@@ -81,7 +81,10 @@ export class BucketRecords {
     return { keys, last: undefined }
   }
 
-  /** The pages of several nodes as one, up to where the first of them ends. */
+  /**
+   * Merges the pages of several nodes into one sorted page without duplicates. It ends where the earliest of the pages
+   * ends.
+   */
   merge(pages: readonly KeyPage[]): KeyPage {
     const compare = (a: Uint8Array, b: Uint8Array) =>
       this.#partitionOf(a) - this.#partitionOf(b) || Buffer.compare(a, b)

@@ -19,7 +19,7 @@ test('the context of another key or bucket is refused', () => {
   expect(valuesOf(cluster.get(3, 'b', siblings))).toEqual(['first'])
 })
 
-/** Writes at an owner that is cut off from the others. */
+/** Writes at a replica that is isolated from the others. */
 function putIsolated(cluster: SmallCluster, member: number, value: string, more: object = {}) {
   cluster.isolate(...[1, 2, 3].filter((other) => other !== member))
   return cluster.put(member, 'k', value, { level: 'one', ...more })

@@ -16,21 +16,26 @@ interface ForwardedWrite extends PendingRequest {
   readonly bucket: Bucket
   readonly write: ClientWrite
   replicaEpoch: number
-  /** The owners that were asked, as a mask of `Route.members`. */
+  /** The replicas already tried, as a bit mask over `Route.members`. */
   tried: number
-  /** Why they have not minted it. */
+  /** The status with which the tried replicas rejected the write. */
   refusal: number
-  /** The owner that may be minting it. `undefined`: it is not minted, and waits for its next try. */
+  /**
+   * The replica that may be applying the write, or `undefined` if the write is certainly not applied and awaits a
+   * retry.
+   */
   minter: Peer | undefined
   sentAtMs: number
-  /** `minter.queue.frames` when it was queued. */
+  /**
+   * The value of `minter.queue.frames` when the write was queued. A higher count means that the write has been sent.
+   */
   frames: number
 }
 
-/** So often a write that is overdue looks whether its minter has become unreachable. */
+/** Interval at which an overdue write checks whether its replica has become unreachable. */
 const checkEveryMs = 100
 
-/** After these, no other owner is asked. */
+/** Statuses that fail a write without trying another replica. */
 const finalStatuses: ReadonlySet<number> = new Set([
   replyStatus.uncertain,
   replyStatus.overloaded,
@@ -41,9 +46,12 @@ const finalStatuses: ReadonlySet<number> = new Set([
 ])
 
 /**
- * Brings each write of this node's clients to one owner, which mints it (docs/cluster/multi-master.md). All nodes prefer
- * the same owner. The next one is asked only if it is certain that the one before has not minted the write, and never
- * will. If that is unknown, the result is UNCERTAIN: at the deadline, or as soon as the minter is unreachable.
+ * Forwards each client write from this node to one replica, whose `Minter` assigns the dot and replicates the write
+ * (docs/cluster/multi-master.md). All nodes prefer the same replica. `MultiMasterNode` owns the forwarder.
+ *
+ * The next replica is tried only if the previous one certainly has not applied the write and never will, so forwarding
+ * never duplicates a write. If that is unknown, the result is UNCERTAIN, at the deadline or as soon as the replica is
+ * unreachable.
  */
 export class Forwarder {
   readonly table: RequestTable<ForwardedWrite>
@@ -104,7 +112,10 @@ export class Forwarder {
     if (status !== replyStatus.ok) this.#onRefused(request, status, now)
   }
 
-  /** The place of the first owner that answers, or else of one that is reachable. -1 if all of these were tried. */
+  /**
+   * Returns the index in `members` of the first untried minter that is responsive, or else at least reachable. Returns
+   * -1 if there is none.
+   */
   #bestMinter({ tried, write }: ForwardedWrite, { members, minters }: Route): number {
     const { peers, self } = this.#deps
     let best = -1
@@ -112,7 +123,7 @@ export class Forwarder {
     for (const index of minters) {
       if (tried & (1 << index)) continue
       const isSelf = members[index] === self
-      // An `eventual` write should not depend on any particular other node.
+      // A replica mints its own clients' `eventual` writes, so that they depend on no particular other node.
       if (isSelf && write.sloppy) return index
       const level = isSelf || lowestLevel === suspicion.none ? suspicion.none : peers.suspicionOf(members[index]!)
       if (level >= lowestLevel || (level === suspicion.unresponsive && peers.isUnreachable(peers.of(members[index]!)!)))
@@ -143,7 +154,10 @@ export class Forwarder {
     this.#tryNext(request, now)
   }
 
-  /** No owner is left. If one of them had another topology, all are tried again soon. */
+  /**
+   * Handles a write that has no replica left to try. After a topology mismatch, all replicas are retried shortly.
+   * Otherwise the write fails.
+   */
   #waitOrFail(request: ForwardedWrite, now: Now): void {
     if (!isTopologyMismatch(request.refusal) || now.monotonicMs >= request.deadlineMs) {
       this.#fail(request, request.refusal)
@@ -166,7 +180,10 @@ export class Forwarder {
     this.#deps.sink.reply(request.clientId, resultOfWrite(request, record, this.#deps.merges, now.wallMs))
   }
 
-  /** See `MultiMasterNode.disconnected`. A write that is still in the outbox will leave on the next connection. */
+  /**
+   * Fails or reroutes the writes that were sent to a disconnected peer (see `MultiMasterNode.disconnected`). A write
+   * that is still in the outbox is sent on the next connection.
+   */
   onDisconnected(peer: Peer, mayHaveArrived: boolean, now: Now): void {
     for (const request of [...this.table.pending.values()])
       if (request.minter === peer && request.frames < peer.queue.frames)
@@ -179,7 +196,7 @@ export class Forwarder {
       if (request.minter === undefined) this.#tryNext(request, now)
       else if (now.monotonicMs >= request.deadlineMs || this.#deps.peers.isUnreachable(request.minter))
         this.#fail(request, replyStatus.uncertain)
-      // All overdue writes wake at the same times, because each look goes through the whole table.
+      // Align the wake-up times of overdue writes, because each wake-up scans the entire table.
       else this.table.wakeAt(request, (Math.floor(now.monotonicMs / checkEveryMs) + 1) * checkEveryMs)
     }
   }

@@ -13,7 +13,7 @@ function fill(
   for (const member of members) of.stores[member]!.shortage = shortage
 }
 
-/** As a Redis `DEL`: with the context of a read. */
+/** Deletes the key like a Redis `DEL`: reads it first, and passes the context of that read. */
 function remove(of: SmallCluster, through: number, bucket: string): KeyResult {
   const { context } = succeeded(of.get(through, 'key', { bucket }))
   return of.resultOf(of.request(through, { type: 'delete', bucket, key: text('key'), context })) as KeyResult
@@ -28,7 +28,7 @@ describe.each([defaultBucket, siblingsBucket])('with $resolution.rule', (bucket)
     const of = new SmallCluster({ nodes: n, replicas, config, buckets: [{ ...bucket, n, r: quorum, w: quorum }] })
     succeeded(of.put(1, 'key', 'value', { bucket: name, level: 'all' }))
     fill(of, 'reserve')
-    // The next write needs a new minting epoch.
+    // Crash all replicas, so that the next write must persist a new minting epoch.
     for (const member of replicas) of.crash(member)
     expect(of.put(n, 'other', 'value', { bucket: name })).toMatchObject({ code: 'CASKADE_DISK_FULL' })
     expect(remove(of, n, name).status).not.toBe('error')

@@ -5,7 +5,7 @@ import { storedKey } from './stored-key.js'
 
 const key = (name: string, bucket = 0) => storedKey(bucket, text(name))
 
-/** Members 2 and 3 have a write that member 1 has not received. */
+/** Sets up a write that members 2 and 3 have, but member 1 does not. */
 function disagreeing(cluster: SmallCluster): void {
   cluster.put(2, 'k', 'old')
   cluster.run(5)
@@ -158,7 +158,7 @@ test('during a move, a write needs a quorum of the old and of the new owners', (
     moves: [{ partition: 0, to: [4, 5], phase: 'readOld' }],
     changedAt: [2],
   })
-  // Two of the old owners are unreachable.
+  // Two of the old replicas are unreachable.
   cluster.link = (from, to) => ![2, 3].includes(from) && ![2, 3].includes(to)
   const result = cluster.put(1, 'k', 'v')
   expect(result.status === 'error' && result.code).toBe('CASKADE_UNCERTAIN')

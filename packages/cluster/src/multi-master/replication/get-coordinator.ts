@@ -14,21 +14,21 @@ import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
 import { partitionOf } from './stored-key.js'
 
-/** A client's read of one key that has been checked. */
+/** A validated client request to read one key. */
 export interface ClientRead {
-  /** Gets the result, with `id`. */
+  /** Receives the result, together with `id`. */
   readonly client: { reply(id: number, result: KeyResult): void }
   readonly id: number
   readonly bucket: Bucket
   readonly key: Uint8Array
-  /** 0: the r of the bucket. */
+  /** The read quorum, or 0 for the bucket's default. */
   readonly r: number
-  /** For the level `session`: the contexts that the answer must cover. */
+  /** The causal contexts that the result must cover, at the level `session`. */
   readonly session: readonly Context[] | undefined
   readonly deadlineMs: number
 }
 
-/** Bit i of each mask stands for `route.members[i]`. */
+/** The state of a read in flight. Bit i of each mask stands for `route.members[i]`. */
 interface PendingRead extends PendingRequest {
   readonly read: ClientRead
   readonly route: Route
@@ -37,38 +37,44 @@ interface PendingRead extends PendingRequest {
   readonly beganAtMs: number
   readonly avoided: number
   queried: number
-  /** Those that were asked at the beginning. Only their answers are timed. */
+  /** Replicas from the initial round of queries that have not responded yet. Only their latency is measured. */
   queriedFirst: number
   responded: number
-  /** Those that were asked and cannot answer at present. */
+  /** Replicas that were queried, but cannot currently serve the read. */
   failed: number
-  /** Those whose full disk has refused the write-back. */
+  /** Replicas that rejected the read repair because their disk is full. */
   diskFull: number
-  /** The merge of all answers, and those that have it durably. */
+  /** The merge of all records received so far. */
   merged: Uint8Array | undefined
+  /** Replicas known to have `merged` durably. */
   holders: number
-  /** The latest time up to which an owner knows the partition to be repaired. */
+  /** The highest repaired watermark that any responding replica has reported for the partition. */
   repairedMs: number
   isRepairing: boolean
-  /** This node's record, which counts once the ticket is durable. Infinity: it does not wait for that. */
+  /**
+   * This node's own record, which counts as a response once `localLsn` is durable. `localLsn` is Infinity if no local
+   * response is pending.
+   */
   localRecord: Uint8Array | undefined
   localLsn: number
 }
 
 /**
- * Coordinates reads. It asks r owners, and others if some are slow or fail, and merges their records. It answers when
- * so many owners have the result that every later read of r owners finds it. Usually they have it already; otherwise it
- * is written back first (docs/cluster/multi-master.md).
+ * Coordinates quorum reads for this node's clients (docs/cluster/multi-master.md). It queries r replicas, hedges with
+ * others if some are slow or fail, and merges their records. `MultiMasterNode` owns it.
+ *
+ * With r > 1, it responds only when enough replicas have the result durably that every later read of r replicas finds
+ * it. Usually they already do. Otherwise the response waits for read repair.
  */
 export class GetCoordinator {
-  /** Reads that wrote a record back. */
+  /** Number of reads that triggered a read repair. */
   repairs = 0
-  /** How often further owners were asked because some were slow. */
+  /** Number of times that a read sent extra requests because replicas were slow. */
   hedges = 0
   readonly table: RequestTable<PendingRead>
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
-  /** Smoothed time of all answers. */
+  /** Moving average of the response latency of all replicas. */
   #meanLatencyMs = 0
 
   constructor(deps: MultiMasterDeps, messenger: Messenger) {
@@ -77,7 +83,7 @@ export class GetCoordinator {
     this.#messenger = messenger
   }
 
-  /** `avoided`: owners that are asked only if the others are too few. */
+  /** Starts a read. `avoided` is a mask of replicas to query only if the others are too few. */
   start(read: ClientRead, now: Now, avoided = 0): void {
     const { routes } = this.#deps
     const { key, deadlineMs } = read
@@ -116,7 +122,10 @@ export class GetCoordinator {
     this.#check(request, now)
   }
 
-  /** If there are owners left to ask, it waits only a little longer than answers usually take. */
+  /**
+   * Schedules the next hedge after three times the mean latency, within the configured bounds. If all replicas have
+   * been queried, it uses the resend interval.
+   */
   #scheduleHedge(request: PendingRead, now: Now): void {
     const { hedgeDelayMinMs, hedgeDelayMaxMs, resendIntervalMs } = this.#deps.config
     const hedgeMs = Math.min(hedgeDelayMaxMs, Math.max(hedgeDelayMinMs, 3 * this.#meanLatencyMs))
@@ -128,7 +137,10 @@ export class GetCoordinator {
       this.#queryBest(request)
   }
 
-  /** This node comes first, then others by their speed, and dead ones last, because a verdict may be wrong. */
+  /**
+   * Queries the best remaining replica: this node first, then the others by latency. Replicas considered dead come last
+   * but are not skipped, because the failure detector may be wrong.
+   */
   #queryBest(request: PendingRead): void {
     const { peers, self } = this.#deps
     const { members } = request.route
@@ -145,7 +157,7 @@ export class GetCoordinator {
     this.#sendTo(request, best)
   }
 
-  /** Asks these owners for their records, or during the write-back, to store the merged one. */
+  /** Requests the record from the replicas in the mask. During read repair, sends them the merged record instead. */
   #sendTo(request: PendingRead, replicaMask: number): void {
     const { members } = request.route
     request.queried |= replicaMask
@@ -179,7 +191,10 @@ export class GetCoordinator {
     this.#countLocal(request)
   }
 
-  /** Meanwhile a slow disk counts as a slow owner, so the read hedges with another one. */
+  /**
+   * Defers the local read until the record is loaded from disk. Meanwhile this node counts as a slow replica, so the
+   * read hedges with another one.
+   */
   #postponeSelf(request: PendingRead, bit: number): void {
     this.#deps.loads.postpone(request.key, 0, request.deadlineMs, (now) => {
       if (this.table.pending.get(request.id) !== request || now.monotonicMs >= request.deadlineMs) return
@@ -189,7 +204,7 @@ export class GetCoordinator {
     })
   }
 
-  /** Returns false as long as a crash could undo this node's record. */
+  /** Counts this node's own response once its record is durable. Returns whether it did. */
   #countLocal(request: PendingRead): boolean {
     if (request.localLsn > this.#deps.store.durableTicket) return false
     request.localLsn = Number.POSITIVE_INFINITY
@@ -249,15 +264,15 @@ export class GetCoordinator {
       if (request.merged !== undefined) this.#readRepair(request, now)
     }
     if (!hasEnoughResponses(request, request.responded | request.holders)) return
-    // A read of one owner does not wait for its write-back.
+    // A read with r = 1 does not wait for read repair.
     if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, r))
       this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs))
     else if (request.diskFull !== 0) this.#retryWithoutHolders(request, now)
   }
 
   /**
-   * If full disks make the write-back impossible, the owners that lack the record are a read quorum. The read starts again with
-   * them, once. Otherwise the key could be neither read nor deleted.
+   * Restarts a read, at most once, if full disks block its read repair. The replicas without the record then form a
+   * read quorum, so the retry uses them. Otherwise the key could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
     const { route, holders, diskFull, r } = request
@@ -266,7 +281,10 @@ export class GetCoordinator {
     this.start(request.read, now, holders)
   }
 
-  /** Sends the merged record to those that have answered with another one, and to all if these are too few. */
+  /**
+   * Sends the merged record to the replicas that responded with a stale one. If too few replicas responded to intersect
+   * every read quorum, it also goes to the others.
+   */
   #readRepair(request: PendingRead, now: Now): void {
     const { route, r, responded, holders } = request
     const targets = r === 1 || intersectsReadQuorums(route.writeSets, responded, r) ? responded : route.membersMask
@@ -285,7 +303,7 @@ export class GetCoordinator {
     for (const request of this.table.pending.values()) if (this.#countLocal(request)) this.#check(request, now)
   }
 
-  /** Starts the reads of partitions with new owners again. */
+  /** Restarts the reads whose partition has a new replica set. */
   onTopology(now: Now): void {
     for (const request of [...this.table.pending.values()]) {
       if (this.#deps.routes.route(request.partition, request.bucket.n).replicaEpoch === request.replicaEpoch) continue
@@ -306,7 +324,7 @@ export class GetCoordinator {
     }
   }
 
-  /** Some owners are slow. Asks one more, or if there is none, again all that are missing. */
+  /** Reacts to slow replicas by querying one more. If none is left, resends to all that have not responded. */
   #hedge(request: PendingRead, now: Now): void {
     const { route, read } = request
     this.hedges++
@@ -315,7 +333,7 @@ export class GetCoordinator {
         this.#deps.peers.of(member)?.recordLatency(4 * (now.monotonicMs - request.beganAtMs))
     if (request.isRepairing) this.#sendTo(request, route.membersMask & ~request.holders)
     else if (unqueried(request) !== 0) this.#queryBest(request)
-    // Owners that lacked what the session has seen may have it by now.
+    // A session read queries all replicas again, because they may have received the session's writes by now.
     else this.#sendTo(request, request.queried & ~(read.session === undefined ? request.responded : 0))
     this.#scheduleHedge(request, now)
   }

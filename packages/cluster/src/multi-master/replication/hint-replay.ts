@@ -12,16 +12,19 @@ import { bitOf, type Route } from './route.js'
 import { bucketOfKey } from './stored-key.js'
 
 const intervalMs = 100
-/** The most hints that are sent and not yet acknowledged. */
+/** Maximum number of unacknowledged hints in flight. */
 const windowMax = 512
 /** Hints are read in small pages, because each may be large. */
 const pageSize = 16
-/** A hint without an acknowledgement is sent again after this time. */
+/** Timeout after which an unacknowledged hint is resent. */
 const ackTimeoutMs = 2000
 
 /**
- * Sends hints to their targets when these answer again, with a limit on bytes per second for all targets together. A
- * hint is removed after its target has acknowledged it, and so has it durably.
+ * The delivery side of hinted handoff: sends the hints in `HintStore` to their targets once those are responsive again.
+ * `MultiMasterNode` drives it, and one byte rate limit covers all targets.
+ *
+ * A hint is removed after its receiver has acknowledged it, which means that the record is durable there. Replay is
+ * idempotent, so unacknowledged hints are simply resent.
  */
 export class HintReplay {
   wakeAtMs = Number.POSITIVE_INFINITY
@@ -29,7 +32,7 @@ export class HintReplay {
   readonly #messenger: Messenger
   readonly #hints: HintStore
   readonly #sent: RequestTable<Hint & PendingRequest>
-  /** For each target, the name of the last hint that was looked at. */
+  /** The name of the last hint scanned for each target. */
   readonly #cursors = new Map<MemberNumber, string>()
   #bytesLeft = 0
 
@@ -111,8 +114,9 @@ export class HintReplay {
 }
 
 /**
- * A hint may be the last copy of an `eventual` write, so it must reach a member that stays an owner. If its target does
- * not, it goes to the first owner when the move has ended.
+ * Returns the member to deliver a hint to, or `undefined` to wait. A hint may be the last copy of an `eventual` write,
+ * so it must reach a member that remains a replica. If its target does not, it goes to the first replica once the move
+ * has finished.
  */
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
   if (route.retainedSets.every((set) => set & bitOf(route, target))) return target

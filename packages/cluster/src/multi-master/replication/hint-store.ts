@@ -18,11 +18,15 @@ export interface Hint {
 }
 
 /**
- * Hints: records kept for members that are away, in the node's own store (docs/cluster/multi-master.md). There is one per
- * target and key; later records are merged into it. Limited by bytes, which are counted by a scan when the node starts.
+ * The storage side of hinted handoff: keeps records for unreachable replicas in this node's metadata
+ * (docs/cluster/multi-master.md). `Minter`, `Replica` and `PartitionHandoff` add hints, and `HintReplay` delivers and
+ * removes them.
+ *
+ * There is one hint per target and key, into which later records are merged. The total size never grows beyond
+ * `hintBytesMax`. A scan at startup rebuilds the counts.
  */
 export class HintStore {
-  /** Bytes of all names and records. */
+  /** Total size of the hints' names and records. */
   bytes = 0
   /** Number of hints by target. */
   readonly targets = new Map<MemberNumber, number>()
@@ -40,7 +44,10 @@ export class HintStore {
     } while (page.length === pageSize)
   }
 
-  /** `freesSpace`: the caller will drop the record, so a nearly full disk takes the hint too. */
+  /**
+   * Stores a hint, merged with any existing one for the target and key. `freesSpace` means that the caller will drop
+   * the original record, so even a nearly full disk accepts the hint.
+   */
   add(
     target: MemberNumber,
     partition: number,
@@ -66,12 +73,20 @@ export class HintStore {
     }
   }
 
-  /** Up to `limit` hints for a target, ordered by name, starting after the name `after`. @throws the store's errors */
+  /**
+   * Returns up to `limit` hints for a target, ordered by name, starting after the name `after`.
+   *
+   * @throws the store's errors
+   */
   page(target: MemberNumber, after: string | undefined, limit: number): Hint[] {
     return this.#deps.store.scanMeta(prefixOf(target), after, limit).map(hintOf)
   }
 
-  /** Removes a hint that was delivered, unless a later write was merged into it meanwhile. @throws the store's errors */
+  /**
+   * Removes a delivered hint, unless a later write has been merged into it meanwhile.
+   *
+   * @throws the store's errors
+   */
   remove({ name, target, partition, record }: Hint): void {
     const stored = this.#deps.store.getMeta(name)
     if (stored === undefined || !sameBytes(stored, record)) return

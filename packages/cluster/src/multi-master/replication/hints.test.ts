@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 
-/** Member 3 is unreachable and misses 20 writes. */
+/** Builds a cluster in which member 3 is unreachable and has missed 20 writes. */
 function away(options: ConstructorParameters<typeof SmallCluster>[0] = {}): SmallCluster {
   const cluster = new SmallCluster(options)
   cluster.verdicts.set(3, 'dead')
@@ -26,7 +26,7 @@ test('writes that an owner missed are kept as hints and sent when it is back', (
   cluster.run(1000)
   expect(missing(cluster)).toBe(0)
   expect(cluster.nodes[1]!.hints.bytes).toBe(0)
-  // The records themselves are still on this node, so no dot is forgotten.
+  // The actor is unchanged, because this node still has the records and has lost no dot.
   expect(cluster.nodes[1]!.epoch.actor).toBe(actor)
 })
 
@@ -135,7 +135,7 @@ test.each([4, 5])('the last copy of a write, in a hint for a former owner, reach
   const moves = [{ partition: 0, to: [replica], phase: 'readOld' } as const]
   cluster.adopt({ ...cluster.topology, epoch: 2, moves, changedAt: [2] })
   cluster.run(500)
-  // Either set of owners may drop its records in the end.
+  // The hint is kept during the move, because either replica set may end up dropping its records.
   expect(cluster.nodes[4]!.hints.bytes).toBeGreaterThan(0)
   cluster.adopt({ ...cluster.topology, epoch: 3, claim: [[replica]], target: [[replica]], moves: [], changedAt: [3] })
   cluster.run(500)

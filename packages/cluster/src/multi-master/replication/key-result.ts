@@ -18,7 +18,9 @@ interface KeyInBucket {
 const noValues: readonly ResultValue[] = []
 const notFound: KeyResult = { status: 'notFound', version: 0, context: new Uint8Array(0) }
 
-/** Everything but the values is computed when it is read, because many clients do not need it. */
+/**
+ * A successful result whose timestamp, version and context are computed lazily, because many clients do not need them.
+ */
 class RecordResult implements ValueResult {
   readonly status = 'ok'
   readonly values: readonly ResultValue[]
@@ -59,8 +61,8 @@ export function resultOfRead(
 }
 
 /**
- * If the record has other siblings beside the written one, the answer lists all values, because its context covers
- * them. Otherwise the client's next write would replace values that it has never seen.
+ * Builds the response to a write. If the record has concurrent siblings, the response lists all values, because its
+ * context covers them. Otherwise the client's next write would overwrite values that it has never seen.
  */
 export function resultOfWrite(
   target: KeyInBucket,

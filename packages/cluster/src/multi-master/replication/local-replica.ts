@@ -19,16 +19,24 @@ import type { RepairWatermarks } from './repair-watermarks.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 import { leafOfKey } from './stored-key.js'
 
-/** Is notified of every change in the store. Keeps hash trees up to date. */
+/** Receives every change to the local records. `PartitionTrees` implements it to keep the hash trees up to date. */
 export interface RecordObserver {
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void
-  /** A record of the partition could not be read. */
+  /** Called when a record of the partition could not be read. */
   damaged(partition: number): void
 }
 
-/** Reads, merges and mints the records of this node, and turns the store's errors into statuses. */
+/**
+ * This node's access to its own multi-master records. It reads, merges and mints them for the coordinators, `Replica`
+ * and repair, and converts most store errors into reply statuses.
+ *
+ * It reports every change to `observer`, and tracks which keys have writes that are not durable yet. It checks incoming
+ * records against the repair watermarks, so that a late message cannot resurrect a purged value.
+ */
 export class LocalReplica {
-  /** What the last call has found or stored. It is borrowed from the store, except after `readOwned` and `mint`. */
+  /**
+   * The record that the last call read or stored. It is borrowed from the store, except after `readOwned` and `mint`.
+   */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
   readonly watermarks: RepairWatermarks
@@ -53,12 +61,15 @@ export class LocalReplica {
     this.#mintParams = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
   }
 
-  /** Reads a record into `record`. Returns `ok`, `absent`, or `damaged`: also for all keys of a partition during its refetch. */
+  /**
+   * Reads a record into `record`, and returns `ok`, `absent` or `damaged`. All keys of a partition count as `damaged`
+   * during its refetch.
+   */
   read(partition: number, key: Uint8Array): ReplyStatus {
     return this.watermarks.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
   }
 
-  /** As `read`, for a caller that keeps the record. */
+  /** Reads a record like `read`, but copies it so that the caller may keep it. */
   readOwned(partition: number, key: Uint8Array): ReplyStatus {
     const status = this.read(partition, key)
     if (status === replyStatus.ok) this.record = ownedCopy(this.record!, 0, this.record!.length)
@@ -76,17 +87,19 @@ export class LocalReplica {
     return this.record === undefined ? replyStatus.absent : replyStatus.ok
   }
 
-  /** The ticket that must be durable before anybody may learn the result of `read`. */
+  /** Returns the LSN that must be durable before the key's record may be revealed or acknowledged. */
   lsnOf(partition: number, key: Uint8Array): number {
     return this.#unsynced.lsnOf(partition, key)
   }
 
   /**
-   * Merges a received record into the own one. The record must have passed `checkRecord`.
+   * Merges a received record into the local one. The record must have passed `checkRecord`.
    *
-   * If the own record is damaged, the result is `damaged` and the store stays unchanged.
-   * If the record contains only a deletion that was collected here, the result is `ok` and nothing is stored.
-   * If one of its siblings was deleted and collected here, it is refused. Repair brings the others from their minters.
+   * - If the local record is corrupt, the result is `damaged` and the store stays unchanged.
+   * - If the record contains only a deletion that this node has already purged, the result is `ok` and nothing is
+   *   stored.
+   * - If one of its siblings was deleted and purged here, the result is `overloaded`. Anti-entropy fetches the other
+   *   siblings from the replicas that minted them.
    */
   applyWrite(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     if (this.watermarks.incomplete.has(partition)) return replyStatus.damaged
@@ -97,7 +110,10 @@ export class LocalReplica {
     return hasDeletedSibling ? replyStatus.overloaded : this.mergeAndStore(partition, key, record, bucket)
   }
 
-  /** As `applyWrite`, also during a refetch. */
+  /**
+   * Merges a received record into the local one. Unlike `applyWrite`, it works during a refetch, and does not check for
+   * resurrected siblings.
+   */
   mergeAndStore(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)
     const before = this.record
@@ -110,9 +126,9 @@ export class LocalReplica {
   }
 
   /**
-   * As `applyWrite`, for a record that was in an owner's store before, and may have been delayed for any time. If every owner
-   * has had it and this one does not know it now, it was deleted and collected. Storing the copy would bring it back, also
-   * beside a value that was written since.
+   * Merges a record from read repair, a hint or anti-entropy, which may have been delayed indefinitely. If the record
+   * predates the repaired watermark and this replica has no trace of it, it was deleted and purged. It is then ignored,
+   * because storing it would resurrect the value, possibly as a sibling of a newer one.
    */
   applyRepair(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const isObsolete =
@@ -122,7 +138,7 @@ export class LocalReplica {
     return isObsolete ? replyStatus.ok : this.applyWrite(partition, key, record, bucket)
   }
 
-  /** Whether a repair round has shown that every owner has had all writes of the record. */
+  /** Whether a repair round has proved that every replica received all writes in the record. */
   isRepaired(partition: number, record: Uint8Array, bucket: Bucket): boolean {
     return isStampedUpTo(record, this.watermarks.repairedMsFor(partition, bucket))
   }
@@ -137,8 +153,8 @@ export class LocalReplica {
   }
 
   /**
-   * Mints a write on top of the own record, and of `other` if there is one, and stores the result, which is then in
-   * `record`. Nothing has changed unless it returns `ok`.
+   * Applies a client's write to the local record, merged with `other` if given, and assigns its dot and timestamp. The
+   * result is stored and left in `record`. The stored record is unchanged unless the status is `ok`.
    */
   mint(
     partition: number,
@@ -171,7 +187,7 @@ export class LocalReplica {
       if (!(error instanceof RecordError)) throw error
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
     }
-    // A retry of a write that is in the record. Its condition held when it was minted.
+    // The write is a retry that the record already contains. Its condition was checked the first time.
     if (record === before) return this.readOwned(partition, key)
     if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, wallMs) : 0))
       return replyStatus.condition
@@ -184,7 +200,8 @@ export class LocalReplica {
 
   /** Stores a record in place of `before`, which the caller has read in the same turn. */
   put(partition: number, key: Uint8Array, before: Uint8Array | undefined, record: Uint8Array): ReplyStatus {
-    // The observer comes first, because `before` is borrowed. If the write fails, it is told the way back.
+    // Notify the observer first, because `before` is borrowed from the store. If the write fails, a second call reverts
+    // the change.
     this.observer?.changed(partition, key, before, record)
     try {
       this.#write(partition, key, record)
@@ -198,7 +215,7 @@ export class LocalReplica {
     return replyStatus.ok
   }
 
-  /** On a full disk, a deletion uses the reserved space. */
+  /** Writes a record to the store. On a full disk, a deletion uses the reserved space. */
   #write(partition: number, key: Uint8Array, record: Uint8Array): void {
     try {
       this.#store.put(partition, key, record)
@@ -210,7 +227,7 @@ export class LocalReplica {
   }
 
   /**
-   * Removes a record without a trace. The caller has read it in the same turn.
+   * Removes a record without leaving a tombstone. The caller must have read it in the same turn.
    *
    * @throws the store's errors
    */
@@ -224,8 +241,8 @@ export class LocalReplica {
 const unsyncedCells = 4096
 
 /**
- * Tells which keys have writes that are not durable yet, so that only answers about these keys must wait. It is a small
- * hash table without keys. Two keys in the same cell wait for each other's writes, which is safe.
+ * Tracks the LSN of each key's last write, so that only responses about keys with unsynced writes wait for an fsync. It
+ * is a small hash table that stores no keys. Colliding keys wait for each other's writes, which is safe.
  */
 class UnsyncedKeys {
   readonly #lsns = new Float64Array(unsyncedCells)
@@ -234,7 +251,7 @@ class UnsyncedKeys {
     this.#lsns[cellOf(partition, key)] = lsn
   }
 
-  /** The ticket that must be durable before anybody may learn the key's record. */
+  /** Returns the LSN that must be durable before the key's record may be revealed. */
   lsnOf(partition: number, key: Uint8Array): number {
     return this.#lsns[cellOf(partition, key)]!
   }

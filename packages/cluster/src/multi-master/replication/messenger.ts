@@ -20,8 +20,11 @@ import { suspicion } from './peers.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
 
 /**
- * Sends the messages of multi-master requests, and decides for each kind what must be durable before it leaves. A
- * method returns false if nothing was sent, because the member is removed or its queue is full.
+ * Encodes the requests and replies of multi-master replication into the outbox. The read and write coordinators,
+ * `Replica`, `HintReplay` and `ReplicaPoll` all send through it.
+ *
+ * It decides for each kind of message which local writes must be durable before the message is sent. A request method
+ * returns false if nothing was queued, because the member is removed or its queue is full.
  */
 export class Messenger {
   readonly #deps: MultiMasterDeps
@@ -37,7 +40,10 @@ export class Messenger {
     return this.#end(this.#beginRequest(to, messageType.get, message, 0, 0))
   }
 
-  /** `remainingMs`: for how long the client still waits. */
+  /**
+   * Forwards a client's write to the replica that should mint it. `remainingMs` is the time until the client's
+   * deadline.
+   */
   forward(to: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite): boolean {
     const writer = this.#beginRequest(to, messageType.forward, message, variableBytesOf(write), 0)
     if (writer === undefined) return false
@@ -47,8 +53,9 @@ export class Messenger {
   }
 
   /**
-   * A record waits for the minting epoch: if a crash undid that, its dot could be minted again. A hint also waits for
-   * its own write, because no fence stops it at its target.
+   * Sends a record once the minting epoch is durable, because a crash that lost the epoch could reuse the record's dot.
+   * A replayed hint also waits until the hint itself is durable, because its target does not check it against the
+   * fence.
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch
@@ -57,22 +64,25 @@ export class Messenger {
     return this.#end(writer)
   }
 
-  /** A reply that says nothing about the store of this node. */
+  /** Sends a reply without waiting for an fsync. The reply must not depend on the durability of this node's store. */
   reply(to: MemberNumber, request: RequestRef, status: ReplyStatus, record?: Uint8Array): void {
     this.#reply(to, request, status, record, 0, 0)
   }
 
-  /** A reply that shows or acknowledges this node's record of the key. It waits until that is durable. */
+  /** Sends a reply that reveals or acknowledges this node's record of the key, once that record is durable. */
   replyWhenDurable(to: MemberNumber, request: KeyMessage, record: Uint8Array | undefined, repairedMs = 0): void {
     this.#reply(to, request, replyStatus.ok, record, repairedMs, this.#deps.local.lsnOf(request.partition, request.key))
   }
 
-  /** The same for a hint. */
+  /** Acknowledges a stored hint once it is durable. */
   ackHintWhenDurable(to: MemberNumber, request: RequestRef): void {
     this.#reply(to, request, replyStatus.ok, undefined, 0, this.#deps.store.ticket)
   }
 
-  /** Requests avoid slow and silent peers. So that they are asked again, scores fade, and silent peers get pings. */
+  /**
+   * Decays the peers' latency scores and pings unresponsive peers. Requests avoid slow and unresponsive peers, which
+   * would otherwise never be tried again.
+   */
   onTimer(now: Now): void {
     if (now.monotonicMs < this.#nextPingAtMs) return
     const { peers, config } = this.#deps
@@ -111,7 +121,7 @@ export class Messenger {
     return writer
   }
 
-  /** The message leaves when the store is durable up to `ticket`. */
+  /** Starts a message that is held back until the store is durable up to `lsn`. */
   #begin(to: MemberNumber, type: number, bytes: number, lsn: number): ByteWriter | undefined {
     const { peers, outbox, store } = this.#deps
     const peer = peers.of(to)

@@ -9,7 +9,7 @@ test('a put is acknowledged when w owners have it durably, and not earlier', () 
   const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
   cluster.run(10)
   expect(cluster.results.get(id)).toBeUndefined()
-  // The owner's own copy counts as one.
+  // The coordinator's own durable write counts as one acknowledgement.
   cluster.stores[1]!.becomeDurable()
   cluster.run(10)
   expect(cluster.results.get(id)).toBeUndefined()

@@ -21,9 +21,9 @@ import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
 import { bucketOfKey } from './stored-key.js'
 
-/** A write that this node has minted. Bit i of each mask stands for `route.members[i]`. */
+/** A write that this node has minted and is replicating. Bit i of each mask stands for `route.members[i]`. */
 interface MintedWrite extends PendingRequest {
-  /** The member that the client has asked, and its number of the request. */
+  /** The member that received the client's request. `originId` is the request's id on that member. */
   readonly origin: MemberNumber
   readonly originId: number
   readonly write: ClientWrite
@@ -31,25 +31,32 @@ interface MintedWrite extends PendingRequest {
   bucket: Bucket
   route: Route
   record: Uint8Array
-  /** `again`: it was minted a second time. `answered`: it only waits for the last owners. */
+  /**
+   * Progress of the write. `again` means that it was minted a second time, with a later timestamp. `answered` means
+   * that the client has its response, and only the remaining replicas are awaited.
+   */
   phase: 'first' | 'again' | 'answered'
-  /** What owners have kept instead of `record`, because it has a later stamp. */
+  /** The merge of the records that replicas kept instead of `record`, because their timestamps are later. */
   laterRecord: Uint8Array | undefined
   sentAtMs: number
-  /** This node's own copy counts once this ticket is durable. Infinity: it does not wait for that. */
+  /** The LSN that must be durable before this node counts its own acknowledgement, or Infinity if none is pending. */
   localLsn: number
   acks: number
-  /** Those that cannot store the record at present. */
+  /** Replicas that cannot currently store the record. */
   failed: number
-  /** Those for which this node keeps a hint. */
+  /** Replicas for which this node has stored a hint. */
   hinted: number
-  /** For each fallback that was asked, the place of the owner for which it keeps a hint. */
+  /** Maps each contacted fallback node to the index in `route.members` of the replica whose hint it keeps. */
   fallbacks: Map<MemberNumber, number> | undefined
 }
 
 /**
- * Mints writes on top of this owner's records, sends the records to all other owners, and answers when w owners of each
- * set have them durably. Owners that do not acknowledge a record get a hint (docs/cluster/multi-master.md).
+ * The write coordinator of a replica (docs/cluster/multi-master.md). It mints each write, which assigns a dot and
+ * timestamp on top of the local record, and sends the record to all other replicas. Writes come from the `Forwarder` of
+ * this or another node.
+ *
+ * It responds when w replicas have the record durably, in both the old and the new replica set during a move. Replicas
+ * that do not acknowledge get a hint. Once a write is minted, its result is either success or UNCERTAIN.
  */
 export class Minter {
   readonly table: RequestTable<MintedWrite>
@@ -67,7 +74,7 @@ export class Minter {
   onForward(from: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite, now: Now): void {
     const { routes, config, loads } = this.#deps
     let status = checkTopology(this.#deps, message, true)
-    // The client's deadline has long passed. If the write were minted now, it would replace everything written since.
+    // Reject a write whose deadline has long passed. Minting it now would overwrite everything written since.
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
     if (status === replyStatus.ok && loads.mustWait(message.partition, message.key)) {
       this.#postpone(from, message, now.monotonicMs + remainingMs, write)
@@ -81,7 +88,7 @@ export class Minter {
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
   }
 
-  /** Handles a forwarded write again when its record is in memory. */
+  /** Defers a forwarded write until its record has been loaded from disk. */
   #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: ClientWrite): void {
     this.#deps.loads.postpone(message.key, variableBytesOf(write), deadlineMs, (now) => {
       if (now.monotonicMs >= deadlineMs) this.#messenger.reply(from, message, replyStatus.unavailable)
@@ -89,7 +96,10 @@ export class Minter {
     })
   }
 
-  /** After `ok`, the origin will get an answer. After any other status nothing has happened. */
+  /**
+   * Mints a write and starts replicating it. After `ok`, the origin will get a response. Any other status means that
+   * nothing was written.
+   */
   start(
     origin: MemberNumber,
     originId: number,
@@ -139,7 +149,10 @@ export class Minter {
     return minters.some((index) => members[index] === this.#deps.self)
   }
 
-  /** If the table is full, the oldest write that is answered stops waiting for its last owners. */
+  /**
+   * Returns whether the table has room for another write. If it is full, the oldest acknowledged write is evicted, and
+   * its missing replicas get hints.
+   */
   #freeSlot(): boolean {
     if (this.table.pending.size < this.#deps.config.requestsInFlightMax) return true
     for (const request of this.table.pending.values()) {
@@ -155,13 +168,13 @@ export class Minter {
     let dead = 0
     for (let i = 0; i < members.length; i++)
       if (members[i] !== self && peers.suspicionOf(members[i]!) === suspicion.dead) dead |= 1 << i
-    // Each fallback that is alive takes the place of one dead owner.
+    // In a sloppy quorum, each live fallback stands in for one dead replica.
     if (sloppy && dead !== 0)
       for (const each of fallbacks) if (peers.suspicionOf(each) !== suspicion.dead) dead &= dead - 1
     return canReachQuorum(writeSets, dead, w)
   }
 
-  /** Sends the record to all other owners, and counts acknowledgements from the beginning. */
+  /** Sends the record to all other replicas, and restarts the count of acknowledgements. */
   #replicate(request: MintedWrite, isStoredLocally: boolean, now: Now): void {
     const { local, config } = this.#deps
     this.table.add(request)
@@ -174,7 +187,7 @@ export class Minter {
     this.#countLocal(request, now)
   }
 
-  /** Sends the record to the owners and fallbacks that have not acknowledged it. */
+  /** Sends the record to the replicas and fallbacks that have not acknowledged it. */
   #send(request: MintedWrite, isOverdue: boolean): void {
     const { peers, self } = this.#deps
     const { members } = request.route
@@ -191,7 +204,10 @@ export class Minter {
     }
   }
 
-  /** A sloppy write sends the hint to a fallback, where it counts. Otherwise this node keeps it, where it does not. */
+  /**
+   * Creates a hint for one replica. A sloppy write sends it to a fallback node, where it counts towards the quorum.
+   * Otherwise this node stores the hint, which does not count.
+   */
   #handOff(request: MintedWrite, index: number): void {
     const { route, record, write } = request
     for (const levelMax of write.sloppy ? [suspicion.none, suspicion.unresponsive] : [])
@@ -224,7 +240,8 @@ export class Minter {
     } else if (isTopologyMismatch(status)) {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     } else {
-      // `overloaded`: the record is from before the owner's fence. It acknowledges it once the hint has brought it.
+      // `overloaded` is not final: the record predates the replica's fence, and the replica acknowledges it once the
+      // hint has delivered it.
       if (status !== replyStatus.overloaded && !request.write.sloppy) request.failed |= 1 << index
       this.#handOff(request, index)
     }
@@ -257,9 +274,9 @@ export class Minter {
   }
 
   /**
-   * Under `lww`, an owner has kept a write with a later stamp, which may have been acknowledged before this one began.
-   * So this one needs a still later stamp. Once is enough: w owners have now told their stamps, and if the quorums of
-   * writes overlap, what none of them had is concurrent.
+   * Mints an `lww` write again with a later timestamp. A replica has kept a record with a later timestamp, which may
+   * have been acknowledged before this write began and so must lose. One retry is enough: w replicas have reported
+   * their timestamps, and if write quorums overlap, any write that none of them had is concurrent.
    */
   #remint(request: MintedWrite, now: Now): void {
     const { local } = this.#deps
@@ -295,7 +312,10 @@ export class Minter {
       )
   }
 
-  /** Stops waiting, and keeps hints for the owners that are missing. A write without an answer is UNCERTAIN. */
+  /**
+   * Stops waiting for acknowledgements, and stores hints for the missing replicas. If the client has no response yet,
+   * it gets UNCERTAIN.
+   */
   #end(request: MintedWrite): void {
     const { sink, self } = this.#deps
     const { origin, originId: id, route } = request
@@ -307,7 +327,7 @@ export class Minter {
     else this.#messenger.reply(origin, { requester: requesterKind.forwarder, id }, replyStatus.uncertain)
   }
 
-  /** Continues the writes of partitions with new owners. Acknowledgements of the old ones do not count for them. */
+  /** Resends the pending writes whose partition has a new replica set. Earlier acknowledgements are discarded. */
   onTopology(now: Now): void {
     const { routes, self, local } = this.#deps
     for (const request of [...this.table.pending.values()]) {

@@ -10,7 +10,7 @@ import { type Peers, suspicion } from './peers.js'
 import type { RecordLoads } from './record-loads.js'
 import type { RoutingTable } from './route.js'
 
-/** What the state machines of a node share. Only `MultiMasterNode` changes `routes`. */
+/** Dependencies shared by a node's multi-master state machines. Only `MultiMasterNode` changes `routes`. */
 export interface MultiMasterDeps {
   readonly self: MemberNumber
   readonly config: NodeConfig
@@ -22,12 +22,15 @@ export interface MultiMasterDeps {
   readonly peers: Peers
   readonly sink: NodeSink
   readonly merges: MergeFunctions
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   routes: RoutingTable
 }
 
-/** False for a member that has stopped or is considered dead, or whose node has become another member. */
+/**
+ * Whether a member is alive or merely suspected. False if it has left or is considered dead, or if its node has
+ * rejoined as a new member.
+ */
 export function isAlive({ peers, self, routes }: MultiMasterDeps, member: MemberNumber): boolean {
   if (member === self) return true
   const peer = peers.of(member)

@@ -3,15 +3,15 @@ import type { Liveness, Verdict } from '../../port/liveness.js'
 import { PeerQueue } from '../../wire/outbox.js'
 import type { RoutingTable } from './route.js'
 
-/** Another member: its queue of messages, and how it answers. */
+/** Another member, with its outgoing message queue and its observed latency and responsiveness. */
 export class Peer {
   readonly member: MemberNumber
   readonly queue: PeerQueue
-  /** Smoothed time of its answers to reads, in milliseconds. */
+  /** Moving average of the peer's read latency, in milliseconds. */
   scoreMs = 0
   /**
-   * Its connection has ended, or it has stopped replying. This is known seconds before membership suspects it. Others
-   * are asked first until it replies again.
+   * Whether the peer has disconnected or stopped replying. This is known seconds before the failure detector suspects
+   * it. Requests prefer other replicas until it replies again.
    */
   isUnresponsive = false
   #repliedAtMs = Number.NEGATIVE_INFINITY
@@ -26,7 +26,10 @@ export class Peer {
     this.isUnresponsive = false
   }
 
-  /** The reply to a request is overdue. If it has replied to others since, it is only slow. */
+  /**
+   * Marks the peer as unresponsive after a request timed out, unless it has replied to anything since that request was
+   * sent.
+   */
   onTimeout(sentAtMs: number): void {
     if (this.#repliedAtMs <= sentAtMs) this.isUnresponsive = true
   }
@@ -36,9 +39,12 @@ export class Peer {
   }
 }
 
-/** The other members. A queue belongs to a node id, and is kept when the node gets a new member number. */
+/**
+ * The table of the other members, which combines failure detector verdicts with their observed responsiveness. A
+ * message queue belongs to a node id, and is kept when the node gets a new member number.
+ */
 export class Peers {
-  /** Indexed by member number. These are small, because they are assigned consecutively. */
+  /** The peers, indexed by member number. Member numbers are small, because they are assigned consecutively. */
   readonly all: (Peer | undefined)[] = []
   readonly #queues = new Map<NodeId, PeerQueue>()
   readonly #liveness: Liveness
@@ -47,7 +53,9 @@ export class Peers {
     this.#liveness = liveness
   }
 
-  /** Takes over the members of a new topology, and forgets those that are removed or whose node is a new member now. */
+  /**
+   * Updates the peers from a new topology. Drops members that were removed, or whose node has rejoined as a new member.
+   */
   adopt(routes: RoutingTable): void {
     for (const { number, id } of routes.topology.members)
       if (routes.memberOf(id)?.number !== number) this.all[number] = undefined
@@ -59,7 +67,7 @@ export class Peers {
     return this.all[member]
   }
 
-  /** The queue of a node, which need not be a member. */
+  /** Returns the message queue of a node, creating it if necessary. The node need not be a member. */
   queueOf(id: NodeId): PeerQueue {
     let queue = this.#queues.get(id)
     if (queue === undefined) {
@@ -73,13 +81,16 @@ export class Peers {
     return this.#liveness.of(peer.queue.id)
   }
 
-  /** Whether no reply is to be expected. A slow peer still sends heartbeats, and one that stops cleanly still answers. */
+  /**
+   * Whether a reply from the peer can be ruled out. A slow peer is reachable because it still sends heartbeats, and so
+   * is a peer that is shutting down cleanly, which still replies.
+   */
   isUnreachable(peer: Peer): boolean {
     const verdict = this.verdict(peer)
     return verdict === 'dead' || (verdict !== 'left' && this.#liveness.isUnreachable?.(peer.member) === true)
   }
 
-  /** How unlikely a reply of the member is. */
+  /** Returns the member's `suspicion` level. The higher the level, the less likely a reply. */
   suspicionOf(member: MemberNumber): number {
     const peer = this.all[member]
     if (peer === undefined) return suspicion.dead

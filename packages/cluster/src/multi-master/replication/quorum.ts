@@ -1,11 +1,11 @@
 /**
- * Counts answers. Separate from everything that sends messages or waits, as `raft/quorum` in etcd.
+ * Quorum arithmetic, kept separate from messaging and timers, like `raft/quorum` in etcd.
  *
- * The nodes of a request are numbered by their index in `Route.members`, and a set of them is a bit mask. While a
- * partition moves, there are two sets of owners, and a quorum must be reached in each.
+ * The nodes of a request are numbered by their index in `Route.members`, and a set of nodes is a bit mask. While a
+ * partition moves, there are two replica sets, and a quorum must be reached in each.
  */
 
-/** The most nodes of one request, old and new owners together. */
+/** Maximum number of replicas in one request, counting both sets during a move. */
 export const membersMax = 30
 
 export function countBits(mask: number): number {
@@ -15,7 +15,8 @@ export function countBits(mask: number): number {
 }
 
 /**
- * Whether at least `needed` members of every set have answered. Of a set that is smaller than `needed`, all must answer.
+ * Whether at least `needed` members of every set have responded. If a set is smaller than `needed`, all its members
+ * must respond.
  */
 export function isQuorum(sets: readonly number[], responded: number, needed: number): boolean {
   for (let i = 0; i < sets.length; i++) {
@@ -26,19 +27,25 @@ export function isQuorum(sets: readonly number[], responded: number, needed: num
   return true
 }
 
-/** Whether the quorum can still be reached if the nodes in `failed` never answer. */
+/** Whether the quorum can still be reached if the nodes in `failed` never respond. */
 export function canReachQuorum(sets: readonly number[], failed: number, needed: number): boolean {
   return isQuorum(sets, ~failed, needed)
 }
 
-/** If r is at most half of n, more than r owners must have the result of a read. Asking them at once saves the write-back. */
+/**
+ * Returns how many replicas a read must query. If r is at most half of n, more than r replicas must hold the result,
+ * and querying them up front saves a read repair.
+ */
 export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
 
 export function majority(n: number): number {
   return (n >>> 1) + 1
 }
 
-/** Whether every read of `r` owners in every set includes one of the holders: fewer than `r` owners lack the record. */
+/**
+ * Whether every read quorum of `r` replicas includes one of the `holders`, because fewer than `r` replicas in each set
+ * lack the record.
+ */
 export function intersectsReadQuorums(sets: readonly number[], holders: number, r: number): boolean {
   for (let i = 0; i < sets.length; i++) {
     const set = sets[i]!

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SmallCluster, text, valuesOf } from '../../testing/small-cluster.js'
 
-/** The records of these members are on disk. The returned function ends their loads. */
+/** Makes these members load every record from disk. The returned function completes the pending loads. */
 function coldDisks(of: SmallCluster, ...members: number[]): () => void {
   const ends: (() => void)[] = []
   for (const member of members) of.stores[member]!.loadLater = (end) => ends.push(end)

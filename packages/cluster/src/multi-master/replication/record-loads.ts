@@ -1,9 +1,12 @@
 import type { Now } from '../../port/now.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 
-/** Beyond this, requests for other keys read synchronously, which slows their senders down. */
+/**
+ * Memory limit for waiting requests. Beyond it, requests for other keys read the disk synchronously, which applies
+ * backpressure.
+ */
 const waitingBytesMax = 16 << 20
-/** What a waiting request takes besides its key and value. */
+/** Estimated memory use of a waiting request, excluding its key and value. */
 const overheadBytes = 512
 
 interface Waiter {
@@ -13,13 +16,18 @@ interface Waiter {
 }
 
 /**
- * Postpones requests whose record must come from the disk, so that the event loop does not block. Requests for one key keep
- * their order.
+ * Defers requests whose record must be loaded from disk, so that the event loop does not block. `GetCoordinator`,
+ * `Minter` and `Replica` call `mustWait` before they access a record.
+ *
+ * Requests for one key keep their order: while any of them waits, later ones queue behind it.
  */
 export class RecordLoads {
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #store: ReplicaStore
-  /** By `nameOf`. A key is here from the start of its load until the turn after the end. */
+  /**
+   * The waiting requests, keyed by `nameOf`. An entry exists from the start of the key's load until the turn after the
+   * load ends.
+   */
   readonly #waiting = new Map<string, Waiter[]>()
   #loaded: string[] = []
   #bytes = 0
@@ -45,8 +53,8 @@ export class RecordLoads {
   }
 
   /**
-   * Calls `resume` when the load has ended, or at the deadline. It must ask `mustWait` again, because a record can need several
-   * blocks. `valueBytes`: what the request keeps in memory besides its key.
+   * Calls `resume` when the load has ended, or at the deadline. `resume` must call `mustWait` again, because a record
+   * can need several blocks. `valueBytes` is the memory that the request retains besides its key.
    */
   postpone(key: Uint8Array, valueBytes: number, deadlineMs: number, resume: Waiter['resume']): void {
     const bytes = overheadBytes + key.length + valueBytes
@@ -81,5 +89,5 @@ export class RecordLoads {
   }
 }
 
-/** A stored key determines its partition. */
+/** Converts a stored key to a map key. The partition is omitted, because the stored key determines it. */
 const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')

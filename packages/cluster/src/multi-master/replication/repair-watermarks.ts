@@ -6,13 +6,18 @@ const fenceName = 'fenced'
 const repairedPrefix = 'repaired/'
 const incompletePrefix = 'incomplete/'
 
-/** What a node stores about repair (docs/cluster/repair.md). A method that throws a store's error has no effect. */
+/**
+ * This node's persistent repair state: its write fence, each partition's repaired watermark, and the partitions that
+ * need a refetch (docs/cluster/repair.md). `RepairRounds` and `Refetch` update it, and reads and writes consult it.
+ *
+ * Each method writes to the store before it changes the memory, so a method that throws a store error has no effect.
+ */
 export class RepairWatermarks {
-  /** This node mints nothing with a stamp up to this time, and accepts no late write with such a stamp. */
+  /** The write fence: this node mints no timestamp up to this time, and rejects late writes with such a timestamp. */
   fencedMs: number
-  /** By partition: all owners have everything stamped up to this time. */
+  /** The repaired watermark of each partition: all replicas have received every write timestamped up to this time. */
   readonly repairedMs: Float64Array
-  /** Partitions of which this node has lost records, and which it has not refetched yet. */
+  /** Partitions in which this node has lost records, and which it has not refetched yet. */
   readonly incomplete = new Set<number>()
   readonly #store: ReplicaStore
 
@@ -26,7 +31,10 @@ export class RepairWatermarks {
       this.incomplete.add(Number(name.slice(incompletePrefix.length)))
   }
 
-  /** Writes the fence even if it has not risen: metadata takes all earlier writes to the disk, at any durability. */
+  /**
+   * Raises the fence to at least `throughMs`. It is written even if unchanged, because a metadata write makes all
+   * earlier writes durable, regardless of the durability setting.
+   */
   raiseFence(throughMs: number): void {
     const fencedMs = Math.max(this.fencedMs, throughMs)
     this.#store.putMeta(fenceName, bytesOf(fencedMs))
@@ -39,8 +47,8 @@ export class RepairWatermarks {
   }
 
   /**
-   * If an owner lacks a record that is stamped up to this time, it was deleted and collected. 0 while the bucket's `n`
-   * changes: owners that were added may lack records that still exist.
+   * Returns the bucket's repaired watermark: a record up to this time that a replica lacks was deleted and purged.
+   * Returns 0 while the bucket's `n` changes, because added replicas may lack live records.
    */
   repairedMsFor(partition: number, { n, change }: Bucket): number {
     return change === undefined || change.ownersMin === n ? this.repairedMs[partition]! : 0

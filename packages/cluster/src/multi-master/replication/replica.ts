@@ -10,7 +10,13 @@ import type { MultiMasterDeps } from './multi-master-deps.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
 import { bucketOfKey } from './stored-key.js'
 
-/** Answers other nodes that read or send records, in the role of an owner or a fallback. */
+/**
+ * Serves the get and replicate requests of other nodes, as a replica or as a fallback that stores hints.
+ * `MultiMasterNode` owns it.
+ *
+ * A request is rejected unless both nodes agree on the partition's replica set. A successful reply is sent only once
+ * the record or hint is durable. New writes with a timestamp up to the repair fence are rejected.
+ */
 export class Replica {
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
@@ -48,7 +54,7 @@ export class Replica {
       return
     }
     if (status === replyStatus.ok) status = this.#store(message, replicated, bucket!, now)
-    // A minter must learn that its write has lost: see `Minter`.
+    // Under `lww`, return the local record if it won, so that `Minter` can retry its write with a later timestamp.
     const localRecord =
       message.requester === requesterKind.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
@@ -61,7 +67,10 @@ export class Replica {
       )
   }
 
-  /** Handles the message again when its record is in memory. The key is copied, because it is a view of the frame. */
+  /**
+   * Defers the message until its record has been loaded from disk. The key is copied, because it is a view into the
+   * frame.
+   */
   #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
     const message = { ...received, key: new Uint8Array(received.key) }
     this.#deps.loads.postpone(message.key, record?.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
@@ -77,7 +86,8 @@ export class Replica {
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
     if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
-    // A repair round relies on its fence: no new write with an earlier stamp may follow (docs/cluster/repair.md).
+    // Reject new writes with a timestamp up to the fence, because repair rounds rely on none arriving
+    // (docs/cluster/repair.md).
     if (stampMs <= local.watermarks.fencedMs) {
       const stored = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
       return stored !== undefined && local.merge(stored, record, bucket) === stored
@@ -89,7 +99,10 @@ export class Replica {
   }
 }
 
-/** `ok` if this node knows the bucket and the same owners as the sender, and with `asReplica`, if it is one of them. */
+/**
+ * Returns `ok` if this node knows the bucket and agrees with the sender on the replica set, and otherwise `stale` or
+ * `behind`. With `asReplica`, this node must also be one of the replicas.
+ */
 export function checkTopology({ routes, self }: MultiMasterDeps, message: KeyMessage, asReplica: boolean): ReplyStatus {
   const bucket = routes.bucketByNumber(bucketOfKey(message.key))
   if (bucket === undefined || message.partition >= routes.topology.partitions) return replyStatus.behind

@@ -1,20 +1,23 @@
 import { storeErrorCode } from '../../store/store-error.js'
 
-/** The outcome of a request to another node, as one byte. Only after `ok` and `uncertain` was anything written. */
+/**
+ * The outcome of a request to another node, as one byte. Data can have been written only if the status is `ok` or
+ * `uncertain`.
+ */
 export const replyStatus = {
   ok: 0,
   /** There is no record of the key. */
   absent: 1,
-  /** The sender's topology has older owners of the partition than the receiver's. */
+  /** The sender's replica set for the partition is outdated. */
   stale: 2,
-  /** The sender's topology has newer owners. The receiver fetches it. */
+  /** The receiver's replica set for the partition is outdated, so the receiver fetches the newer topology. */
   behind: 3,
   diskFull: 4,
   readOnly: 5,
   /** The receiver cannot read its own record. */
   damaged: 6,
   overloaded: 7,
-  /** A write was minted, but too few owners acknowledged it in time. */
+  /** The write was applied, but too few replicas acknowledged it in time. */
   uncertain: 8,
   unavailable: 9,
   condition: 10,
@@ -28,7 +31,7 @@ export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]
 export const isTopologyMismatch = (status: number): boolean =>
   status === replyStatus.stale || status === replyStatus.behind
 
-/** The status for a store's error. Other errors are thrown on. */
+/** Converts a store error into a reply status. Other errors are rethrown. */
 export function statusOf(error: unknown): ReplyStatus {
   const code = storeErrorCode(error)
   if (code === undefined) throw error

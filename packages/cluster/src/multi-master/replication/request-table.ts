@@ -1,37 +1,37 @@
 import type { KeyMessage } from '../../wire/replication-messages.js'
 
 export interface PendingRequest extends KeyMessage {
-  /** Set by the table. -1 before that. */
+  /** The request id, which `RequestTable.add` assigns. It is -1 until then. */
   id: number
-  /** The monotonic time at which `due` returns it. */
+  /** Monotonic time at which `RequestTable.due` returns the request. */
   wakeAtMs: number
-  /** It is due at this time at the latest. */
+  /** Monotonic deadline of the request. `wakeAtMs` never exceeds it. */
   readonly deadlineMs: number
 }
 
 /** Ids have 30 bits, so that V8 keeps them as small integers. */
 const idMask = 0x3fff_ffff
 
-/** Delay before a node with another topology is asked again. One of the two fetches the newer one meanwhile. */
+/** Retry delay after a topology mismatch, during which the outdated node fetches the newer topology. */
 export const retryMs = 20
 
 /**
- * The requests of a state machine that wait for other nodes. Ids rise from a random number, so that a late reply, also
- * one to the previous process, matches no other request.
+ * The in-flight requests of one state machine, with their ids and timers. Ids count up from a random number, so that a
+ * late reply matches no other request, even after a restart.
  */
 export class RequestTable<Request extends PendingRequest> {
-  /** By id, the oldest first. */
+  /** The requests by id, the oldest first. */
   readonly pending = new Map<number, Request>()
-  /** No request is due before this time. It may be too early until the next call of `due`. */
+  /** A lower bound on the time at which the next request is due. `due` recomputes it. */
   wakeAtMs = Number.POSITIVE_INFINITY
   #lastId: number
 
-  /** `random` is in [0, 1). */
+  /** `random` is a number in [0, 1) that seeds the request ids. */
   constructor(random: number) {
     this.#lastId = (random * idMask) | 0
   }
 
-  /** Gives the request a new id. If it had one, replies with that id no longer count. */
+  /** Adds the request under a new id. Replies to any previous id of the request are then ignored. */
   add(request: Request): void {
     this.remove(request)
     this.#lastId = (this.#lastId + 1) & idMask
@@ -48,12 +48,15 @@ export class RequestTable<Request extends PendingRequest> {
     if (request.wakeAtMs < this.wakeAtMs) this.wakeAtMs = request.wakeAtMs
   }
 
-  /** As `wakeAt`, unless it is due earlier. */
+  /** Schedules the request for `ms`, unless it is already due earlier. */
   wakeNoLaterThan(request: Request, ms: number): void {
     if (ms < request.wakeAtMs) this.wakeAt(request, ms)
   }
 
-  /** The requests that are due. The caller must remove each, or call `wakeAt`. It looks at all open requests. */
+  /**
+   * Returns the requests that are due, by scanning the entire table. The caller must remove each one or reschedule it
+   * with `wakeAt`.
+   */
   due(nowMs: number): Request[] {
     const due: Request[] = []
     this.wakeAtMs = Number.POSITIVE_INFINITY

@@ -3,51 +3,58 @@ import { type Bucket, type Member, presentMembers, type Topology } from '../../p
 import { membersMax } from './quorum.js'
 
 /**
- * The nodes that take part in requests of one partition, prepared for quorum counting. Shared by all requests and
- * immutable.
+ * A partition's preference list: its replicas and fallback nodes, with bit masks for quorum counting. It is immutable,
+ * and shared by all requests.
  */
 export interface Route {
   readonly partition: number
-  /** The epoch since which these are the owners. Two nodes with the same value have the same owners. */
+  /**
+   * Topology epoch of the last change to the partition's replica set. Two nodes with the same value agree on the
+   * replicas.
+   */
   readonly replicaEpoch: number
   readonly n: number
-  /** All owners; during a move the old ones first. Bit i of a mask stands for `members[i]`. */
+  /** All replicas, with the old set first during a move. Bit i of a mask stands for `members[i]`. */
   readonly members: readonly MemberNumber[]
   /** The mask of all members. */
   readonly membersMask: number
   /**
-   * A read needs r answers in each of `readSets`, a write w in each of `writeSets`. During a move there are two write
-   * sets.
+   * Replica sets as bit masks. A read needs r responses from each of `readSets`, and a write needs w from each of
+   * `writeSets`. During a move, there are two write sets.
    */
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
-  /** `writeSets` without those that will drop their records because the bucket's n is being lowered. */
+  /** `writeSets` without the replicas that will drop their records because the bucket's n is being lowered. */
   readonly retainedSets: readonly number[]
   /**
-   * The places in `members` of those that may mint: the read set, which has the whole partition. The usual minter is
-   * first. It is the leader of the strong partition if possible, because clients send their requests there.
+   * Indexes in `members` of the replicas that may coordinate (mint) writes: the read set, which holds the entire
+   * partition. The preferred replica comes first. It is the leader of the same-numbered strong partition if possible,
+   * because clients send their requests there.
    */
   readonly minters: readonly number[]
-  /** The members that keep hints for unreachable owners, in order of preference. */
+  /** The members that store hints for unreachable replicas, in order of preference. */
   readonly fallbacks: readonly MemberNumber[]
 }
 
-/** The mask of one member. 0 if it is not an owner. */
+/** Returns the member's bit in the route's masks, or 0 if it is not a replica. */
 export function bitOf({ members }: Route, member: MemberNumber): number {
   for (let i = 0; i < members.length; i++) if (members[i] === member) return 1 << i
   return 0
 }
 
-/** An index of one topology for fast access by every request. Built for each epoch. */
+/**
+ * An index of one topology, in which requests look up members, buckets and each partition's `Route`. `MultiMasterNode`
+ * builds a new table for each epoch, so the routes that it computes on demand can be cached without invalidation.
+ */
 export class RoutingTable {
   readonly topology: Topology
   readonly #members = new Map<MemberNumber, Member>()
   readonly #byId: ReadonlyMap<NodeId, Member>
   readonly #buckets = new Map<string, Bucket>()
   readonly #bucketNumbers: (Bucket | undefined)[] = []
-  /** By n, then by partition. Created on demand. */
+  /** Cache of routes, indexed by replication factor and then by partition. */
   readonly #routes: (Route | undefined)[][] = []
-  /** The same by the number of a bucket that is being altered. */
+  /** Cache of the write routes of buckets that are being altered, indexed by bucket number and then by partition. */
   readonly #alteredRoutes: (Route | undefined)[][] = []
 
   constructor(topology: Topology) {
@@ -68,7 +75,7 @@ export class RoutingTable {
     return this.#members.get(number)
   }
 
-  /** The present member with this node id. */
+  /** Returns the current member with this node id. */
   memberOf(id: NodeId): Member | undefined {
     return this.#byId.get(id)
   }
@@ -81,7 +88,7 @@ export class RoutingTable {
     return this.#bucketNumbers[number]
   }
 
-  /** See `Route.replicaEpoch`. */
+  /** Returns the topology epoch of the last change to the partition's replica set. */
   replicaEpochOf(partition: number): number {
     return this.topology.changedAt?.[partition] ?? 1
   }
@@ -92,7 +99,10 @@ export class RoutingTable {
     return this.#routes[n][partition]
   }
 
-  /** As `route`, with the `minters` and `retainedSets` of this bucket. */
+  /**
+   * Returns the route for writes to a bucket. It differs from `route` only in `minters` and `retainedSets`, while the
+   * bucket is being altered.
+   */
   writeRoute(partition: number, { number, n, change }: Bucket): Route {
     if (change === undefined) return this.route(partition, n)
     this.#alteredRoutes[number] ??= []
@@ -130,7 +140,10 @@ function routeOf(topology: Topology, partition: number, n: number, change?: Buck
   }
 }
 
-/** All other members that are up. The first one differs between partitions, so that hints are spread over all nodes. */
+/**
+ * Returns all members that are up and are not replicas. The list is rotated by partition, so that hints spread over all
+ * nodes.
+ */
 function fallbacksOf(topology: Topology, partition: number, replicas: readonly MemberNumber[]): MemberNumber[] {
   const others = topology.members
     .filter(({ number, state }) => state === 'up' && !replicas.includes(number))

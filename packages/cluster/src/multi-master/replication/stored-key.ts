@@ -1,26 +1,23 @@
 import { slotOfKey } from '@caskade/engine'
 import { partitionOfSlot } from '../../placement/partition.js'
 
-/**
- * The longest key of a client. The name of its hint, which contains the key in hexadecimal, must fit into a key of the
- * store.
- */
+/** Maximum length of a client key. A hint's name contains the key in hexadecimal, and must fit into a store key. */
 export const keyBytesMax = 32_000
 
-/** Length of a stored key before the client's key. */
+/** Length of the bucket and leaf prefix of a stored key. */
 export const keyHeadBytes = 4
 const leafBits = 12
 export const leafCount: number = 1 << leafBits
 
 /**
- * A key as it is stored: the number of its bucket, its leaf of the hash tree (both u16, big-endian), then the client's
- * key. So the keys of a leaf are one range in each bucket. Only the client's key decides the slot.
+ * Builds a stored key: the bucket number, the hash tree leaf (both u16, big-endian), then the client's key. Each leaf
+ * is thus one key range per bucket. The slot depends only on the client's key.
  */
 export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   const size = keyHeadBytes + key.length
-  // Arrays of up to 64 bytes are in the JavaScript heap, which is faster than a slice of Buffer's pool.
+  // V8 allocates arrays of up to 64 bytes on the JavaScript heap, which is faster than slicing Buffer's pool.
   const stored = size < 64 ? new Uint8Array(size) : Buffer.allocUnsafe(size)
-  // FNV-1a and a finalizer. It must never change, because it is stored.
+  // FNV-1a with a finalizer. This hash must never change, because the leaf is part of the stored key.
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) {
     stored[keyHeadBytes + i] = key[i]!
@@ -34,7 +31,7 @@ export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   return stored
 }
 
-/** What all stored keys of a bucket begin with, or those of one of its leaves. */
+/** Returns the common prefix of all stored keys of a bucket, or of one leaf in that bucket. */
 export const keyPrefix = (bucket: number, leaf?: number): Uint8Array =>
   Uint8Array.of(bucket >>> 8, bucket, ...(leaf === undefined ? [] : [leaf >>> 8, leaf]))
 

@@ -5,7 +5,7 @@ import { SmallCluster, text, valuesOf } from '../../testing/small-cluster.js'
 const siblings = { bucket: 's' }
 const contextOf = (result: KeyResult) => (result.status === 'error' ? undefined : result.context)
 
-// Member 4 is not an owner and forwards the write.
+// Member 4 is not a replica, and forwards the write.
 test.each([1, 4])(
   'the answer to a concurrent write through member %i lists all values, because its context covers them',
   (member) => {
