@@ -62,8 +62,8 @@ const firstPushPulls = 3
  * hashicorp/memberlist. It holds this node's verdict on every other node: alive, suspect, dead or left.
  * `CoordinatedNode` passes it messages and timer ticks, and it does no I/O except through its sink.
  *
- * Verdicts steer requests and trigger failover, but the topology defines who is a member. Only `Recopy` moves data
- * because of a verdict. Updates are totally ordered, so nodes that have received the same gossip agree.
+ * Verdicts steer requests and trigger failover, but the topology defines who is a member. Only a lasting failure moves
+ * data (see `Recopy`). Updates are totally ordered, so nodes that have received the same gossip agree.
  */
 export class Membership implements Liveness {
   readonly health: LocalHealth

@@ -49,8 +49,8 @@ export interface RepairReport {
   readonly wallMs: number
   readonly fencedMs: number
   /**
-   * Partitions for which the sender's fence does not count, because it holds hints for them, may hold their records
-   * without being a replica, or is refetching them.
+   * Partitions whose pulled watermark must not advance on this report. The sender holds hints for them, may hold their
+   * records without being a replica, or is refetching them after corruption.
    */
   readonly blocked: ReadonlySet<number>
   /** The sender's pulled watermark for each partition: it has every write with a timestamp up to this time. */

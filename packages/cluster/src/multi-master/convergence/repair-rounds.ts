@@ -15,7 +15,9 @@ const checkEveryMaxMs = 1000
 export interface RoundDeps {
   readonly pulls: PullScheduler
   readonly send: SendCold
-  /** Returns the partitions for which this node's fence does not count. See `RepairReport.blocked`. */
+  /**
+   * Returns the partitions whose pulled watermark must not advance on this node's report. See `RepairReport.blocked`.
+   */
   blocked(): Iterable<number>
   /** Called when the partition's repaired watermark (`repairedMs`) has advanced. */
   onRepaired(partition: number): void

@@ -63,7 +63,7 @@ export class LocalReplica {
 
   /**
    * Reads a record into `record`, and returns `ok`, `absent` or `damaged`. All keys of a partition count as `damaged`
-   * during its refetch.
+   * while it is being refetched after corruption.
    */
   read(partition: number, key: Uint8Array): ReplyStatus {
     return this.watermarks.incomplete.has(partition) ? replyStatus.damaged : this.#read(partition, key)
@@ -111,8 +111,8 @@ export class LocalReplica {
   }
 
   /**
-   * Merges a received record into the local one. Unlike `applyWrite`, it works during a refetch, and does not check for
-   * resurrected siblings.
+   * Merges a received record into the local one. Unlike `applyWrite`, it also works on an incomplete partition, and
+   * does not check for resurrected siblings.
    */
   mergeAndStore(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)

@@ -240,8 +240,8 @@ export class Minter {
     } else if (isTopologyMismatch(status)) {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     } else {
-      // `overloaded` is not final: the record predates the replica's fence, and the replica acknowledges it once the
-      // hint has delivered it.
+      // `overloaded` is not a final failure. The record is older than the replica's write fence, and the replica will
+      // acknowledge it after receiving it as a hint.
       if (status !== replyStatus.overloaded && !request.write.sloppy) request.failed |= 1 << index
       this.#handOff(request, index)
     }

@@ -9,9 +9,9 @@ const metaName = 'minting-epoch'
 const reservedCounters = 1 << 20
 
 /**
- * Guarantees that this node never reuses a dot. It persists the node's minting epoch, which is part of its actor id,
- * and a counter floor (docs/cluster/multi-master.md). `LocalReplica` raises the floor with every write to any key, so a
- * key whose tombstone was purged never gets an old dot again.
+ * Guarantees that this node never reuses a dot (a write id: actor and counter). It persists the node's minting epoch,
+ * which is part of its actor id, and a counter floor (docs/cluster/multi-master.md). `LocalReplica` raises the floor
+ * with every write to any key, so a key whose tombstone was purged never gets an old dot again.
  *
  * A new dot implies that its record has seen all earlier dots of this actor for the key. A node that loses records that
  * may still exist elsewhere must therefore become a new actor by raising its epoch. The store makes writes durable in
