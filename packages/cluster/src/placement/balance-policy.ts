@@ -4,14 +4,20 @@ import { PairCounts } from './pair-counts.js'
 import { loadMax, loadMin } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/** One replica changes its owner. Without `from`, it was missing. */
+/**
+ * Moves one replica of a partition to the member `to`. If `from` is `undefined`, the transfer creates a missing
+ * replica.
+ */
 interface Transfer {
   readonly partition: number
   readonly from: Candidate | undefined
   readonly to: Candidate
 }
 
-/** The search for one transfer ends after so many valid choices, which bounds its time in a scattered claim. */
+/**
+ * Maximum number of valid transfers that one search compares. The limit bounds the search time in a claim with many
+ * copysets.
+ */
 const choicesMax = 256
 
 const hasCapacity = ({ node }: Candidate): boolean => node.load < loadMax(node.share)
@@ -21,15 +27,16 @@ const isUnder = ({ node }: Candidate): boolean => node.load < loadMin(node.share
 const excess = ({ node }: Candidate): number => (node.load - node.share) / (node.share + node.load)
 
 /**
- * Makes any draft a valid claim, one replica at a time: `n` owners within the limits per host and zone, and loads
- * within their bounds. It prefers owners that already have partitions in common.
+ * Turns a draft into a valid claim (the table of each partition's replicas), moving one replica at a time. Each
+ * partition gets `n` replicas within the per-host and per-zone limits, and each member's load ends within its bounds.
+ * Members that already share partitions are preferred, which keeps the number of copysets small.
  */
 export function balanceClaim(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
   const builder = new ClaimBuilder(members, draft.length, n, draft)
   const { candidates } = builder
   const claim = builder.finish().slice()
   const pairs = new PairCounts(claim)
-  /** In falling importance: the load bounds, new pairs of owners, and even loads. */
+  /** Cost of a transfer. The load bounds weigh most, then avoiding new pairs of replicas, then even loads. */
   const costOf = (partition: number, from: Candidate | undefined, to: Candidate): number => {
     let cost = (hasCapacity(to) ? 0 : 1000) - (isUnder(to) ? 100 : 0) + excess(to)
     if (from !== undefined) cost -= (isOver(from) ? 100 : 0) + excess(from)
@@ -41,7 +48,7 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
     return cost
   }
   const keys: (string | undefined)[] = claim.map(() => undefined)
-  /** One partition of each copyset of the member. */
+  /** Returns one sample partition for each copyset that contains the member. */
   const samplesOf = ({ partitions }: Candidate): Iterable<number> => {
     const samples = new Map<string, number>()
     for (const partition of partitions) {
@@ -72,7 +79,10 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
     pairs.add(claim[partition], 1)
     keys[partition] = undefined
   }
-  /** Makes the cheapest transfer, and repeats it in the same copyset while the reasons for it last. */
+  /**
+   * Applies the cheapest transfer, and repeats it for other partitions of the same copyset while the two members' loads
+   * call for it. Returns false if no transfer is possible.
+   */
   const shift = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
     const best = cheapest(
       donors.toSorted((a, b) => excess(b) - excess(a)),
@@ -89,7 +99,10 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
   }
   for (const partition of claim.keys())
     while (builder.missing(partition) > 0) apply(cheapest([undefined], candidates, partition)!)
-  /** Where hosts and zones allow no direct transfer, a third member gives one replica and takes another. */
+  /**
+   * Moves load through a third member, which gives up one replica and receives another. Used when the host and zone
+   * limits allow no direct transfer.
+   */
   const transferIndirectly = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean =>
     candidates.some((middle) => {
       const outgoing = cheapest([middle], recipients)

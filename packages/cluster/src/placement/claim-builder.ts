@@ -3,24 +3,28 @@ import type { MemberNumber } from '../port/identity.js'
 import { fairShares, hostOf, type SpreadLimits, spreadLimitsOf, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/** How many replicas a member, a host or a zone has, and how many it should have. */
+/** The current number of replicas (`load`) and the fair number (`share`) of a member, a host or a zone. */
 interface LoadShare {
   load: number
   share: number
 }
 
-/** A member with its own load, and those of its host and its zone. */
+/** A member that may receive replicas, with the loads of the member itself, its host and its zone. */
 export interface Candidate {
   member: PlacementMember
   node: LoadShare
   host: LoadShare
   zone: LoadShare
   partitions: Set<number>
-  /** It takes its share from the others. */
+  /** Whether the member is joining, and must take its share of replicas from the existing members. */
   isNew: boolean
 }
 
-/** A claim under construction: who owns what, and who may become an owner. */
+/**
+ * A mutable claim (the table of each partition's replicas) for the placement policies. It tracks the load of each
+ * member, host and zone. The constructor keeps the replicas of `previous` that are still valid. `add` and `move` do not
+ * check the per-host and per-zone limits, so callers must check `canAccept` first.
+ */
 export class ClaimBuilder {
   readonly candidates: Candidate[]
   readonly replicaCount: number
@@ -42,7 +46,8 @@ export class ClaimBuilder {
       for (const number of replicas) {
         before.add(number)
         const replica = byNumber.get(number)
-        // A replica is not kept if its owner has left, or if the limits per host and zone no longer allow it there.
+        // Drop a replica if its member has left, the partition has enough replicas, or the host and zone limits forbid
+        // it.
         if (replica !== undefined && this.missing(partition) > 0 && this.canAccept(partition, replica))
           this.add(partition, replica)
       }
@@ -53,7 +58,10 @@ export class ClaimBuilder {
     return this.replicaCount - this.#replicas[partition]!.length
   }
 
-  /** Whether the limits per host and zone allow `candidate` to own the partition, in place of `from` if given. */
+  /**
+   * Whether the per-host and per-zone limits allow a replica of the partition on `candidate`, replacing `from` if
+   * given.
+   */
   canAccept(partition: number, candidate: Candidate, from?: Candidate): boolean {
     let onHost = 0
     let inZone = 0

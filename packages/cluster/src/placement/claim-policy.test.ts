@@ -42,7 +42,10 @@ function expectSpread(all: readonly PlacementMember[], claim: Claim, replicaCoun
   expect(bad).toEqual([])
 }
 
-/** The share of all replicas that get another owner. Fails if a member other than `changed` is involved. */
+/**
+ * Returns the fraction of all replicas that move. Fails if a partition changes without the member `changed` gaining or
+ * losing it.
+ */
 function movedTo(from: Claim, to: Claim, changed: number): number {
   let moved = 0
   const others = new Set<number>()
@@ -99,7 +102,7 @@ describe('load', () => {
 })
 
 describe('a member joins or leaves', () => {
-  // Starts from claims that earlier joins and leaves have shaped, not only from new ones.
+  // Also covers claims that earlier joins and leaves have shaped, and not only fresh ones.
   test('moves at most 1.1 of a fair share, nothing between other members, and keeps the load', () => {
     let all = members(3)
     let claim = claimPartitions(all, partitions, n)
@@ -207,7 +210,7 @@ test('invalid arguments are refused', () => {
   expect(() => claimPartitions(members(3), 1024, 3, claimPartitions(members(3), 512, 3))).toThrow(RangeError)
 })
 
-// Must stay the same in all releases: each of the first nodes of a cluster computes the first claim by itself.
+// This result must be the same in all releases, because each bootstrap node computes the first claim independently.
 test('golden: five members on three hosts', () => {
   const all = [1, 2, 3, 4, 5].map((number) => member(number, 'z', `h${number % 3}`))
   expect(`\n${describeClaim(all, claimPartitions(all, 8, 3))}`).toMatchInlineSnapshot(`

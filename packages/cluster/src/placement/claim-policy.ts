@@ -6,23 +6,24 @@ import { loadMax } from './quota-policy.js'
 import { buildRing, inRingOrder, membersFrom, type PlacementMember, pointOf, type Ring } from './ring.js'
 
 /**
- * The placement of clusters before protocol 8, which ignores copysets. Its results must not change: programs of two
- * releases may each compute the first claim of one cluster. Later protocols use copyset-policy.ts.
+ * Computes the replica placement for clusters before protocol 8, ignoring copysets. Later protocols use
+ * copyset-policy.ts. The results must never change, because nodes of two releases may each compute the first claim of
+ * the same cluster.
  *
- * Assigns `n` owners to each partition (all members, if there are fewer than `n`):
+ * Assigns `n` replicas to each partition (all members, if there are fewer than `n`), such that:
  *
- * - on distinct hosts and in distinct zones, as far as there are enough of them;
- * - no member owns more than `loadMax` allows;
- * - as much as possible stays as in `previous`. A joining member takes its share from the others, and the share of a
- *   leaving member is divided among them. Nothing moves between two other members, unless spread or load bound require
- *   it.
+ * - Replicas are on distinct hosts and in distinct zones, if there are enough.
+ * - No member has more replicas than `loadMax` allows.
+ * - As many replicas as possible stay where `previous` has them. A joining member takes its share from the others, and
+ *   a leaving member's share is divided among the others. Nothing moves between two other members, unless the host,
+ *   zone or load limits require it.
  *
- * `joining`: members that take their full share although `previous` has a part of it.
+ * `joining` lists members that take their full share even though they already have some replicas in `previous`.
  *
- * The same arguments give the same claim, in any order of `members`.
+ * The result is deterministic, and independent of the order of `members`.
  *
- * After Mirrokni et al., "Consistent Hashing with Bounded Loads" (2018), and the claim of basho/riak_core. Takes about
- * 50 ms for 100 members and 1024 partitions.
+ * Based on Mirrokni et al., "Consistent Hashing with Bounded Loads" (2018), and the claim of basho/riak_core. Takes
+ * about 50 ms for 100 members and 1024 partitions.
  */
 export function claimPartitions(
   members: readonly PlacementMember[],
@@ -46,10 +47,11 @@ export function claimPartitions(
 }
 
 /**
- * Gives each missing replica to the zone that is furthest below its share, there to the host and on it to the member
- * that are furthest below theirs; ring order breaks ties. Serving the furthest below first makes sure that the last
- * partitions can be filled too: a member that is needed in all remaining partitions is in the next one (the argument of
- * the Gale-Ryser theorem).
+ * Assigns each missing replica to the zone that is furthest below its share, then to the host and member within that
+ * zone that are furthest below theirs. Ring order breaks ties.
+ *
+ * Serving the largest deficit first ensures that the last partitions can be filled too: a member that is needed in all
+ * remaining partitions is chosen for the next one (the argument of the Gale-Ryser theorem).
  */
 function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
   const byMember = new Map(builder.candidates.map((each) => [each.member, each]))
@@ -71,10 +73,12 @@ function compareDeficit(a: Candidate, b: Candidate): number {
   return deficit(a.zone) - deficit(b.zone) || deficit(a.host) - deficit(b.host) || deficit(a.node) - deficit(b.node)
 }
 
-/** Rounded: shares are sums of fractions, and a rounding error must not decide. */
+/**
+ * How far a load is below its share. Rounded, so that floating-point errors in the shares cannot decide a comparison.
+ */
 const deficit = ({ share, load }: Candidate['node']) => Math.round((share - load) * 1024) / 1024
 
-/** A new member takes partitions from the members furthest above their shares, until it has its own share. */
+/** Moves replicas to a new member until it has its share, taking them from the members furthest above their shares. */
 function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
   while (newcomer.node.load + 1 <= newcomer.node.share) {
     const donors = builder.candidates.filter((each) => !each.isNew && deficit(each.node) < 0).sort(byExcess)
@@ -84,7 +88,7 @@ function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
   }
 }
 
-/** A member above its bound gives partitions to the members furthest below their shares. */
+/** Moves replicas from a member above its load bound to the members furthest below their shares. */
 function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
   while (candidate.node.load > loadMax(candidate.node.share)) {
     const recipients = builder.candidates
@@ -98,7 +102,7 @@ function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
 
 const byExcess = (a: Candidate, b: Candidate) => deficit(a.node) - deficit(b.node) || a.member.number - b.member.number
 
-/** The first partition that can move, trying `from` and `to` in their order. */
+/** Returns the first valid replica move, trying the donors `from` and the recipients `to` in order. */
 function firstMove(
   builder: ClaimBuilder,
   from: readonly Candidate[],

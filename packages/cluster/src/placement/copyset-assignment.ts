@@ -5,27 +5,32 @@ import { outsideBounds } from './quota-policy.js'
 
 type Shares = ReadonlyMap<MemberNumber, number>
 
-/** A copyset with its partitions. */
+/** A copyset and the partitions assigned to it. */
 interface Bin {
   readonly replicas: readonly MemberNumber[]
-  /** How many partitions it should have, before and after rounding. */
+  /** Ideal number of partitions for this copyset, as a fraction. `size` is the rounded number. */
   readonly exact: number
   size: number
-  /** How many partitions have these owners already. */
+  /** Number of partitions that already have this copyset. */
   present: number
   readonly items: Set<Item>
   price: number
 }
 
-/** A partition. */
+/** A partition to be assigned to a bin. */
 interface Item {
-  /** How many of its replicas stay in place if it goes to a bin. */
+  /**
+   * For each bin, the number of this partition's replicas that need not move if the partition is assigned to that bin.
+   */
   readonly kept: ReadonlyMap<Bin, number>
   bin: Bin | undefined
   price: number
 }
 
-/** Divides the partitions among the copysets by weight, so that the most replicas stay where `previous` has them. */
+/**
+ * Divides the partitions among the copysets in proportion to their weights, keeping as many replicas as possible where
+ * `previous` has them.
+ */
 export function assignPartitions(copysets: readonly Copyset[], shares: Shares, previous: Claim): Claim {
   const replicaCount = copysets[0]!.replicas.length
   const bins = copysets.map(
@@ -48,7 +53,7 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
   })
   roundSizes(bins, shares, previous.length)
   match(items, replicaCount)
-  // In turns, so that a range of slots is spread over the cluster.
+  // Assign the unmatched partitions round-robin, so that a range of slots is spread over the cluster.
   let turn = 0
   return items.map((item) => {
     while (item.bin === undefined) {
@@ -59,18 +64,24 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
   })
 }
 
-/** Rounds each size up or down. A bin keeps its present size if the load bounds allow it, since a change moves a partition. */
+/**
+ * Rounds each bin's ideal size up or down. A bin keeps its current size if the load bounds allow it, because resizing
+ * moves a partition.
+ */
 function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
   const loads = new Map<MemberNumber, number>()
   const outside = (replica: MemberNumber): number => outsideBounds(loads.get(replica) ?? 0, shares.get(replica)!)
-  /** A load outside its bounds costs more than the partitions that move to correct it. Deviation within them breaks ties. */
+  /**
+   * Cost of a member's load. Violating the load bounds costs more than moving the partitions that correct it. Within
+   * the bounds, the deviation from the fair share breaks ties.
+   */
   const penalty = (replica: MemberNumber): number => {
     const deviation = (loads.get(replica) ?? 0) - shares.get(replica)!
     return 3 * outside(replica) + (deviation * deviation) / 256
   }
-  /** Returns what the change costs. */
+  /** Changes the bin's size by `by`, and returns the resulting change in cost. */
   const resize = (bin: Bin, by: number): number => {
-    // A bin that gives partitions away at either size has no preference.
+    // If the bin must give up partitions however its size is rounded, its current partitions do not affect the cost.
     const present = bin.present < bin.exact + 1 ? bin.present : 0
     let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
@@ -122,8 +133,9 @@ function put(item: Item, bin: Bin): true {
 }
 
 /**
- * A maximum-weight matching by the Hungarian method. An item may enter a bin if their prices add up to the replicas
- * kept. The weights are integers up to `replicaCount`, so as many phases suffice. Items that keep nothing stay without a bin.
+ * Assigns items to bins by maximum-weight matching (the Hungarian method). The weight is the number of replicas that
+ * stay in place, and an item may enter a bin if their two prices add up to that weight. Weights are integers up to
+ * `replicaCount`, so `replicaCount` phases suffice. Items that would keep no replica remain unassigned.
  */
 function match(items: readonly Item[], replicaCount: number): void {
   const visited = new Set<Bin>()
@@ -140,7 +152,7 @@ function match(items: readonly Item[], replicaCount: number): void {
           return put(item, bin)
         }
         if (--left === 0) break
-        // To the end of the bin, so that the next search does not begin with the same failures.
+        // Move the item to the end of its bin, so that the next search does not start with the same failed items.
         put(other, bin)
       }
     }

@@ -10,21 +10,25 @@ import { fairShares, groupsBy, outsideBounds, spreadLimitsOf } from './quota-pol
 import { inRingOrder, type PlacementMember } from './ring.js'
 
 /*
- * docs/cluster/placement.md#how-a-claim-is-made
+ * Copyset placement, used since protocol 8: pure functions that compute the copyset ring and the target replicas of
+ * each partition after a membership change. See docs/cluster/placement.md.
  *
- * `members` ascend by number in all functions here.
+ * All functions here expect `members` in ascending order of member number.
  */
 
 export interface Placement {
-  /** See `Topology.circle`. */
+  /** The copyset ring: the cyclic order of members, in which neighbours form copysets. See `Topology.circle`. */
   readonly circle: readonly MemberNumber[]
   readonly target: Claim
 }
 
-/** A change of members moves at most this times the replicas that it must move. */
+/** A membership change may move at most this multiple of the minimum number of replicas that it has to move. */
 const movementBound = 2
 
-/** Each founder computes this by itself, so a different result needs a new protocol. */
+/**
+ * Computes the placement of a new cluster. Each bootstrap member computes it independently, so changing the result
+ * requires a new protocol version.
+ */
 export function firstPlacement(members: readonly PlacementMember[], partitions: number, n: number): Placement {
   checkPartitions(partitions)
   checkReplicas(n)
@@ -32,17 +36,18 @@ export function firstPlacement(members: readonly PlacementMember[], partitions: 
 }
 
 export interface PlacementHistory extends Placement {
-  /** Where the replicas are, while earlier changes are still under way. */
+  /** The actual replicas of each partition, which differ from `target` while earlier moves are in flight. */
   readonly held?: Claim
-  /** Members that are still to get their share. */
+  /** Members that have not yet received their share of replicas. */
   readonly joining?: readonly MemberNumber[]
-  /** How many members leave for good whose replicas were given to others earlier. */
+  /** Number of permanently leaving members whose replicas were already reassigned by an earlier change. */
   readonly retired?: number
 }
 
 /**
- * The placement after a change of members or of `n`. It has the copysets of the circle if `movementBound` allows that,
- * and otherwise comes closer to them. Hosts, zones and load bounds hold in either case.
+ * Computes the placement after a change of members or of the replication factor `n`. The target uses the ideal copysets
+ * of the copyset ring if `movementBound` allows, and otherwise only converges on them. The host, zone and load limits
+ * hold in either case.
  */
 export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
@@ -88,7 +93,7 @@ function nextTarget(
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
-  // Changes that overlap count as one, such as the joins of all nodes of a machine.
+  // Overlapping changes, such as the joins of all nodes of a machine, are planned as one, from the actual replicas.
   const combined = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
   const fitsCombined = (claim: Claim): boolean =>
     combined === undefined || movesBetween(held, claim) <= combined.allowed
@@ -109,8 +114,9 @@ const movesBetween = (from: Claim, to: Claim): number =>
   to.reduce((sum, replicas, partition) => sum + gained(from[partition]!, replicas).length, 0)
 
 /**
- * The partitions that can get their `ideal` owners with `allowed` moves, including an estimate for balancing afterwards.
- * Those that improve the balance come first, and among them those of the smallest copysets, which then disappear.
+ * Returns the partitions that can switch to their `ideal` replicas within a budget of `allowed` replica moves, which
+ * includes an estimate for balancing afterwards. Partitions that improve the balance come first. Among these, the
+ * smallest copysets come first, so that those copysets disappear.
  */
 function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumber, number>, allowed: number): number[] {
   const loads = loadsOf(from)
@@ -147,7 +153,7 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
         gaps -= filled
         open.delete(partition)
         steps.push(partition)
-        // Later steps may undo the harm, so only a few harmful ones are taken at a time.
+        // Take only a few steps that worsen the balance in each pass, because later steps may restore it.
         if (harm > 0 && steps.length - stepsBefore >= allowed / 16) break
       } else {
         add(next, -1)

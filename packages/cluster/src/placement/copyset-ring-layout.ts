@@ -2,9 +2,9 @@ import type { MemberNumber } from '../port/identity.js'
 import { fairShares, groupsBy, hostOf, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/* docs/cluster/placement.md#the-circle */
+/* Derives the copysets from the copyset ring, the cyclic order of members. See docs/cluster/placement.md. */
 
-/** Members that together hold `width` replicas of every partition. */
+/** A group of members that together hold exactly `width` replicas of every partition, such as one of three zones. */
 export interface Track {
   readonly members: ReadonlySet<PlacementMember>
   readonly width: number
@@ -12,15 +12,16 @@ export interface Track {
 
 export interface Copyset {
   readonly replicas: readonly MemberNumber[]
-  /** Its fraction of all partitions. */
+  /** The fraction of all partitions that this copyset should hold. */
   readonly weight: number
 }
 
 const epsilon = 1e-9
 
 /**
- * A host or zone whose fair share is a whole number of replicas of every partition is a track, such as each of three
- * zones. All other members form one more track. That is the only one in a cluster of four or more equal machines.
+ * Divides the members into tracks. A host or zone is a track if its fair share is an integer number of replicas of
+ * every partition, as for each of three zones. All remaining members form one more track, which is the only track in a
+ * cluster of four or more equal machines.
  */
 export function tracksOf(members: readonly PlacementMember[], n: number): Track[] {
   const shares = fairShares(members, 1, n)
@@ -36,7 +37,10 @@ export function tracksOf(members: readonly PlacementMember[], n: number): Track[
   return tracks
 }
 
-/** Spaces the members of a track evenly around a circle of length 1, as near as possible to their places in `copysetRing`. */
+/**
+ * Spaces a track's members evenly around a circle of length 1, as near as possible to their positions in `copysetRing`.
+ * Returns their order and the position of the first member.
+ */
 function spaced(
   copysetRing: readonly PlacementMember[],
   { members }: Track,
@@ -53,7 +57,7 @@ function spaced(
 
 const wrap = (point: number): number => point - Math.floor(point + epsilon)
 
-/** Interleaves the tracks evenly. The order within each track stays. */
+/** Interleaves the tracks evenly around the ring, preserving the order within each track. */
 export function interleaved(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): PlacementMember[] {
   return tracks
     .map((track) => spaced(copysetRing, track))
@@ -63,12 +67,12 @@ export function interleaved(copysetRing: readonly PlacementMember[], tracks: rea
 }
 
 /**
- * The copysets in their order around the circle, at most one per member. Each point of the circle belongs to the
- * `width` nearest members of each track. `copysetRing` must be `interleaved`.
+ * Returns the copysets in ring order, at most one per member. The copyset at each point of the ring consists of the
+ * `width` nearest members of each track. `copysetRing` must be a result of `interleaved`.
  */
 export function copysetsOf(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
   const replicaCount = tracks.reduce((sum, { width }) => sum + width, 0)
-  // With equal shares, any run of `replicaCount` members has the right number from each track.
+  // If all shares are equal, any `replicaCount` consecutive members include the right number from each track.
   const areEqual = tracks.every(({ members, width }) => members.size * replicaCount === copysetRing.length * width)
   const trackLayouts = (areEqual ? [{ members: new Set(copysetRing), width: replicaCount }] : tracks).map((track) => {
     const { order, start } = spaced(copysetRing, track)

@@ -4,14 +4,20 @@ import { PairCounts } from './pair-counts.js'
 import { groupsBy, hostOf, type SpreadLimits, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/* The order of the members on the circle: docs/cluster/placement.md#the-circle */
+/*
+ * Chooses the order of the members on the copyset ring, in which neighbours form copysets. See
+ * docs/cluster/placement.md.
+ */
 
 type CopysetRing = readonly PlacementMember[]
 
-/** Limits the search for the place of a new member among several tracks, in members laid out. */
+/** Work limit for finding a new member's ring position with several tracks: the positions tried times the ring size. */
 const searchMax = 8000
 
-/** Zones take turns, and so do the hosts of a zone. So all nodes of a host have their neighbours on the same few hosts. */
+/**
+ * Builds the initial ring, alternating between zones and between the hosts of each zone. All nodes of a host thus have
+ * their neighbours on the same few hosts.
+ */
 export function firstCopysetRing(members: CopysetRing, tracks: readonly Track[], spread: SpreadLimits): CopysetRing {
   const copysetRing = roundRobin(groupsBy(members, zoneOf).map((zone) => roundRobin(groupsBy(zone, hostOf))))
   return resolveConflicts(copysetRing, tracks, spread)
@@ -23,7 +29,10 @@ const roundRobin = (groups: readonly CopysetRing[]): CopysetRing =>
     .sort((a, b) => a.at - b.at)
     .map(({ member }) => member)
 
-/** Inserts a member where it breaks no limit per host or zone, and where the copysets differ least from `claim`. */
+/**
+ * Inserts a member into the ring at the position that causes the fewest host and zone conflicts, and where the copysets
+ * differ least from `claim`.
+ */
 export function withNewMember(
   copysetRing: CopysetRing,
   member: PlacementMember,
@@ -40,7 +49,7 @@ export function withNewMember(
     return countConflicts(order, width, spread, at, width) - before
   })
   if (tracks.length > 1) {
-    // New nodes that are spread evenly over their track shift it least against the other tracks.
+    // Spread a host's new nodes evenly over their track, which shifts the track least relative to the other tracks.
     choices = cheapest(
       choices,
       (choice) =>
@@ -66,7 +75,7 @@ export function withNewMember(
     [-1, 1].map((step) => hostOf(around(order, order.indexOf(center) + step))).join()
   const usual = new Set(sameHost.map((other) => hostsAround(copysetRing, other)))
   choices = cheapest(choices, (choice) => Number(!usual.has(hostsAround(choice, member))))
-  // Nodes of one host fail together. The further apart they are, the more members can share their work.
+  // Nodes of one host fail together. The further apart they are on the ring, the more members can take over their load.
   return cheapest(choices, (choice) => -distanceToSameHost(choice, member))[0]!
 }
 
@@ -87,7 +96,10 @@ function distanceToSameHost(copysetRing: CopysetRing, member: PlacementMember): 
   return steps
 }
 
-/** Counts the replicas above the limits in `count` runs of `width` members. The first run ends at the index `from`. */
+/**
+ * Counts the replicas that exceed the host or zone limit in `count` consecutive windows of `width` members. The first
+ * window ends at index `from`.
+ */
 function countConflicts(
   order: CopysetRing,
   width: number,
@@ -111,7 +123,10 @@ function countConflicts(
   return found
 }
 
-/** Reorders members that are too near for the limits per host and zone. `balanced` handles any conflict that remains. */
+/**
+ * Reorders members that are too close on the ring for the per-host and per-zone limits. `balanceClaim` fixes any
+ * remaining conflict.
+ */
 export function resolveConflicts(
   copysetRing: CopysetRing,
   tracks: readonly Track[],
@@ -128,7 +143,10 @@ export function resolveConflicts(
   return interleaved(result, tracks)
 }
 
-/** Moves or swaps one member that is in a conflict, by as few places as possible. */
+/**
+ * Reduces the conflicts by moving or swapping one member over the shortest possible distance. Returns `undefined` if no
+ * such change helps.
+ */
 function withFewerConflicts(order: CopysetRing, width: number, spread: SpreadLimits): CopysetRing | undefined {
   const suspects = [...order.keys()].filter((at) => countConflicts(order, width, spread, at, width) > 0)
   for (let distance = 1; distance <= order.length / 2; distance++)

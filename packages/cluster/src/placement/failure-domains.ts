@@ -1,7 +1,10 @@
 import { groupsBy, hostOf, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/** How many nodes, machines or zones may fail at the same time, whichever they are. Each figure holds by itself. */
+/**
+ * How many arbitrary nodes, machines or zones may fail simultaneously. The three numbers are alternatives, and do not
+ * add up.
+ */
 export interface Tolerance {
   readonly nodes: number
   readonly machines: number
@@ -11,7 +14,7 @@ export interface Tolerance {
 /** Where a member runs. */
 export type Location = Pick<PlacementMember, 'host' | 'zone'>
 
-/** Calls `count` for each kind of failure domain, with the members grouped by it. */
+/** Builds a `Tolerance` by calling `count` for each kind of failure domain, with the members grouped by that domain. */
 export const byDomain = <Member extends Location>(
   members: readonly Member[],
   count: (groups: Member[][], kind: keyof Tolerance) => number,
@@ -24,7 +27,7 @@ export const byDomain = <Member extends Location>(
   zones: count(groupsBy(members, zoneOf), 'zones'),
 })
 
-/** The failures after which `needed` of these members are left. */
+/** Returns how many nodes, machines or zones may fail in the worst case, leaving at least `needed` of the members. */
 export const toleranceOf = (members: readonly Location[], needed: number): Tolerance =>
   byDomain(members, (groups) => {
     let left = members.length
@@ -41,7 +44,7 @@ export const lowerTolerance = (a: Tolerance, b: Tolerance): Tolerance => ({
   zones: Math.min(a.zones, b.zones),
 })
 
-/** Ranks a member by how many of `others` share its zone, and then its host. */
+/** Scores how crowded a member's location is: by how many of `others` share its zone and, to break ties, its host. */
 export const crowdingOf = (member: Location, others: readonly Location[]): number =>
   others.length * others.filter(({ zone }) => zone === member.zone).length +
   others.filter((other) => hostOf(other) === hostOf(member)).length

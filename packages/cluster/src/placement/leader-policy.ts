@@ -6,11 +6,12 @@ export interface LeaderTransfer {
 }
 
 /**
- * The next changes of leaders, after which members lead more equal numbers of partitions. `candidates`:
- * who may lead each partition instead of its present leader.
+ * Plans leadership transfers that even out the number of partitions that each member leads. `candidates` lists, for
+ * each partition, the members that may replace its current leader.
  *
- * Each change goes to a member that leads at least two partitions less. So there is an end, and no way back.
- * A member that returns first gets the partitions that it led before, whose records its page cache may still have.
+ * Each transfer goes to a member that leads at least two fewer partitions, so balancing terminates and cannot
+ * oscillate. Transfers to `formerLeaders` are planned first, because a returning member may still have its former
+ * partitions in the page cache.
  */
 export function balanceLeaders(
   leaders: readonly MemberNumber[],
@@ -46,7 +47,10 @@ export function balanceLeaders(
   return [...changes.values()]
 }
 
-/** The partitions that one member can hand over to another one. There are far fewer such pairs than partitions. */
+/**
+ * The partitions whose leadership `from` can transfer to `to`. Searching these pairs is much faster than searching all
+ * partitions.
+ */
 interface TransferPath {
   readonly from: MemberNumber
   readonly to: MemberNumber
@@ -69,14 +73,17 @@ function transferPathsOf(
   return [...paths.values()].flatMap((outgoing) => [...outgoing.values()])
 }
 
-/** How many partitions each member leads. Members that lead none are absent. */
+/** Counts the partitions that each member leads. Members that lead none are omitted. */
 export function countLeaders(leaders: readonly MemberNumber[]): Map<MemberNumber, number> {
   const counts = new Map<MemberNumber, number>()
   for (const leader of leaders) counts.set(leader, (counts.get(leader) ?? 0) + 1)
   return counts
 }
 
-/** The successor among `members` that leads the fewest partitions. Members that remain owners are preferred. */
+/**
+ * Returns the one of `members` that leads the fewest partitions. Members in `wanted`, which will remain replicas, are
+ * preferred.
+ */
 export function leastLoaded(
   wanted: readonly MemberNumber[],
   members: readonly MemberNumber[],

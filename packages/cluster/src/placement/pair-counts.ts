@@ -1,7 +1,7 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 
-/** How many partitions each two members have in common. */
+/** Counts, for each pair of members, the partitions of which both are replicas. */
 export class PairCounts {
   readonly #counts = new Map<MemberNumber, Map<MemberNumber, number>>()
 
@@ -9,7 +9,7 @@ export class PairCounts {
     for (const replicas of claim) this.add(replicas, 1)
   }
 
-  /** `partitions` may be negative. */
+  /** Adds `partitions`, which may be negative, to the count of every pair in `replicas`. */
   add(replicas: readonly MemberNumber[], partitions: number): void {
     for (const a of replicas) {
       if (!this.#counts.has(a)) this.#counts.set(a, new Map())
@@ -22,7 +22,7 @@ export class PairCounts {
     return this.#counts.get(a)?.get(b) ?? 0
   }
 
-  /** The sum over all pairs of the smaller count. Similar claims have a large overlap. */
+  /** Measures the similarity of two claims: the sum, over all pairs of members, of the smaller of the two counts. */
   overlap(other: PairCounts): number {
     let sum = 0
     for (const [a, counts] of this.#counts) for (const [b, count] of counts) sum += Math.min(count, other.of(a, b))

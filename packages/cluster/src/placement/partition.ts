@@ -1,6 +1,9 @@
 import { slotCount } from '@caskade/engine'
 
-/** Partitions are equal runs of slots: `partitions` is a power of two up to `slotCount`. */
+/**
+ * Returns the partition of a hash slot. Partitions are equal ranges of slots, so `partitions` must be a power of two up
+ * to `slotCount`.
+ */
 export const partitionOfSlot = (slot: number, partitions: number): number => Math.floor((slot * partitions) / slotCount)
 
 /** @throws RangeError unless a cluster can have that many partitions */
@@ -9,7 +12,7 @@ export function checkPartitions(partitions: number): void {
     throw new RangeError(`partitions must be a power of two from 1 to ${slotCount}, not ${partitions}`)
 }
 
-/** @throws RangeError unless a partition can have that many owners */
+/** @throws RangeError unless `n` is a valid number of replicas */
 export function checkReplicas(n: number): void {
   if (!(Number.isInteger(n) && n >= 1)) throw new RangeError(`n must be an integer of at least 1, not ${n}`)
 }

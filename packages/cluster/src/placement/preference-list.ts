@@ -3,8 +3,8 @@ import type { MemberNumber } from '../port/identity.js'
 import { membersFrom, pointOf, type Ring } from './ring.js'
 
 /**
- * The owners of a partition in ring order, then all other members in ring order. Members on a host that has no owner
- * come first, because an owner may be unreachable together with its host.
+ * Returns the partition's Dynamo-style preference list: its replicas, then all other members as fallbacks, both in ring
+ * order. Fallbacks on hosts without a replica come first, because a replica may be unreachable together with its host.
  */
 export function preferenceList(claim: Claim, ring: Ring, partition: number): MemberNumber[] {
   const replicas = claim[partition] ?? []

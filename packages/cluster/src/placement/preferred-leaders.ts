@@ -2,16 +2,19 @@ import { type Claim, copysetKey } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { groupsBy } from './quota-policy.js'
 
-/** Where every member owns every partition, the choice of leaders does not affect the number of peers. */
+/**
+ * Whether partitions have preferred leaders. With one replica, or if every member has every partition, the choice of
+ * leaders does not affect the number of replication peers.
+ */
 export const hasPreferredLeaders = (claim: Claim, copysetRing: readonly MemberNumber[]): boolean =>
   claim[0]!.length > 1 && copysetRing.length > claim[0]!.length
 
-/** The partitions of one copyset, by the owner that leads them. */
+/** The partitions of one copyset, grouped by leader. */
 type PartitionsByLeader = ReadonlyMap<MemberNumber, number[]>
 
 /**
- * Who should lead each partition: the owner in the middle of its copyset, whose followers are its neighbours on the
- * circle. Other owners lead only as far as that makes the numbers of leaderships more even.
+ * Returns the preferred leader of each partition: the middle replica of its copyset, whose followers are its neighbours
+ * on the copyset ring. Another replica is chosen only where that evens out the number of partitions that members lead.
  */
 export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumber[]): MemberNumber[] {
   const counts = new Map<MemberNumber, number>()
@@ -21,7 +24,7 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
   )
   const distance = (a: MemberNumber, b: MemberNumber): number => {
     const ahead = ((positions.get(b) ?? 0) - (positions.get(a) ?? 0) + positions.size) % positions.size
-    // The fraction makes all copysets of an even size choose the same one of their two middle owners.
+    // The 1/32 breaks the tie between the two middle replicas of an even-sized copyset, always in the same direction.
     return Math.min(ahead, positions.size - ahead + 1 / 32)
   }
   const count = (member: MemberNumber): number => counts.get(member)!
@@ -42,7 +45,10 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
     for (const partition of partitions) appoint(byLeader, partition, middle)
   }
   const open = new Set(counts.keys())
-  /** Passes a leadership along the shortest chain from `start` to a member that leads at least two fewer. */
+  /**
+   * Shifts one leadership along the shortest chain of transfers from `start` to a member that leads at least two fewer
+   * partitions. If there is no such chain, removes all members reached from `open`.
+   */
   const shiftLeadership = (start: MemberNumber): void => {
     const via = new Map<MemberNumber, { from: MemberNumber; byLeader: PartitionsByLeader } | undefined>([
       [start, undefined],

@@ -2,14 +2,15 @@ import type { MemberNumber } from '../port/identity.js'
 import type { PlacementMember } from './ring.js'
 
 /**
- * The most replicas of one partition that a host, and a zone, may have: the smallest numbers that the cluster allows.
+ * Maximum number of replicas of one partition per host and per zone. The limits are the smallest that the cluster can
+ * satisfy.
  */
 export interface SpreadLimits {
   perHost: number
   perZone: number
 }
 
-/** The limit per host is chosen first, then the one per zone. */
+/** Computes the limits for `n` replicas, minimizing the per-host limit first and then the per-zone limit. */
 export function spreadLimitsOf(members: readonly PlacementMember[], n: number): SpreadLimits {
   const replicaCount = Math.min(n, members.length)
   const perHost = smallestLimit(
@@ -23,7 +24,9 @@ export function spreadLimitsOf(members: readonly PlacementMember[], n: number): 
   return { perHost, perZone }
 }
 
-/** The smallest limit per group with which groups of these sizes have room for `replicaCount`. */
+/**
+ * Returns the smallest per-group limit at which groups of the given sizes can hold `replicaCount` replicas in total.
+ */
 function smallestLimit(replicaCount: number, sizes: readonly number[]): number {
   for (let limit = 1; limit < replicaCount; limit++)
     if (sizes.reduce((sum, size) => sum + Math.min(limit, size), 0) >= replicaCount) return limit
@@ -35,12 +38,13 @@ const capacityOf = (zone: readonly PlacementMember[], perHost: number) =>
   groupsBy(zone, hostOf).reduce((sum, host) => sum + Math.min(perHost, host.length), 0)
 
 export const zoneOf = ({ zone }: Pick<PlacementMember, 'zone'>): string => zone
-/** Hosts of the same name in two zones are two hosts. */
+/** Returns a key that identifies the member's host. Hosts with the same name in different zones are distinct. */
 export const hostOf = ({ zone, host }: Pick<PlacementMember, 'zone' | 'host'>): string => `${zone}\0${host}`
 
 /**
- * The fair share of each member, in partitions; a fraction. Equal for all, unless hosts or zones differ in size:
- * replicas that the limits per host and zone keep from a small zone or host are shared by the others.
+ * Returns each member's fair share: the fractional number of partitions that it should hold. Shares are equal unless
+ * hosts or zones differ in size. Replicas that a large host or zone may not hold, because of the per-host and per-zone
+ * limits, are divided among the others.
  */
 export function fairShares(
   members: readonly PlacementMember[],
@@ -66,7 +70,10 @@ export function fairShares(
   return shares
 }
 
-/** Divides `total` in proportion to `weight`. What is above the limit of one group goes to the others. */
+/**
+ * Divides `total` among the groups in proportion to `weight`. Any excess over a group's `limit` goes to the other
+ * groups.
+ */
 function divide(total: number, groups: readonly { weight: number; limit: number }[]): number[] {
   const shares = groups.map(() => 0)
   let open = groups.map((_, i) => i)
@@ -95,7 +102,7 @@ export const loadMax = (share: number): number =>
 export const loadMin = (share: number): number =>
   Math.min(Math.floor(share + 1e-6), Math.round((1 - loadTolerance) * share))
 
-/** By how many partitions a load is too high or too low. */
+/** Returns the number of partitions by which a load is above or below its bounds, or 0 if it is within them. */
 export const outsideBounds = (load: number, share: number): number =>
   Math.max(0, load - loadMax(share), loadMin(share) - load)
 

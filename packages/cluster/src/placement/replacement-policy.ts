@@ -3,16 +3,24 @@ import type { MemberNumber } from '../port/identity.js'
 import { holdersOf, holdsAllRecords, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { hostOf, spreadLimitsOf } from './quota-policy.js'
 
-/** There is no living machine without a copy, or none in a zone that may have one more. */
+/**
+ * Why a replica cannot be replaced: every available machine already has a replica of the partition (`machines`), or the
+ * remaining machines are in zones that have reached their limit (`zones`).
+ */
 export type PlacementFailure = 'machines' | 'zones'
 
-/** More takers would share the copies more evenly, but each is one more peer for the surviving owners. */
+/**
+ * Maximum number of members that share the replacement replicas of one copyset. More recipients would even out the
+ * load, but each is one more peer for the surviving replicas.
+ */
 const recipientsPerCopyset = 4
 
 /**
- * The target without the member `removed`. Each of its copies goes to the member with the fewest that is not `avoided`, and no other copy moves.
- * A member that still has the partition is preferred, since it needs no copy. The new owner takes the place of the old one
- * in the list.
+ * Returns the target placement with all replicas of the member `removed` reassigned, or the reason why that is
+ * impossible. No other replica moves.
+ *
+ * Each replica goes to the least loaded member that is not `avoided`. A member that still holds the partition is
+ * preferred, because it needs no data. The new replica takes the old one's position in the replica list.
  */
 export function targetWithout(
   topology: Topology,
@@ -49,8 +57,8 @@ export function targetWithout(
 }
 
 /**
- * For `retarget`: the target with the members `returning` wherever they still have a partition, ahead of those who were to get
- * it. So a copy that is no longer needed is not completed.
+ * Returns the input target for `retarget` when members return. A `returning` member is listed for each partition that
+ * it still holds, ahead of replacements that are still copying the data, so that unnecessary copying is abandoned.
  */
 export function targetWithHeld(topology: Topology, returning: readonly MemberNumber[]): Claim {
   return topology.target.map((wanted, partition) => {

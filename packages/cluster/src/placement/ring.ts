@@ -3,7 +3,7 @@ import { firstIndex } from '../port/first-index.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { crowdingOf } from './failure-domains.js'
 
-/** The part of a topology's member that placement uses. */
+/** The fields of a topology member that placement needs. */
 export interface PlacementMember {
   number: MemberNumber
   id: NodeId
@@ -11,24 +11,27 @@ export interface PlacementMember {
   zone: string
 }
 
-/** Tokens per member. With more of them the members follow each other more evenly. 64 take 50 KB for 100 members. */
+/**
+ * Number of tokens (virtual nodes) per member. More tokens make the order of members on the ring more uniform. With 64,
+ * a ring of 100 members takes 50 KB.
+ */
 export const tokensPerMember = 64
 
 /**
- * The consistent-hash ring (Karger et al., 1997), on which each member has many tokens (virtual nodes). It gives the
- * order of a partition's owners. How many partitions each member owns is decided by the claim.
+ * The consistent-hash ring (Karger et al., 1997), on which each member has many tokens (virtual nodes). The ring only
+ * orders a partition's replicas. Which members are the replicas is decided by an explicit table, the claim.
  */
 export interface Ring {
   readonly members: readonly PlacementMember[]
-  /** Ascending, in [0, 2^32). */
+  /** Token positions in ascending order, in [0, 2^32). */
   readonly tokens: Uint32Array
   /** For each token, the index of its member in `members`. */
   readonly holders: Uint16Array
 }
 
 /**
- * The same ring for any order of `members`. Tokens are made from the node id, so that a node keeps them when its member
- * number changes.
+ * Builds the token ring, independently of the order of `members`. Tokens are derived from the node id, so a node keeps
+ * its tokens when its member number changes.
  */
 export function buildRing(members: readonly PlacementMember[], tokens = tokensPerMember): Ring {
   const sorted = members.toSorted((a, b) => a.number - b.number)
@@ -43,7 +46,7 @@ export function buildRing(members: readonly PlacementMember[], tokens = tokensPe
   }
 }
 
-/** FNV-1a over the id, then the finalizer of MurmurHash3, which spreads similar values over the ring. */
+/** Hashes the node id with FNV-1a, then applies MurmurHash3's finalizer, which spreads similar values over the ring. */
 function tokenOf(id: NodeId, virtualNode: number): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x01000193)
@@ -56,7 +59,7 @@ function tokenOf(id: NodeId, virtualNode: number): number {
 /** The position of a partition on the ring. */
 export const pointOf = (partition: number, partitions: number): number => Math.floor((partition * 2 ** 32) / partitions)
 
-/** Every member once, in the order in which their tokens follow `point`. Visits tokens until all members are found. */
+/** Returns each member once, in the order in which the members' tokens follow `point` on the ring. */
 export function membersFrom(ring: Ring, point: number): PlacementMember[] {
   const { members, tokens, holders } = ring
   const seen = new Set<number>()
@@ -68,8 +71,9 @@ export function membersFrom(ring: Ring, point: number): PlacementMember[] {
 }
 
 /**
- * Sorts the owners of each partition as `membersFrom` does, without building the whole ring. A bucket with fewer replicas
- * uses the first owners, so among more than three those in other zones and hosts come first.
+ * Sorts each partition's replicas as `membersFrom` would, without building the ring. With more than three replicas, the
+ * list starts with replicas in different zones and hosts, because a bucket with a lower replication factor uses only
+ * the first ones.
  */
 export function inRingOrder(members: readonly PlacementMember[], claim: Claim): Claim {
   const tokens = new Map(

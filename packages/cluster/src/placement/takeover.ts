@@ -4,14 +4,18 @@ import { firstPlacement } from './copyset-policy.js'
 import { balanceLeaders, countLeaders, leastLoaded } from './leader-policy.js'
 import { preferredLeaders } from './preferred-leaders.js'
 
+/** A prediction for two stages of an outage. */
 export interface Takeover<T> {
-  /** When the partitions of the dead members have new leaders. */
+  /** The state right after failover, when the dead members' partitions have new leaders. */
   readonly atFailover: T
-  /** When those leaders have passed some of their own partitions on. This lasts for the rest of the outage. */
+  /** The state after leader balancing, which lasts for the rest of the outage. */
   readonly balanced: T
 }
 
-/** Predicts the leaders that `nextConfigSteps` chooses. Every partition must have a living owner. */
+/**
+ * Predicts the leaders that `nextConfigSteps` chooses after the `dead` members fail. Every partition must have a live
+ * replica.
+ */
 export function leadersWithout(
   claim: Claim,
   leaders: readonly MemberNumber[],
@@ -34,8 +38,9 @@ export function leadersWithout(
 }
 
 /**
- * The leaderships of the busiest surviving node as a multiple of the average before, with as many neighbouring machines
- * dead as `replicas` tolerate. For equal machines without zones. With fewer machines than replicas, the factor is 1.
+ * Returns how many partitions the busiest surviving node leads during an outage, as a multiple of the average before
+ * it. The outage hits as many neighbouring machines as `replicas` tolerates. Assumes equal machines and no zones. With
+ * fewer machines than replicas, the factor is 1.
  */
 export function takeoverFactor(
   machines: number,

@@ -8,12 +8,19 @@ const checkEveryMs = 1000
 const proposalTimeoutMs = 5000
 
 /**
- * No tombstone is collected while a member is away, because it may have older records or hints. This reports such a
- * member at once, and removes it from the cluster after `awayMaxMs` (docs/cluster/repair.md#tombstones).
+ * Watches for absent members, which block tombstone collection because they may hold older records or hints. It logs an
+ * absent member immediately, and proposes removing the member from the cluster after `awayMaxMs`
+ * (docs/cluster/repair.md).
+ *
+ * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that holds a partition's only replica, and
+ * the timer restarts during maintenance.
  */
 export class AbsenceMonitor {
   wakeAtMs = 0
-  /** The members that keep tombstones from being collected, and since when their time counts. */
+  /**
+   * The absent members that block tombstone collection, each with the monotonic time at which its removal timer
+   * started.
+   */
   readonly sinceMs = new Map<MemberNumber, number>()
   readonly #deps: MultiMasterDeps
   #isProposing = false
@@ -29,7 +36,7 @@ export class AbsenceMonitor {
     const { members, buckets } = routes.topology
     const present = members.filter(({ state }) => state !== 'removed')
     const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#deps, number))
-    // If this node is cut off or was suspended, it may be the one that was away.
+    // If this node is isolated or was suspended, it may itself be the absent one, so it must not count the time.
     const canTrustVerdicts = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * checkEveryMs
     this.wakeAtMs = nowMs + checkEveryMs
     for (const member of this.sinceMs.keys())
@@ -40,7 +47,7 @@ export class AbsenceMonitor {
       if (isNew || !canTrustVerdicts || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
       const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (!isOverdue || propose === undefined || this.#isProposing) continue
-      // Only an operator may give up an only copy.
+      // Only an operator may remove a member that holds a partition's only replica.
       if (heldOnlyBy(routes.topology, member).length === 0) this.#remove(member, propose, now)
     }
   }

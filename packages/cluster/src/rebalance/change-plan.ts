@@ -7,17 +7,16 @@ import type { MemberNumber } from '../port/identity.js'
 import { majorityOf } from '../port/partition-config.js'
 import { heldOnlyBy, type Settings, type Topology } from '../port/topology.js'
 
-/** What changes of the members would move. */
+/** The result of a dry run of membership changes: the replicas that would move. */
 export interface ChangePlan {
   readonly status: 'possible'
-  /** Numbers of partitions. */
+  /** For each member, the number of partitions that it holds before, receives, and holds afterwards. */
   readonly members: { number: MemberNumber; before: number; gets: number; after: number }[]
-  /** Of each partition, afterwards. */
+  /** Number of replicas of each partition after the changes. */
   readonly copies: number
   readonly pair: NodePair | undefined
 }
 
-/** Where a node is. */
 export interface NodeLocation {
   readonly host: string
   readonly zone: string
@@ -25,7 +24,7 @@ export interface NodeLocation {
 
 const hex = (number: number) => number.toString(16).padStart(16, '0')
 
-/** Tries the changes one after the other, without making them. */
+/** Dry-runs the topology changes in order, and returns the replicas that would move, or the first refusal. */
 export function planChanges(
   topology: Topology,
   changes: readonly TopologyChange[],
@@ -43,7 +42,8 @@ export function planChanges(
     if (outcome.status === 'refused') return outcome
     if (outcome.status === 'unchanged') continue
     next = outcome.topology
-    // The old voters would accept the change, and no other could be made until the new ones have accepted it too.
+    // Refuse a change that leaves no live majority of voters. The old voters would accept the change, but no further
+    // change is possible until the new voters have accepted it too.
     const missing = next.voters.filter((voter) => dead.includes(voter))
     if (next.voters.length - missing.length < majorityOf(next.voters)) {
       const message = `the cluster would depend on node ${missing[0]}, which is dead: start, replace or remove it first`
@@ -63,7 +63,10 @@ export function planChanges(
   return { status: 'possible', members, copies: next.target[0]!.length, pair: pairOf(next) }
 }
 
-/** For plans: the joins of nodes whose ids are not known yet. The first may replace a member. */
+/**
+ * Returns join changes with placeholder node ids, for `planChanges`. If `replaces` is given, the first node replaces
+ * that member.
+ */
 export const joinsOf = (locations: readonly NodeLocation[], replaces?: MemberNumber): TopologyChange[] =>
   locations.map((location, i) => {
     const joining = { node: { ...location, id: hex(2 ** 48 + i), address: '' }, life: firstLife }
@@ -72,7 +75,7 @@ export const joinsOf = (locations: readonly NodeLocation[], replaces?: MemberNum
       : { type: 'join', ...joining }
   })
 
-/** For plans: the topology that a node alone gets when another one joins it. */
+/** Returns the one-member topology that a standalone node gets when another node joins it, for `planChanges`. */
 export const loneTopology = (location: NodeLocation, partitions: number, settings?: Settings): Topology =>
   createTopology({
     nodes: [{ ...location, id: hex(0), address: '' }],

@@ -37,7 +37,7 @@ test('a partition keeps its leader during a planned change, but not after a deat
   expect(overview(change(1, 2)).withoutLeader).toBe(0)
   expect(overview(change(2, 1), [], false).withoutLeader).toBe(0)
   expect(overview(change(2, 3), [2]).withoutLeader).toBe(partitions)
-  // It has restarted.
+  // The same leader in a new term means that the leader has restarted, which is not a planned change.
   expect(overview(change(1, 1), [], false).withoutLeader).toBe(partitions)
 })
 

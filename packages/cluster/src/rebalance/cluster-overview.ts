@@ -10,55 +10,61 @@ import { isAlive, isAvailable, type LivenessView } from './partition-config-poli
 import type { RecopyStatus } from './recopy-policy.js'
 
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
-  /** For how long it has been considered dead. `undefined`: it is alive. */
+  /** How long the member has been considered dead, in milliseconds, or `undefined` if it is alive. */
   readonly deadForMs: number | undefined
-  /** Why it is unfit. Absent: it is fit. Of a dead member only a crash loop is named. */
+  /** The health checks that the member fails. Absent if it is fit. For a dead member, only a crash loop is listed. */
   readonly unfitReasons?: readonly string[]
-  /** Absent: it is warm or dead. */
+  /** Whether the member is still preloading its tables after startup. Absent if it is warm or dead. */
   readonly isWarming?: boolean
-  /** How many partitions it leads. */
+  /** Number of partitions that the member leads. */
   readonly leads: number
-  /** Of how many partitions it has a copy. A dead member still has them when it returns. */
+  /**
+   * Number of partitions of which the member has a replica. A dead member's replicas count, because it keeps them on
+   * disk.
+   */
   readonly holds: number
-  /** If it is dead or out. */
+  /** The state of re-replication. Present only for a member that is dead or marked out. */
   readonly recopy?: Omit<RecopyStatus, 'member'>
 }
 
-/** The strong partitions and their owners, as one member sees them. */
+/** A summary of the cluster's members, replicas and fault tolerance, as seen by one member. */
 export interface ClusterOverview {
   readonly self: MemberNumber
-  /** Not those that were removed. */
+  /** All members except removed ones. */
   readonly members: readonly MemberOverview[]
   readonly partitions: number
-  /** Of so many partitions no living node is known that takes their commands. */
+  /** Number of partitions without a known live leader that serves commands. */
   readonly withoutLeader: number
   /** The replication factor. */
   readonly replicas: number
-  /** Empty if etcd keeps the topology. */
+  /** The members that store the topology by consensus. Empty if etcd stores it. */
   readonly voters: readonly MemberNumber[]
-  /** How many copies each partition should have: fewer than `replicas` in a cluster with fewer members. */
+  /** Number of replicas that each partition should have. Lower than `replicas` if the cluster has fewer members. */
   readonly copiesWanted: number
-  /** How many partitions have fewer copies on living nodes, and how many copies the worst of them has. */
+  /** Number of under-replicated partitions. `fewestCopies` is the lowest number of live replicas of any partition. */
   readonly withFewerCopies: number
   readonly fewestCopies: number
-  /** Who gets copies at present. */
+  /** The members that are receiving replicas of under-replicated partitions. */
   readonly copyingTo: readonly MemberNumber[]
-  /** Whichever so many nodes end now, the others go on with all partitions. */
+  /** Number of arbitrary nodes that may fail now without making any partition unavailable. */
   readonly spareNodes: number
-  /** The same for whole machines, and for whole zones. */
+  /**
+   * Number of entire machines (or, in `spareZones`, zones) that may fail now without making any partition unavailable.
+   */
   readonly spareMachines: number
   readonly spareZones: number
-  /** With exactly two nodes: which one votes, and which one only keeps a copy. */
+  /** In a two-node cluster: which node votes, and which node only keeps a non-voting replica. */
   readonly pair?: NodePair
   /** See `Topology.etcd`. */
   readonly etcd?: string
-  /** Why this node cannot use it now. */
+  /** Why this node currently cannot use etcd. */
   readonly etcdProblem?: string
 }
 
 /**
- * `leads`: whether this member itself takes the commands of a partition that it is to lead. `isCopied`: whether a learner
- * has all records of a partition.
+ * Summarizes the cluster from this member's topology and failure detector. `leads` returns whether this member already
+ * serves a partition of which it is the appointed leader. `isCopied` returns whether a learner has all records of a
+ * partition.
  */
 export function clusterOverview(
   topology: Topology,
@@ -81,7 +87,7 @@ export function clusterOverview(
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     if (!hasLeader(topology.rows[partition]!, self, liveness, () => leads(partition))) withoutLeader++
-    // Multi-master records move by themselves, and may arrive later than the strong ones.
+    // Multi-master records move separately, and may reach a new replica later than the strong records.
     const claimed = topology.claim[partition]!
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
     const complete = isBehind ? claimed : holders
@@ -126,14 +132,14 @@ export function clusterOverview(
   }
 }
 
-/** The failures after which every quorum still has enough members that are alive and fit. */
+/** Returns how many nodes, machines or zones may fail while every quorum keeps enough live, fit members. */
 function quorumTolerance(topology: Topology, buckets: readonly Bucket[], liveness: LivenessView): Tolerance {
   const { members, rows, claim, moves, voters, etcd } = topology
   const fit = members.filter(({ number }) => isAlive(liveness, number) && isFit(liveness.fitness, number))
   const seen = new Set<string>()
   let tolerance: Tolerance = { nodes: fit.length, machines: fit.length, zones: fit.length }
   const need = (numbers: readonly MemberNumber[], needed: number): void => {
-    // Many partitions have the same owners.
+    // Many partitions have the same replicas, so evaluate each distinct quorum only once.
     const quorum = `${needed} of ${numbers}`
     if (seen.has(quorum)) return
     seen.add(quorum)
@@ -142,12 +148,12 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
   }
   // A majority of the voters appoints new leaders.
   if (etcd === undefined) need(voters, majorityOf(voters))
-  // A change of owners that is not settled may be undone, so the earlier rows count too.
+  // A replica change that is not yet settled may be rolled back, so the earlier configurations need their quorums too.
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
-  // While the replication factor is lowered, the surplus owners may be gone at any moment.
+  // While the replication factor is being lowered, the surplus replicas may be removed at any moment.
   for (const [partition, wanted] of desiredReplicas(topology).entries())
     if (wanted.length < (rows[partition]?.at(-1)?.owners.length ?? 0)) need(wanted, majorityOf(wanted))
-  // During a move, writes need a quorum of the old and of the new owners.
+  // During a move, a multi-master write needs a quorum of both the old and the new replicas.
   for (const owners of buckets.length === 0 ? [] : [...claim, ...moves.map(({ to }) => to)])
     for (const { n, r, w } of buckets) need(owners.slice(0, n), Math.max(r, w))
   return tolerance
@@ -160,7 +166,10 @@ function unfitReasonsOf(liveness: LivenessView, member: MemberNumber): Pick<Memb
   return unfitReasons?.length ? { unfitReasons } : {}
 }
 
-/** A status is up to a second old. That of a member which has returned in time no longer counts. */
+/**
+ * Adds the member's re-replication status to its overview. A status can be up to a second old, so it is ignored for a
+ * member that is healthy again and was not marked out.
+ */
 export function withRecopy(member: MemberOverview, statuses: readonly RecopyStatus[]): MemberOverview {
   const status = statuses.find((each) => each.member === member.number)
   if (status === undefined || (member.deadForMs === undefined && !member.unfitReasons && member.state !== 'out'))
@@ -169,7 +178,9 @@ export function withRecopy(member: MemberOverview, statuses: readonly RecopyStat
   return { ...member, recopy }
 }
 
-/** A planned change of leaders is too short to count. */
+/**
+ * Whether the partition counts as having a serving leader. The short pause of a planned leadership transfer is ignored.
+ */
 function hasLeader(
   configs: PartitionConfigs,
   self: MemberNumber,

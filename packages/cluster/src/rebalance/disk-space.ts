@@ -4,11 +4,11 @@ import type { MemberNumber } from '../port/identity.js'
 import { holdersOf, holdsAllRecords, type Topology } from '../port/topology.js'
 import type { DiskUse } from './recopy-format.js'
 
-/** By member: how many partitions it has. */
+/** Returns the number of partitions that each member holds. */
 export const partitionCountsOf = (topology: Topology): Map<MemberNumber, number> =>
   loadsOf(topology.target.map((_, partition) => holdersOf(topology, partition)))
 
-/** By member: how many partitions it has yet to get. */
+/** Returns the number of partitions that each member has yet to receive. */
 export const gainsOf = (topology: Topology): Map<MemberNumber, number> =>
   loadsOf(
     topology.target.map((wanted, partition) =>
@@ -16,7 +16,10 @@ export const gainsOf = (topology: Topology): Map<MemberNumber, number> =>
     ),
   )
 
-/** Of the members that have reported, those whose disks would be too full after `gains`. Each partition has the average size. */
+/**
+ * Returns the members whose disks would be fuller than the fraction `shareMax` after receiving the partitions in
+ * `gains`. Assumes that all partitions have the average size, and skips members that have sent no report.
+ */
 export function membersWithoutSpace(
   topology: Topology,
   reports: ReadonlyMap<MemberNumber, { readonly disk: DiskUse }>,
@@ -37,7 +40,7 @@ export function membersWithoutSpace(
   const added = new Map<string, number>()
   for (const { number, state, dataBytes, diskName } of nodes) {
     if (!gains.has(number)) continue
-    // What a returned member still has on its disk is kept in place of a copy, or removed.
+    // Subtract a returning member's old data, which is either reused instead of being copied, or deleted.
     const more = (gains.get(number)! * bytes) / Math.max(1, partitions) - (state === 'out' ? dataBytes : 0)
     added.set(diskName, (added.get(diskName) ?? 0) + more)
   }

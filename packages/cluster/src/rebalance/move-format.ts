@@ -4,11 +4,14 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* docs/cluster/multi-master-formats.md#move-format */
+/* Wire format of the progress reports for multi-master moves. See docs/cluster/multi-master-formats.md. */
 
 export const moveType = { ready: messageTypeBase.rebalance } as const
 
-/** Sent to the driver: the sender is ready for the next step of these moves. */
+/**
+ * Reports to the move driver (the member that proposes the steps) that the sender is ready for the next step of these
+ * moves.
+ */
 export interface ReadyMessage {
   readonly from: MemberNumber
   readonly to: MemberNumber

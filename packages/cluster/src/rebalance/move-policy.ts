@@ -6,27 +6,27 @@ import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
 import { isPlaced } from '../port/topology.js'
 
-/** What the driver knows in addition to the topology. */
+/** The move driver's local knowledge, in addition to the topology. */
 export interface MoveView {
-  /** Whether the node with this member number is considered alive. */
   readonly isAlive: (member: MemberNumber) => boolean
   /** The members that are ready for the next step of this partition's move. */
   readonly ready: (partition: number) => ReadonlySet<MemberNumber>
 }
 
 /**
- * Chooses the next step of the moves. A step applies to all partitions that are ready for it, so that they share one
- * epoch. Returns `undefined` if there is nothing to do, or nothing is ready.
+ * Chooses the next step of the multi-master moves. A step applies to all partitions that are ready for it, so that they
+ * share one epoch. Returns `undefined` if there is nothing to do, or nothing is ready.
  *
- * - abort: the target of the partition has changed.
- * - finish, which removes the old owners: all owners, old and new, have the topology in which reads go to the new
- *   owners. Otherwise old owners could still answer a read alone, without the writes that only new owners have.
- * - advance, which directs reads to the new owners: each of them has fetched everything from the old owners.
- * - start: fewer moves than allowed are under way. At most `movesMax / stretch` of them may have only living owners: see `PlannedPace`.
- *   Partitions with the fewest living owners go first.
+ * - `abort`: the partition's target has changed.
+ * - `finish` removes the old replicas, once all old and new replicas have the topology in which reads go to the new
+ *   ones. Otherwise old replicas could still serve a read by themselves, and miss writes that only the new replicas
+ *   have.
+ * - `advance` directs reads to the new replicas, once each has fetched all records from the old replicas.
+ * - `start`: fewer than `movesMax` moves are in flight. Moves whose replicas are all alive are further limited to
+ *   `movesMax / intervalFactor` (see `PlannedPace`). Partitions with the fewest live replicas start first.
  *
- * Every owner must be ready, except an old one that is leaving and considered dead. Writes that only such an owner had
- * are lost with it. For an owner that is out, see `awaitsOutReplica`.
+ * Every replica must be ready, except an old replica that is leaving and considered dead. Writes that only such a
+ * replica had are lost. For a replica that is marked out, see `awaitsOutReplica`.
  */
 export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
@@ -38,7 +38,7 @@ export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor 
   if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
   const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
   const pacedFreeSlots = Math.ceil(settings.movesMax / intervalFactor) - running.length
-  // The change of a bucket ends when no move is left.
+  // Start no moves while a bucket is being altered, because the alteration completes only when no move is left.
   const freeSlots = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const liveCounts = topology.claim.map((replicas) => replicas.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
@@ -65,32 +65,35 @@ function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, 
   return topology.claim[partition]!.every((member) => readyMembers.has(member) || lost.has(member))
 }
 
-/** Whether moves are under way or wanted. */
+/** Whether any multi-master move is in flight or has yet to start. */
 export const hasMoves = (topology: Topology) => topology.moves.length > 0 || movesWanted(topology).length > 0
 
-/** The members that moves do not wait for: they give their partitions away, and are considered dead. */
+/**
+ * Returns the members that moves do not wait for: those that are giving up their partitions and are considered dead.
+ */
 export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive']): Set<MemberNumber> {
   return new Set(members.filter((member) => !isPlaced(member) && !isAlive(member.number)).map(({ number }) => number))
 }
 
 /**
- * Whether a move must wait for a dead owner that is out. Nobody has confirmed that it is lost: it may only be cut off. So the
- * missing owners must not be a quorum of any bucket. Otherwise they could have the only copy of a write, or go on answering reads.
+ * Whether a move must wait for a dead replica that was automatically marked out. No operator has confirmed its loss, so
+ * it may only be cut off. The move therefore waits if the unreachable replicas form a quorum of any bucket: they could
+ * hold the only copy of a write, or keep serving reads.
  */
 export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
   return topology.buckets.some((bucket) => {
     const { n, r, w, change } = bucket
     const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
-    // They may not have heard that the bucket is being altered.
+    // The unreachable replicas may not know that the bucket is being altered, and may still use the old quorums.
     const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
     return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)
   })
 }
 
 /**
- * The member that proposes the steps: the first that is considered alive, one that is up if possible. Two drivers at the
- * same time do no harm.
+ * Returns the move driver, the member that proposes the steps of moves: the first live member, preferably in state
+ * `up`. Two simultaneous drivers are harmless.
  */
 export function driverOf({ members }: Topology, isAlive: MoveView['isAlive']): MemberNumber | undefined {
   const living = members.filter(({ number, state }) => state !== 'removed' && isAlive(number))

@@ -4,15 +4,15 @@ import type { Topology } from '../port/topology.js'
 import { hasMoves } from './move-policy.js'
 import { hasReplicas } from './partition-config-policy.js'
 
-/** What one leader tells of the copies that it makes. */
+/** One leader's report of its progress in copying partitions to learners. */
 export interface Copying {
-  /** By learner: how many partitions it has got, counting parts of partitions too. */
+  /** Number of partitions copied to each learner. A partly copied partition counts as a fraction. */
   readonly copied: Record<MemberNumber, number>
-  /** Of all snapshots since the start of the process. */
+  /** Total snapshot bytes sent since the process started. */
   readonly sentBytes: number
 }
 
-/** How many partitions have yet to be copied, by the member that lacks them. */
+/** Returns, for each member, the number of strong partitions that have yet to be copied to it. */
 export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying[]): Map<MemberNumber, number> {
   const missing = new Map<MemberNumber, number>()
   for (let partition = 0; partition < rows.length; partition++)
@@ -26,7 +26,7 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
   return missing
 }
 
-/** Whether every partition has the owners that it should have, and needs no earlier ones any more. */
+/** Whether rebalancing is complete: every partition has its desired replicas, and needs no former replica any more. */
 export function hasWantedOwners(topology: Topology): boolean {
   const wanted = desiredReplicas(topology)
   return (

@@ -28,21 +28,24 @@ interface WorldOptions {
   readonly hosts?: number
 }
 
-/** Members that follow the policy. Nodes take over, learn and restart as `StrongNode` does, but in no time. */
+/**
+ * A model cluster whose members follow the policy. Nodes take over, catch up and restart as `StrongNode` does, but
+ * without exchanging messages.
+ */
 class World {
   topology: Topology
   changes = 0
-  /** In any row of any topology after a change. */
+  /** The smallest number of replicas that any partition has had after any topology change. */
   fewestReplicas = Number.POSITIVE_INFINITY
   readonly deadSince = new Map<number, number>()
   /** Members whose disks are full. */
   readonly refusing = new Set<number>()
-  /** Who has all records of which partition: `member/partition`. */
+  /** The replicas that have all records of their partition, as `member/partition`. */
   readonly #complete = new Set<string>()
-  /** Terms that a leader has begun before a restart: `partition/term`. */
+  /** The terms that a leader began before it restarted, as `partition/term`. */
   readonly #ended = new Set<string>()
   readonly #random: SeededRandom
-  /** The last topologies. A member may not know the newest one yet. */
+  /** The most recent topologies. A member may act on any of them, because it may not know the newest yet. */
   #known: Topology[]
   #nowMs = 0
 
@@ -78,7 +81,7 @@ class World {
     this.#check(before)
   }
 
-  /** Terms only rise, and each new row has at most one owner more or less. */
+  /** Checks that terms rise by one, and that each new configuration differs by at most one replica. */
   #check(before: Topology): void {
     for (const [partition, { term, owners }] of this.last.entries()) {
       this.fewestReplicas = Math.min(this.fewestReplicas, owners.length)
@@ -93,7 +96,7 @@ class World {
     this.deadSince.set(member, this.#nowMs)
   }
 
-  /** The node runs again, perhaps before anybody has noticed that it had ended. */
+  /** Restarts the node, possibly before the others have noticed its crash. */
   start(member: number): void {
     this.deadSince.delete(member)
     for (const [partition, { term, leader, owners }] of this.last.entries()) {
@@ -133,7 +136,10 @@ class World {
     }
   }
 
-  /** Each member looks once, in any order. Returns whether anything has happened. */
+  /**
+   * Lets each member evaluate the policy once, and applies the proposals in random order. Returns whether anything
+   * happened.
+   */
   step(): boolean {
     this.#nowMs += stepMs
     const isLearning = !this.#learn()
@@ -149,7 +155,10 @@ class World {
     return isLearning || !isQuiet
   }
 
-  /** Followers of a leader get all records, and others drop them. Returns whether all of them are done. */
+  /**
+   * Lets followers and learners catch up at random, and other members drop their records. Returns whether all have
+   * caught up.
+   */
   #learn(): boolean {
     const { members } = this.topology
     const alive = members.map(({ number }) => number).filter(this.isAlive)
@@ -209,7 +218,7 @@ const worlds: fc.Arbitrary<WorldOptions> = fc.record({
   partitions: fc.constantFrom(4, 16, 32),
 })
 
-/** By how much the numbers of partitions differ that living members lead. */
+/** Returns the difference between the most and the fewest partitions that a live member leads. */
 function unevenness(world: World): number {
   const counts = countLeaders(world.last.map(({ leader }) => leader))
   const led = world.topology.members
@@ -452,7 +461,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
   expect(steps(true, 3, 5)).toBe(5)
-  // Hand-overs that are under way count too.
+  // Leadership transfers in flight count against the limit too.
   rows[0]!.push({ term: 2, leader: 2, owners: [1, 2, 3], settled: false })
   expect(steps(true, 3, 5)).toBe(4)
 })

@@ -13,45 +13,58 @@ import {
 import { isDeparting, type Topology } from '../port/topology.js'
 import { nextReplicaStep } from './replica-step-policy.js'
 
-/** After each further so many milliseconds, one more member proposes a successor for a dead leader. */
+/**
+ * Delay between successive members proposing a failover for a dead leader, so that they do not all propose together.
+ */
 const proposerStaggerMs = 500
 
 export interface LivenessView {
-  /** For how long the member has been considered dead. `undefined`: it is alive. */
+  /** Returns how long the member has been considered dead, in milliseconds, or `undefined` if it is alive. */
   readonly deadForMs: (member: MemberNumber) => number | undefined
-  /** Absent: all members are fit. */
+  /** The members' health states. If absent, all members count as fit. */
   readonly fitness?: Fitness | undefined
 }
 
-/** What a member knows in addition to the topology. Most is about partitions that it leads, or is to lead. */
+/**
+ * A member's local knowledge, in addition to the topology. Most of it concerns partitions of which the member is the
+ * appointed leader.
+ */
 export interface ConfigPolicyView extends LivenessView {
   readonly self: MemberNumber
-  /** By partition: who led before the present leader, if this member has seen the change. */
+  /** The previous leader of each partition, if this member has seen the leader change. */
   readonly formerLeaders?: readonly MemberNumber[]
-  /** This member has finished leader recovery in this term. */
+  /** Whether this member has finished leader recovery in the given term. */
   readonly isSettled: (partition: number, term: number) => boolean
-  /** This member cannot lead in this term, because it lacks records that the returned owner has. */
+  /**
+   * Returns the replica that must lead instead, if this member cannot lead in the given term because it is missing
+   * records that the replica has.
+   */
   readonly betterLeader: (partition: number, term: number) => MemberNumber | undefined
-  /** The member has damaged records in the partition, and could not serve it yet. Not known of all members. */
+  /** Whether the member has damaged records in the partition, and cannot serve it yet. Not known for every member. */
   readonly isRepairing?: (partition: number, member: MemberNumber) => boolean
-  /** It has promised this term before a restart, and so cannot lead in it any more. */
+  /**
+   * Whether this member promised the given term before it restarted, and therefore cannot lead in that term (rule 9).
+   */
   readonly hasRestarted: (partition: number, term: number) => boolean
-  /** The other member has all entries, or nearly all. */
+  /** Whether the given member has all or nearly all entries of the partition. */
   readonly isCaughtUp: (partition: number, member: MemberNumber) => boolean
-  /** The disk of the member refuses writes, or it is about to stop. Not known of all members. */
+  /** Whether the member's disk rejects writes, or the member is about to shut down. Not known for every member. */
   readonly refuses: (member: MemberNumber) => boolean
 }
 
 /**
- * The next changes of leaders and owners that this member wishes.
+ * Returns the configuration changes of strong partitions that this member should propose next (docs/cluster/strong.md).
  *
- * - A partition whose leader is dead gets another one. All members would choose the same, but they propose it one after
- *   the other. A leader that is about to stop, or whose disk refuses writes, proposes another one itself: of partitions that
- *   still work, only so many that at most `leaderTransfersMax` are not settled.
- * - An unfit leader proposes a fit owner, if one can take over.
- * - All else is proposed by the leader of the partition: that its recovery is done, that another owner must lead, one
- *   owner more or less on the way to the `target`, and a successor if others lead fewer partitions. Of these last
- *   two kinds there are at most `plannedMax`, of which `plannedTransfersMax` name another leader.
+ * - Failover: a partition whose leader is dead gets a new leader. All members would choose the same successor, and they
+ *   propose it at staggered times.
+ * - A leader that is shutting down, or whose disk rejects writes, proposes its own successor. Among partitions that are
+ *   still available, at most `leaderTransfersMax` such transfers are unsettled at a time.
+ * - An unfit leader proposes a fit replica, if one can take over.
+ * - The partition's leader proposes all other changes: settling a configuration after leader recovery, yielding to a
+ *   replica that must lead, and the planned changes.
+ *
+ * Planned changes add or remove one replica on the way to the `target`, or balance leadership. There are at most
+ * `plannedMax` of them, of which at most `plannedTransfersMax` change the leader.
  */
 export function nextConfigSteps(
   topology: Topology,
@@ -76,8 +89,8 @@ export function nextConfigSteps(
 }
 
 /**
- * Whether a step changes a partition that works, or ends such a change. No client waits for it, so it may share a topology
- * with later steps.
+ * Whether a step can be delayed and batched with later steps into one topology change. That holds if the step
+ * reconfigures an available partition, or settles such a change, because no client waits for it.
  */
 export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
@@ -88,13 +101,16 @@ export function canWait({ rows }: Topology, view: ConfigPolicyView, step: Config
   return settled && !isUnable && isFit(view.fitness, leader) && isAvailable(view, known.at(-1)!)
 }
 
-/** What follows from a topology alone. It is computed once, because `nextConfigSteps` runs twenty times a second after a change. */
+/**
+ * Data derived from the topology alone. It is cached per topology, because `nextConfigSteps` runs twenty times a second
+ * after a change.
+ */
 interface PartitionLayout {
   readonly topology: Topology
-  /** By partition: its last row, and who should own it. */
+  /** The latest configuration of each partition. `wanted` has each partition's desired replicas. */
   readonly lastConfigs: readonly PartitionConfig[]
   readonly wanted: Topology['target']
-  /** By member that a last row names: the partitions that it leads. */
+  /** The partitions that each member leads. Every member of a latest configuration has an entry, which may be empty. */
   readonly ledPartitions: ReadonlyMap<MemberNumber, readonly number[]>
   readonly hasFewerReplicas: boolean
 }
@@ -122,7 +138,7 @@ function layoutOf(topology: Topology): PartitionLayout {
 const countsOf = ({ ledPartitions }: PartitionLayout) =>
   new Map([...ledPartitions].map(([member, { length }]) => [member, length]))
 
-/** Whether partitions have fewer owners than they should, or a dead one that is being replaced. */
+/** Whether any partition has fewer replicas than its target, or has a dead replica that is being replaced. */
 export function hasMissingReplicas(topology: Topology, liveness: LivenessView): boolean {
   const { hasFewerReplicas, ledPartitions } = layoutOf(topology)
   return (
@@ -137,8 +153,8 @@ export const ledBy = (topology: Topology, member: MemberNumber): readonly number
   layoutOf(topology).ledPartitions.get(member) ?? []
 
 /**
- * The members that get the entries of a partition without being owners. Those of all partitions learn at the same time, so
- * that one pass over a leader's store serves them all.
+ * Returns a partition's learners: the live target members that receive its entries but do not vote yet. The learners of
+ * all partitions catch up concurrently, so that one scan of a leader's store serves them all.
  */
 export function learnersOf({ rows, target }: Topology, partition: number, liveness: LivenessView): MemberNumber[] {
   const { owners } = rows[partition]!.at(-1)!
@@ -146,8 +162,8 @@ export function learnersOf({ rows, target }: Topology, partition: number, livene
 }
 
 /**
- * Those of its partitions whose learners a leader puts off while it makes new copies: the ones with the fewest copies go
- * first, and have the leader's pass to themselves.
+ * Returns the partitions whose learners this leader postpones during re-replication. The partitions with the fewest
+ * live replicas go first, and do not share the leader's store scan with the others.
  */
 export function postponedBy(
   topology: Topology,
@@ -164,7 +180,10 @@ export function postponedBy(
   return new Set(learning.filter((partition) => liveCountOf(partition) > fewest))
 }
 
-/** Whether a member that wants to lead nothing still has partitions for which a successor can take over. */
+/**
+ * Whether this member, which wants to give up all leaderships, still leads a partition that another replica can take
+ * over.
+ */
 export function isTransferringLeadership({ rows, voters }: Topology, view: ConfigPolicyView): boolean {
   if (!hasMajority(view, voters)) return false
   return rows.some((each) => {
@@ -179,11 +198,11 @@ export const isAlive = ({ deadForMs }: LivenessView, member: MemberNumber) => de
 const hasMajority = (liveness: LivenessView, replicas: readonly MemberNumber[]) =>
   replicas.reduce((living, replica) => living + Number(isAlive(liveness, replica)), 0) >= majorityOf(replicas)
 
-/** The leader is alive, and so is a majority of the owners. */
+/** Whether the leader and a majority of the replicas are alive. */
 export const isAvailable = (liveness: LivenessView, { leader, owners }: PartitionConfig) =>
   isAlive(liveness, leader) && hasMajority(liveness, owners)
 
-// Partitions that cannot work
+// Failover
 
 function failoverSteps(
   layout: PartitionLayout,
@@ -232,13 +251,19 @@ function failoverSteps(
 const canStore = (liveness: LivenessView, member: MemberNumber) =>
   isAlive(liveness, member) && !liveness.fitness?.isStalled(member)
 
-/** The fit ones of these members. Without any, those whose disks work, or else all: an unfit leader is better than none. */
+/**
+ * Returns the fit members. If there are none, returns those whose disks work, or else all members: an unfit leader is
+ * better than no leader.
+ */
 function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): readonly MemberNumber[] {
   const tiers = [members.filter((each) => isFit(view.fitness, each)), members.filter((each) => canStore(view, each))]
   return tiers.find(({ length }) => length > 0) ?? members
 }
 
-/** For a leader that was back before the others missed it: the members that are warm while it is not. Without any, all. */
+/**
+ * Narrows the successors of a leader that restarted before any failover. If the leader is still warming up, returns the
+ * members that are warm. Otherwise, or if no member is warm, returns all members.
+ */
 function warmerThanSelf(
   { self, fitness }: ConfigPolicyView,
   members: readonly MemberNumber[],
@@ -247,7 +272,10 @@ function warmerThanSelf(
   return warm.length > 0 ? warm : members
 }
 
-/** The hand-overs of an unfit leader. It keeps a partition unless a healthier owner can get the promises of a majority. */
+/**
+ * Returns the leadership transfers of an unfit leader. The leader keeps a partition unless a healthier replica can get
+ * promises from a majority.
+ */
 function unfitLeaderSteps(
   layout: PartitionLayout,
   view: ConfigPolicyView,
@@ -263,7 +291,7 @@ function unfitLeaderSteps(
   const handled = new Set(failovers.map(({ partition }) => partition))
   return (ledPartitions.get(self) ?? []).flatMap((partition) => {
     const { term, owners } = lastConfigs[partition]!
-    // A stalled leader may never finish recovery, and then cannot know who is level.
+    // A stalled leader may never finish leader recovery, and then cannot know which replicas are caught up.
     const isReady = (replica: MemberNumber) =>
       view.isCaughtUp(partition, replica) ||
       (fitness.isStalled(self) && !lastConfigs[partition]!.settled && !view.refuses(replica))
@@ -278,8 +306,9 @@ function unfitLeaderSteps(
 }
 
 /**
- * Owners of whom a majority is alive, `needed` included: the present ones, those of an earlier row that is not replaced
- * for good yet, or the present ones without a dead one. The last helps if exactly half of them are alive.
+ * Returns a valid next replica set that has a live majority and includes `needed`, or `undefined` if there is none. It
+ * tries, in order: the current replicas, the replicas of an earlier configuration that is still active, and the current
+ * replicas minus one dead replica. The last option helps if exactly half of the replicas are alive.
  */
 function viableReplicas(
   configs: PartitionConfigs,
@@ -321,7 +350,8 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
     if (change === undefined || !isAvailable(view, config)) continue
     const { add, remove } = change
     const { term, leader, owners } = config
-    // Otherwise a partition that is to have fewer owners could be left with a single copy until the learners have theirs.
+    // Remove no live replica until the learners have caught up. Otherwise, lowering the replication factor could
+    // temporarily leave the partition with a single replica.
     if (
       remove !== undefined &&
       isAlive(view, remove) &&
@@ -330,7 +360,8 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
       continue
     if (remove !== undefined && remove !== self && isNeeded(partition, owners, remove, view)) continue
     if (add !== undefined) {
-      // The new owner comes before a dead one goes: of two owners, a survivor would go on alone with the only copy of new writes.
+      // Add the new replica before removing a dead one. With only two replicas, a survivor would continue alone and
+      // hold the only copy of new writes.
       if (isCaughtUp(partition, add)) steps.push({ partition, term, leader, owners: [...owners, add] })
     } else if (remove !== self) steps.push({ partition, term, leader, owners: without(owners, remove!) })
     else {
@@ -344,7 +375,10 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
   return steps
 }
 
-/** Whether the owner is level, and too few of the others are: without it, writes would wait until they have caught up. */
+/**
+ * Whether removing `replica` would block writes: it is caught up, and too few of the other replicas are to form a
+ * majority.
+ */
 function isNeeded(
   partition: number,
   replicas: readonly MemberNumber[],
@@ -365,19 +399,28 @@ export function hasReplicas({ owners }: PartitionConfig, wanted: readonly Member
 const without = (replicas: readonly MemberNumber[], removed: MemberNumber) =>
   replicas.filter((replica) => replica !== removed)
 
-// Balance
+// Leader balancing
 
-/** Balance alone moves no partition to an unfit member, nor from a warm leader to a warming member. */
+/**
+ * Whether balancing may transfer leadership to `to`. It never transfers to an unfit member, or from a warm leader to a
+ * member that is warming up.
+ */
 const mayBalanceTo = ({ fitness }: ConfigPolicyView, leader: MemberNumber, to: MemberNumber): boolean =>
   isFit(fitness, to) && (fitness?.isWarming(to) !== true || fitness.isWarming(leader) === true)
 
-/** By target, which outlasts many topologies. The circle may change without it. */
+/**
+ * Cache of preferred leaders, keyed by the target, which many topologies share. An entry also stores the copyset ring,
+ * which can change independently.
+ */
 const preferences = new WeakMap<Topology['target'], { circle: string; leaders: readonly MemberNumber[] }>()
 
 /**
- * Partitions go to their preferred leaders, unless one of those leads nothing: it is dead, unfit, warming or new. Then `balanceByCount`
- * spreads the leaderships. The topology alone decides which rule applies, so members that disagree about who is alive
- * do not hand a partition back and forth.
+ * Returns the leadership transfers that balance the load. Partitions go to their preferred leaders, unless some
+ * preferred leader leads nothing because it is dead, unfit, warming up or new. In that case `balanceByCount` evens out
+ * the leaderships.
+ *
+ * The topology alone decides which rule applies, so members that disagree about liveness do not transfer a partition
+ * back and forth.
  */
 function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigStep[] {
   const { topology, lastConfigs, wanted, ledPartitions } = layout
@@ -388,7 +431,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
   const preferred = preferences.get(target)!.leaders
   const leads = (member: MemberNumber): boolean => Boolean(ledPartitions.get(member)?.length)
   if (!preferred.every(leads)) {
-    // A member that leads nothing may be unable to for long, so the others do not count on it to relieve its neighbours.
+    // Members that lead nothing get partitions first. They may be unable to lead for a long time, so if this leader has
+    // none for them, it balances among the other members only.
     const first = balanceByCount(layout, view, preferred).filter(({ leader }) => !leads(leader))
     return first.length > 0 ? first : balanceByCount(layout, view, preferred, leads)
   }
@@ -399,7 +443,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
       return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
-  // A preferred leader that gave away its last partition would bring the other rule back. A warming one should.
+  // A preferred leader keeps its last partition, or else balancing would fall back to `balanceByCount`. For a leader
+  // that is warming up, that fallback is intended.
   const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
   return own
     .filter(isDue)
@@ -408,8 +453,9 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
 }
 
 /**
- * Waits until all leaders have finished recovery, so that it is known how many each one leads. All
- * members plan the same changes, and each proposes those of the partitions that it leads.
+ * Balances by the number of partitions that each member leads. It waits until all leaders have finished leader
+ * recovery, so that the counts are stable. All members plan the same transfers, and each proposes those of the
+ * partitions that it leads.
  */
 function balanceByCount(
   { lastConfigs, wanted, ledPartitions }: PartitionLayout,
@@ -428,7 +474,7 @@ function balanceByCount(
   if (lastConfigs.some((config) => !config.settled && hasMajority(view, config.owners))) return []
   const candidates = lastConfigs.map((config, partition) => {
     const living = wanted[partition]!.filter((member) => isAlive(view, member))
-    // Another leader would have to begin the snapshots for learners again.
+    // Skip partitions with learners, because a new leader would have to restart their snapshots.
     const hasLearners = living.some((member) => !config.owners.includes(member))
     return isAvailable(view, config) && !hasLearners
       ? config.owners.filter(

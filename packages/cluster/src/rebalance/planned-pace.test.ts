@@ -4,16 +4,16 @@ import { type PaceConfig, PlannedPace, type Urgency } from './planned-pace.js'
 interface Machine extends Partial<PaceConfig> {
   readonly commandsPerSecond?: number
   readonly baselineMs?: number
-  /** The highest share that its processor can reach. */
+  /** The highest pace that the machine's CPU can sustain. */
   readonly capacity?: number
 }
 
-/** A node whose heartbeats have taken `baselineMs` for a while, without moves. */
+/** Returns a simulated node whose heartbeats have taken `baselineMs` for a while, without moves. */
 function pacedNode({ commandsPerSecond = 200, baselineMs = 1, capacity = 100, ...config }: Machine = {}) {
   const pace = new PlannedPace({ passBytesPerSecond: 1000, isPassUnlimited: true, moveLatencyMs: 5, ...config })
   let activity = { commands: 0, roundTrips: 0, roundTripsMs: 0, movedBytes: 0, epoch: 0 }
   let nowMs = 0
-  /** Returns the share afterwards. */
+  /** Simulates `seconds` of activity, and returns the resulting pace. */
   const pass = (seconds: number, roundTripMs: number | (() => number), move: Urgency | 'none' = 'planned') => {
     for (let i = 0; i < seconds; i++) {
       const { commands, roundTrips, roundTripsMs, movedBytes } = activity

@@ -5,7 +5,10 @@ import type { Topology } from '../port/topology.js'
 import { singleRecord } from '../testing/single-record.js'
 import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../testing/small-cluster.js'
 
-/** Four nodes. Members 1 to 3 own the only partition. Instead of the register, a variable holds the topology. */
+/**
+ * Returns a cluster of four nodes, in which members 1 to 3 replicate the only partition. A variable stands in for the
+ * consensus register.
+ */
 function cluster(options: SmallClusterOptions = {}) {
   const of = new SmallCluster({ nodes: 4, ...options, config: { hintBytesMax: 0, ...options.config } })
   const steps: string[] = []
@@ -83,7 +86,7 @@ test('a member that owned the partition, but not the bucket, gets its records', 
 test.each([1, 2, 3])('a new owner gets the copy that only the old owner %i has', (holder) => {
   const { of, run, moveTo } = cluster()
   of.stores[holder]!.put(0, storedKey(0, text('key')), singleRecord({ value: text('alone') }))
-  // No old owner stays, so none can pass the copy on.
+  // No old replica remains in the new set, so the new replica must fetch the record itself.
   moveTo([4])
   run(4000)
   expect([1, 2, 3, 4].map((member) => records(of, member))).toEqual([0, 0, 0, 1])
@@ -376,7 +379,7 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
   moveTo([2, 3, 4])
   run(3000)
   expect([steps, records(of, 4)]).toEqual([['start'], 1])
-  // This stands for the topology of the next step, which a whole node stores.
+  // An unsynced write stands in for the next step's topology, which a complete node would store.
   of.stores[2]!.slow = true
   of.stores[2]!.putMeta('topology', text('next'))
   of.stores[4]!.slow = false
@@ -389,7 +392,7 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
   expect(steps).toEqual(['start', 'advance', 'finish'])
 })
 
-/** Member 1 is cut off and marked out. The returned function brings it back. */
+/** Cuts member 1 off and marks it out. The returned function reconnects it. */
 function markFirstOut({ of, propose }: ReturnType<typeof cluster>, protocol = 7) {
   of.link = (from, to) => from !== 1 && to !== 1
   of.verdicts.set(1, 'dead')

@@ -11,13 +11,13 @@ import type { Move } from '../port/topology.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
 import { awaitsOutReplica, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
-/** How often members report what they are ready for, and the driver looks for the next step. */
+/** Interval at which members report their readiness, and the driver checks for the next step. */
 const checkEveryMs = 200
-/** Deadline of a proposal. Afterwards the step is proposed again. */
+/** Timeout of a topology proposal, after which the step is proposed again. */
 const proposalTimeoutMs = 5000
 /**
- * Longest pause between two proposals, during which others can use the register. Half of it is random, so that two
- * drivers do not collide again and again.
+ * Maximum pause between two proposals, which lets other members use the consensus register. Half of the pause is
+ * random, so that two drivers do not collide repeatedly.
  */
 const pauseMaxMs = 600
 
@@ -29,34 +29,38 @@ export type Propose = (
   now: Now,
 ) => void
 
-/** This node's part in the present step of a move. It is complete once this ticket is durable. */
+/**
+ * This node's progress in the current step of a move. The step is complete once `lsn` is durable. `lsn` is infinite
+ * while records are still being fetched.
+ */
 interface MoveProgress {
   readonly replicaEpoch: number
   lsn: number
 }
 
 /**
- * This node's part in moving partitions (docs/cluster/placement.md#moves). A new owner fetches all records from the old
- * owners. Every owner reports when it is ready for the next step. The driver proposes a step when all owners are ready
- * for it.
+ * Runs this node's side of multi-master partition moves (docs/cluster/placement.md). A new replica fetches all records
+ * from the old replicas. Every replica reports to one member, the driver, when it is ready for the next step. The
+ * driver proposes a step when all replicas are ready for it.
  *
- * Only the topology records the progress of a move. After any crash, the nodes find out again what is left to do.
+ * `MultiMasterNode` owns it. Only the topology records the progress of a move, so after any crash the nodes derive the
+ * remaining work from the topology.
  */
 export class Rebalance implements ColdReceiver {
   wakeAtMs = 0
-  /** If absent, this node does not propose steps. */
+  /** Submits a topology change. If `undefined`, this node proposes no steps. */
   propose: Propose | undefined
-  /** See `PlannedPace`. */
+  /** Returns `PlannedPace.intervalFactor`, which divides the number of concurrent moves. */
   intervalFactor = (): number => 1
-  /** Moves treat such a member as dead, because it would never be ready. */
+  /** Whether the member cannot store writes. Moves treat such a member as dead, because it would never become ready. */
   cannotStore = (_member: MemberNumber): boolean => false
   readonly #deps: MultiMasterDeps
   readonly #pulls: PullScheduler
   readonly #send: SendCold
   readonly #progress = new Map<number, MoveProgress>()
-  /** On the driver: the members that have reported to be ready, by partition. */
+  /** For each partition, the members that have reported being ready. Used by the driver. */
   readonly #readyReports = new Map<number, { replicaEpoch: number; members: Set<MemberNumber> }>()
-  /** Moves are under way or wanted. */
+  /** Whether any move is in flight or has yet to start. */
   #hasMoves: boolean
   #proposing = false
   #proposesAtMs = 0
@@ -104,14 +108,14 @@ export class Rebalance implements ColdReceiver {
     return this.#deps.routes.topology
   }
 
-  /** Does this node's part in the present step. Returns whether it is complete and durable. */
+  /** Performs this node's work for the current step of a move. Returns whether the work is complete and durable. */
   #doLocalStep(move: Move, replicaEpoch: number): boolean {
     const { self, store } = this.#deps
     const { partition, to, phase } = move
     const progress = this.#progress.get(partition)
     if (progress?.replicaEpoch === replicaEpoch) return progress.lsn <= store.durableTicket
     if (phase === 'readNew') {
-      // In this phase the node only needs to know the topology, durably. It is among the writes up to now.
+      // In this phase, the node only needs to have stored the topology durably. The current LSN covers that write.
       this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
@@ -122,7 +126,7 @@ export class Rebalance implements ColdReceiver {
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       if (this.#progress.get(partition) !== begun) return
-      // After an incomplete pass the next timer starts another one.
+      // If the pull is incomplete, forget it, so that the next timer starts another one.
       if (isComplete) begun.lsn = store.ticket
       else this.#progress.delete(partition)
     })
@@ -130,9 +134,9 @@ export class Rebalance implements ColdReceiver {
   }
 
   /**
-   * The old owners to fetch from. Normally all of them, because a write at level `one` may be on only one. Owners that
-   * are leaving and dead are left out if the others must have every write of a
-   * quorum. Returns `undefined` if too few are left.
+   * Returns the old replicas to fetch from. These are normally all of them, because a write at level `one` may exist on
+   * only one. Replicas that are leaving and dead are skipped if the others must have every quorum write. Returns
+   * `undefined` if too few replicas remain.
    */
   #sourcesOf({ partition, to }: Move): PullSource[] | undefined {
     const { routes, self } = this.#deps
@@ -145,10 +149,12 @@ export class Rebalance implements ColdReceiver {
       const old = routes.topology.claim[partition]!.slice(0, n)
       const sources = old.filter((member) => !lost.has(member))
       const missing = old.length - sources.length
-      // The only owner has come back with an empty disk. To wait would stop the moves of all buckets for ever.
+      // The sole replica has returned with an empty disk. Skip it, because waiting would block the moves of all buckets
+      // forever.
       if (old.length === 1 && this.#deps.peers.of(old[0]!) === undefined) continue
       if (sources.length === 0 && isDeleted(routes.topology, bucket)) continue
-      // Only writes that were acknowledged by a single owner may be lost with it.
+      // Wait if the lost replicas could form a write quorum. Only writes that a single replica acknowledged may be
+      // lost.
       if (sources.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue
       for (const member of sources)

@@ -4,27 +4,27 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* docs/cluster/peer-formats.md#recopy-format */
+/* Wire format of the re-replication reports that members exchange. See docs/cluster/peer-formats.md. */
 
 export const recopyType = { report: messageTypeBase.rebalance + 1 } as const
 
 export interface DiskUse {
-  /** Nodes of one machine with the same number share the disk. */
+  /** Device number of the file system. Nodes on one machine with the same number share a disk. */
   readonly device: number
-  /** 0: the file system does not tell. */
+  /** Size of the file system, or 0 if it reports none. */
   readonly totalBytes: number
   readonly usedBytes: number
-  /** The part of them that has this node's records. */
+  /** The part of `usedBytes` that this node's records occupy. */
   readonly dataBytes: number
 }
 
 /**
- * What a node says about a member:
+ * One node's observation about `member`. The meaning of `value` depends on `kind`:
  *
- * - `dead`: it should be marked out in `value` milliseconds.
- * - `back`: it should get its share again in `value` milliseconds.
- * - `copied`: this node has copied so many thousandths of a partition in its place, for nodes that are no owners yet.
- * - `damaged`: this node needs it to mend its multi-master records of partition `value`.
+ * - `dead`: the member should be marked out in `value` milliseconds.
+ * - `back`: the member has returned, and should get its partitions back in `value` milliseconds.
+ * - `copied`: the sender has copied `value` thousandths of a partition to the learners that replace the member.
+ * - `damaged`: the sender needs the member to repair its own multi-master records of partition `value`.
  */
 export interface MemberFinding {
   readonly member: MemberNumber
@@ -41,7 +41,7 @@ const kinds: readonly MemberFinding['kind'][] = ['dead', 'back', 'copied', 'dama
 
 export function encodeRecopyReport({ disk, findings }: RecopyReport): Uint8Array {
   return written((writer) => {
-    // Some network file systems claim exabytes.
+    // Clamp to a safe integer, because some network file systems report exabytes.
     const writeRoundedUp = (value: number) => writer.u53(Math.min(Math.ceil(value), Number.MAX_SAFE_INTEGER))
     for (const value of [disk.device, disk.totalBytes, disk.usedBytes, disk.dataBytes]) writeRoundedUp(value)
     writer.u16(findings.length)

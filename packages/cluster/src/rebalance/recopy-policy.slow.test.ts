@@ -18,7 +18,10 @@ const hex = (n: number) => n.toString(16).padStart(16, '0')
 const wallMs = 1_800_000_000_000
 const day = 86_400_000
 
-/** Each place is a machine, and perhaps a zone: `a/x`. */
+/**
+ * Creates a topology with one node for each space-separated location. A location is a machine and an optional zone, as
+ * in `a/x`.
+ */
 function clusterOf(locations: string, partitions = 64): Topology {
   const nodes = locations
     .split(' ')
@@ -35,16 +38,16 @@ function changed(topology: Topology, change: TopologyChange | undefined, apply =
   return outcome.status === 'changed' ? outcome.topology : topology
 }
 
-/** The first `count` strong partitions have the owners of the target. */
+/** Returns the topology after the first `count` strong partitions have reached their target replicas. */
 const copied = (topology: Topology, count = topology.partitions): Topology => ({
   ...topology,
   rows: initialConfigs(topology.target).map((configs, i) => (i < count ? configs : topology.rows[i]!)),
 })
 
 interface ReportOverrides {
-  /** What a node says of another. `undefined`: nothing. */
+  /** The wait time that `reporter` reports for `member`, or `undefined` for no finding. */
   wait?: (reporter: number, member: number) => number | undefined
-  /** Of a disk of 10,000 bytes, on which a partition takes 10. */
+  /** The used bytes of the member's 10,000-byte disk, on which a partition takes 10 bytes. */
   used?: (member: number) => number
 }
 
@@ -207,7 +210,7 @@ test('the new owner is added before the dead one goes, so that no single owner c
   const [no, yes] = [() => false, () => true]
   const deadForMs = (member: number) => (member === 5 ? 0 : undefined)
   const view = {
-    // A neighbour of the dead node.
+    // Member 4 is a neighbour of the dead node.
     self: 4,
     deadForMs,
     isSettled: yes,
@@ -222,7 +225,7 @@ test('the new owner is added before the dead one goes, so that no single owner c
 
 test('partitions with the fewest copies go first', () => {
   const joined = changed(five, { type: 'join', node: { id: hex(6), host: 'f', zone: '', address: '' }, life: hex(6) })
-  // Node 1 leads all that it owns, so that it has partitions with and without the dead node.
+  // Make node 1 lead all of its partitions, so that it leads some with and some without the dead node.
   const configs = joined.rows.map(([config]) => [config!.owners.includes(1) ? { ...config!, leader: 1 } : config!])
   const out = decided({ ...joined, rows: configs }, [5])
   const lacking = heldBy(out, 5)

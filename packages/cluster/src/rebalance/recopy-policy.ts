@@ -9,20 +9,23 @@ import { gainsOf, membersWithoutSpace, partitionCountsOf } from './disk-space.js
 import { awaitsOutReplica } from './move-policy.js'
 import type { MemberFinding, RecopyReport } from './recopy-format.js'
 
-/* When the partitions of a dead member get new copies: docs/cluster/placement.md#automatic-re-replication. */
+/*
+ * Decides when a dead member is marked out, which re-replicates its partitions, and when a returned member gets
+ * partitions again. All functions are pure. See docs/cluster/placement.md.
+ */
 
-/** What a member knows in addition to the topology. */
+/** A member's local knowledge, in addition to the topology. */
 export interface RecopyView {
   readonly self: MemberNumber
   readonly dead: readonly MemberNumber[]
-  /** The recent reports of living members, its own included. */
+  /** The recent reports of live members, including this member's own. */
   readonly reports: ReadonlyMap<MemberNumber, RecopyReport>
   readonly wallMs: number
-  /** See `NodeConfig.recopyDiskShareMax`. */
+  /** Maximum fraction of a disk that re-replication may fill. See `NodeConfig.recopyDiskShareMax`. */
   readonly diskShareMax: number
 }
 
-/** Why nothing is copied, or not all. The runbook for a dead machine explains each. */
+/** Why re-replication is on hold. docs/runbooks/dead-machine.md explains each reason. */
 export type HoldReason =
   | 'upgrade'
   | 'off'
@@ -37,16 +40,20 @@ export type HoldReason =
   | 'bucket'
   | 'damage'
 
-/** What happens about a member that is dead or out. */
+/** The re-replication state of a member that is dead or marked out. */
 export interface RecopyStatus {
   readonly member: MemberNumber
   readonly phase: 'waiting' | 'maintenance' | 'held' | 'copying' | 'copied' | 'returning'
-  /** Until it is marked out, or gets its share again. */
+  /** Milliseconds until the member is marked out, or until it gets its partitions back. */
   readonly inMs?: number
+  /** Why re-replication is on hold, in the phase `held`. */
   readonly brake?: HoldReason
-  /** With `disk`, `no-report`, `new-owner-dead` and `damage`: whose. */
+  /** The node that causes the hold, for the reasons `disk`, `no-report`, `new-owner-dead` and `damage`. */
   readonly brakeNode?: MemberNumber
-  /** Of a member that is out: the partitions that lack their new copy, and how far all copying is, from 0 to 1. */
+  /**
+   * For a member that is marked out, the number of partitions still to be re-replicated. `progress` is the fraction
+   * done, from 0 to 1.
+   */
   readonly partitionsLeft?: number
   readonly progress?: number
 }
@@ -55,19 +62,23 @@ type Hold = Pick<RecopyStatus, 'brakeNode'> & { readonly brake: HoldReason }
 
 export interface RecopyPlan {
   readonly statuses: readonly RecopyStatus[]
-  /** What is due now. */
+  /** The topology change to propose now, if any. */
   readonly change?: MarkOut | TakeBack
 }
 
 const probationMaxMs = 24 * 3600 * 1000
 
-/** How long a member that is out must be alive to get its share again. It doubles each time, so one that comes and goes stays out. */
+/**
+ * Returns how long a member that is marked out must stay alive to get its partitions back. The time grows exponentially
+ * with repeated outages, so a flapping member stays out.
+ */
 export function probationMs({ outages }: Member, afterMs: number): number {
   if (afterMs === Number.POSITIVE_INFINITY) return 0
   const times = outages?.times ?? 1
   return Math.min(times === 1 ? afterMs / 20 : afterMs * 2 ** (times - 1), probationMaxMs)
 }
 
+/** Returns the re-replication state of every member that is dead or marked out, and the topology change that is due. */
 export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   const isDead = ({ number }: Member) => view.dead.includes(number)
   const out = topology.members.filter(({ state }) => state === 'out')
@@ -92,15 +103,18 @@ export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   return due(returned).length > 0 ? { statuses, change: { type: 'takeBack', members: due(returned) } } : { statuses }
 }
 
-// Dead members that are not out
+// Dead members that are not yet marked out
 
 interface DeadMemberPlan {
   readonly statuses: RecopyStatus[]
-  /** See `MarkOut.full`. */
+  /** Members that get no new replicas because their disks are full. See `MarkOut.full`. */
   readonly full: readonly MemberNumber[]
 }
 
-/** Nodes without room are left out if the others can then take all copies. */
+/**
+ * Plans the re-replication of dead members. Nodes with too little disk space are excluded if the other nodes can then
+ * take all replicas.
+ */
 function planDead(
   topology: Topology,
   view: RecopyView,
@@ -121,8 +135,11 @@ function planDead(
 }
 
 /**
- * In the order in which they are due. Each is planned as if those before it were out, so that the disks have room for all.
- * `withoutSpace` get no copies. Nodes that turn out to lack room too are added, for the next attempt.
+ * Plans the dead members in the order in which they become due. Each is planned as if the earlier ones were already
+ * marked out, so that the disks have space for all of them.
+ *
+ * Members in `withoutSpace` get no replicas. Members found to have too little space are added to that set for the next
+ * attempt.
  */
 function planInOrder(
   topology: Topology,
@@ -144,7 +161,8 @@ function planInOrder(
       const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
       for (const each of full) withoutSpace.add(each)
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
-      // The first reports take a moment.
+      // A missing report counts as a hold only once the member is due, because the first reports take a moment to
+      // arrive.
       const silent = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
       if (silent !== undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: silent }
       planned = { ...planned, target }
@@ -161,13 +179,14 @@ function clusterHoldReason(
   if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = partitionCountsOf(topology)
-  // Multi-master moves that are held may wait for an operator. They must not keep the rest from healing.
+  // Ignore members that only have multi-master moves on hold. Those moves may wait for an operator, and must not block
+  // the re-replication of other members.
   for (const { member, phase } of out)
     if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
   const holders = topology.members.filter(({ number }) => loads.has(number))
   const machines = new Set(holders.map(hostOf))
   const living = new Set(holders.filter(({ number }) => !dead.includes(number)).map(hostOf))
-  // The share of its copies that a partition may lose: one of three, or two of five.
+  // Hold if the dead fraction of machines exceeds what a partition tolerates: one replica of three, or two of five.
   const [toleratedLosses, of] = topology.settings.replicas >= 5 ? [2, 5] : [1, 3]
   return of * (machines.size - living.size) > toleratedLosses * machines.size ? 'many-away' : undefined
 }
@@ -176,8 +195,9 @@ const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: M
   report?.findings.find((each) => each.member === member && each.kind === kind)?.value
 
 /**
- * The time after which a majority of the voters wants the change. So neither a wrong clock, nor a restart, nor the cable of one node
- * decides. Until they have reported, it is this node's own estimate, which never makes a change due.
+ * Returns the milliseconds until a majority of the voters wants the change, so that no single clock, restart or broken
+ * link decides. Until a majority has reported, returns this node's own estimate, which never makes a change due, or a
+ * hold reason.
  */
 function agreedWait(
   { voters }: Topology,
@@ -190,7 +210,7 @@ function agreedWait(
   return waits[majorityOf(voters) - 1] ?? (own === undefined ? 'off' : own || 'majority')
 }
 
-// Members that are out
+// Members that are marked out
 
 function planReturned(topology: Topology, view: RecopyView, members: readonly Member[]): RecopyStatus[] {
   if (members.length === 0) return []
@@ -204,7 +224,8 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
   return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
-    // Its own finding shows that it knows that it is out, and has not restarted meanwhile.
+    // Require the member's own `back` finding, which shows that it knows it is marked out and has not restarted
+    // meanwhile.
     const own = valueIn(view.reports.get(member), member, 'back')
     if (own === undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: member }
     if (full.includes(member)) return { member, phase: 'held', brake: 'disk', brakeNode: member }

@@ -18,12 +18,14 @@ import {
 import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus } from './recopy-policy.js'
 
 const checkEveryMs = 1000
-/** A report counts for so long. */
+/** Time after which a member's report expires. */
 const reportTtlMs = 3500
-/** After each further so many milliseconds, one more member proposes a change that is due. */
+/** Delay between successive members proposing a change that is due, so that they do not all propose together. */
 const proposerStaggerMs = 2000
 const proposalTimeoutMs = 3000
-/** A brake is logged when it has held for so long. While verdicts and reports spread, one may hold for a moment. */
+/**
+ * Minimum duration of a hold before it is logged. Brief holds are normal while liveness changes and reports propagate.
+ */
 const heldMs = 5000
 
 export interface RecopyDeps {
@@ -31,12 +33,12 @@ export interface RecopyDeps {
   readonly config: NodeConfig
   readonly topology: () => Topology
   readonly dead: () => readonly MemberNumber[]
-  /** Such a member counts as dead although it answers. */
+  /** Whether the member cannot store writes. Such a member counts as dead even though it responds. */
   readonly cannotStore: (member: MemberNumber) => boolean
   readonly disk: () => DiskUse
-  /** How much of these partitions this node has given to learners, in partitions. */
+  /** Returns how many of the given partitions this node has copied to learners, counting fractions. */
   readonly copied: (partitions: readonly number[]) => number
-  /** Of its multi-master records. */
+  /** Whether this node's multi-master records of the partition are damaged. */
   readonly isDamaged: (partition: number) => boolean
   readonly send: SendCold
   readonly propose: Propose
@@ -44,16 +46,21 @@ export interface RecopyDeps {
 }
 
 /**
- * This node's part in `planRecopy`: it counts for how long members are dead or back, exchanges reports with all others, and
- * proposes what is due. All members do the same, so any of them may die. While all is well, nothing is sent.
+ * Runs automatic re-replication on this node. It times how long members have been dead or back, exchanges reports with
+ * all other members once a second, and proposes the change that `planRecopy` finds due.
+ *
+ * `CoordinatedNode` owns it. Every member runs the same logic, so there is no coordinator that could fail. The timers
+ * are kept only in memory, and a healthy cluster sends no reports.
  */
 export class Recopy implements ColdReceiver {
   statuses: readonly RecopyStatus[] = []
   readonly #deps: RecopyDeps
   readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
-  /** By member and what is found of it. */
+  /** Monotonic start time of each running timer, keyed by member, kind of finding and the member's last outage. */
   #sinceMs = new Map<string, number>()
-  /** By member, phase and brake. Infinity: it is logged. */
+  /**
+   * When to log each status, keyed by member, phase, hold reason and tenth of progress. Infinity means already logged.
+   */
   #logsAtMs = new Map<string, number>()
   #dueSinceMs = Number.POSITIVE_INFINITY
   #nextCheckAtMs = 0
@@ -63,7 +70,10 @@ export class Recopy implements ColdReceiver {
     this.#deps = deps
   }
 
-  /** While there is nothing to report, the turns for the probes of membership are enough. */
+  /**
+   * When `onTimer` must run next. Without reports no timer is needed, because membership probes wake the node often
+   * enough.
+   */
   get wakeAtMs(): number {
     return this.#reports.size > 0 ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
@@ -100,7 +110,7 @@ export class Recopy implements ColdReceiver {
 
   #findings(topology: Topology, dead: readonly MemberNumber[], now: Now): MemberFinding[] {
     const { recopyAfterMs } = this.#deps.config
-    // Without a majority, this node may be the one that is away. That time does not count.
+    // Restart all timers while no majority of the voters is reachable, because this node may be the isolated one.
     const before = keepsMajority(topology.voters, dead) ? this.#sinceMs : new Map<string, number>()
     this.#sinceMs = new Map()
     const after = ({ number, outages }: Member, kind: MemberFinding['kind'], ms: number, minMs = 0): MemberFinding => {
@@ -127,7 +137,10 @@ export class Recopy implements ColdReceiver {
     return [{ member, kind: 'copied', value: 1000 * this.#deps.copied(left) }, ...damaged]
   }
 
-  /** Also if only others have findings: they need to know this node's disk. */
+  /**
+   * Sends this node's report to all live members. It is also sent if only other members have findings, because they
+   * need this node's disk usage.
+   */
   #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
     if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return
     const { self, send, disk } = this.#deps
@@ -137,7 +150,7 @@ export class Recopy implements ColdReceiver {
     for (const { number, id } of living) if (number !== self) send(id, recopyType.report, body)
   }
 
-  /** Each phase once, and each tenth of the copying. */
+  /** Logs each member's phase once, and the copying progress at every 10 %. */
   #log(nowMs: number): void {
     const before = this.#logsAtMs
     this.#logsAtMs = new Map()

@@ -2,21 +2,23 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Member, Topology } from '../port/topology.js'
 import type { LivenessView } from './partition-config-policy.js'
 
-/** A living member that is being removed may restart meanwhile. */
+/** How long a member that is being removed must be dead before it is given up. The delay allows for a restart. */
 const restartMs = 120_000
 
 const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefined =>
   members.find((member) => member.number === number)
 
-/** Whether the member is dead, and an operator has removed it. No repair waits for its copy. */
+/**
+ * Whether the member is removed, or is being removed and has stayed dead. No repair waits for such a member's replica.
+ */
 export function isGivenUp(topology: Topology, { deadForMs }: LivenessView, number: MemberNumber): boolean {
   const state = memberOf(topology, number)?.state ?? 'removed'
   return state === 'removed' || (state === 'leaving' && (deadForMs(number) ?? 0) >= restartMs)
 }
 
 /**
- * The owners and learners of a partition for which entries are kept. A dead one counts until `recopyAfterMs` have passed
- * and its maintenance has ended.
+ * Returns the replicas and learners of a partition for which journal entries are retained. A dead member is included
+ * until `recopyAfterMs` has passed and its maintenance window has ended.
  */
 export function awaitedReplicas(
   topology: Topology,

@@ -9,8 +9,8 @@ export interface ReplicaStep {
 }
 
 /**
- * The next change of a partition's owners on the way to `target`. Owners are added in the zone and host that have the
- * fewest, and removed from those that have the most, so that no zone has a majority meanwhile.
+ * Returns the next replica to add or remove on the way to `target`. Replicas are added in the zone and host that have
+ * the fewest, and removed from those that have the most, so that no zone holds a majority in between.
  */
 export function nextReplicaStep(
   { leader, owners }: PartitionConfig,

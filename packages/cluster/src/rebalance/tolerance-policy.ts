@@ -1,11 +1,11 @@
 import { byDomain, type Location, lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import type { MemberNumber } from '../port/identity.js'
 
-/** What `status` knows about a member. */
+/** A member's health, as collected by the `status` command. */
 export interface MemberCondition {
   readonly state: 'alive' | 'dead'
   readonly unfitReasons?: readonly string[]
-  /** It is considered alive, but has not answered. */
+  /** Whether the member is considered alive, but did not respond to the status request. */
   readonly isSilent?: boolean
   readonly refusesWrites?: boolean
   readonly damagedPartitions?: number
@@ -15,22 +15,26 @@ export interface MemberCondition {
 
 export interface LocatedCondition extends MemberCondition, Location {
   readonly node: MemberNumber
-  /** The members whose messages reach it only through a third one. */
+  /** The members whose messages reach this member only through a relay. */
   readonly brokenLinks?: readonly { readonly node: MemberNumber }[]
 }
 
-/** Whether a living member cannot replace a failed one, because its disk is full or its copies are incomplete. */
+/** Whether a live member cannot cover for a failed one, because its disk is full or its replicas are incomplete. */
 export const isMissingData = (member: MemberCondition): boolean =>
   member.state === 'alive' &&
   Boolean(member.refusesWrites || member.damagedPartitions || member.lastingDamage || member.partitionsBehind)
 
-/** Whether `clusterOverview` counts on the member although it cannot help. It has left out dead and unfit ones. */
+/**
+ * Whether `clusterOverview` counts the member towards quorums although it is missing data or unresponsive. Dead and
+ * unfit members are already excluded there.
+ */
 const isOvercounted = (member: MemberCondition): boolean =>
   (isMissingData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
 
 /**
- * The failures that the cluster tolerates now. `status` states them, and the simulator causes them. `quorumTolerance` comes from
- * `clusterOverview`, which knows only the topology and the verdicts.
+ * Returns how many nodes, machines or zones may fail now. `status` reports these numbers, and the simulator tests them
+ * by injecting that many failures. This function lowers `quorumTolerance`, which `clusterOverview` computes from only
+ * the topology, liveness and fitness.
  */
 export function toleratedFailures(quorumTolerance: Tolerance, members: readonly LocatedCondition[]): Tolerance {
   let tolerance = byDomain(members.filter(isOvercounted), ({ length }, kind) =>

@@ -28,13 +28,13 @@ function apply(topology: Topology, change: TopologyChange): Topology {
   return outcome.status === 'changed' ? outcome.topology : topology
 }
 
-/** Completes all moves. The last of them is a change of the topology, which promotes members and renews the voters. */
+/** Completes all moves. A final topology change promotes the joining members and updates the voters. */
 function settled(topology: Topology): Topology {
   const rows = initialConfigs(desiredReplicas(topology)).map(([config]) => [{ ...config!, settled: true }])
   return apply({ ...topology, rows }, { type: 'setSettings', settings: {} })
 }
 
-/** With a bucket of three replicas, if the cluster can have one. */
+/** Returns the cluster overview, adding a bucket with three replicas if the cluster is large enough. */
 function overviewOf(topology: Topology) {
   const hasBucket = topology.target[0]!.length >= 3
   const shown = hasBucket ? { ...topology, buckets: [bucket] } : topology
@@ -50,7 +50,7 @@ function survives({ voters, rows, claim }: Topology, hasBucket: boolean, lost: n
   return quorums.every((members) => keepsMajority(members, lost))
 }
 
-/** All unions of so many groups. */
+/** Returns the member numbers of every combination of `count` groups. */
 const unions = (groups: Member[][], count: number): number[][] =>
   count === 0
     ? [[]]
@@ -78,7 +78,7 @@ function check(topology: Topology): void {
       )
   }
   const { replicas } = topology.settings
-  // Five replicas need room for two in each of two zones.
+  // Five replicas survive the loss of a zone only if they fit with at most two per zone.
   const capacity = zones.reduce((sum, zone) => sum + Math.min(2, groupsBy(zone, hostOf).length), 0)
   if (zones.length >= 3 && (replicas === 3 || (replicas === 5 && capacity >= 5)))
     assert(spareZones > 0, 'a zone is needed')

@@ -7,7 +7,7 @@ const sender = inFile('block-sender.js')
 const receiver = inFile('block-receiver.js')
 const data = inFile('replica-data.js')
 
-/** Each breaks one of the rules for blocks in docs/cluster/strong.md. */
+/** Deliberate bugs for mutation testing. Each breaks a rule of batched replication in docs/cluster/strong.md. */
 export const blockBugs: Record<string, StrongBug> = {
   'an entry of a block is taken after a gap': receiver(
     'numbers[line + column.last] === number - 1',
@@ -37,7 +37,10 @@ export const blockBugs: Record<string, StrongBug> = {
   'entries of a lost block are never sent again': sender('this.#markAllDirty([block, ...block.announced])', ''),
 }
 
-/** Member 1 leads, its row is settled, and the others are level. So nobody looks at the partition without a reason. */
+/**
+ * Returns a history with block replication enabled, in which member 1 leads in a settled configuration and all
+ * followers are caught up. The partition is thus idle, and no node has it scheduled for processing.
+ */
 export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
   const history = new StrongHistory(options)
   history.enableBlocks()
@@ -46,7 +49,10 @@ export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
   return history
 }
 
-/** Of five owners, only members 1 and 2 have a write. `then` follows, and then the other three go on without it. */
+/**
+ * Replicates a write to only members 1 and 2 of five replicas, calls `then`, and lets the other three continue without
+ * the write.
+ */
 function withoutMajority(modules: StrongModules | undefined, then: (history: StrongHistory) => void): void {
   const history = withBlocks({ modules, rates: [1, 1, 1, 1, 1] })
   history.write(1)
@@ -56,7 +62,7 @@ function withoutMajority(modules: StrongModules | undefined, then: (history: Str
   history.work(300, [3, 4, 5])
 }
 
-/** See `strongHistories`. */
+/** Scripted histories that expose the bugs in `blockBugs`, keyed by the bug's name. See `strongHistories`. */
 export const blockHistories: Record<string, (modules?: StrongModules) => void> = {
   'the answer to a block of an earlier process counts'(modules) {
     const history = withBlocks({ modules })
@@ -129,7 +135,7 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
     const history = withBlocks({ modules })
     history.write(1)
     history.work(30, [1, 2])
-    // Member 3 gets the entry and hears that it is committed, and then its process ends.
+    // Member 3 receives the entry and its commit notice, and then crashes.
     history.deliver('block', 1, 3, ({ number }) => number === 1)
     history.deliver('block', 1, 3, ({ number }) => number === 2)
     const member = history.member(3)

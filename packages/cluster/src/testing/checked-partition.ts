@@ -5,52 +5,62 @@ import type { CommitOutcome } from '../strong/journal/strong-deps.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import type { Member, StrongModules } from './strong-cluster.js'
 
-/** A broken promise to clients, or of one owner to another. */
+/** Thrown when a test history breaks a guarantee to clients, or an invariant between replicas. */
 export class Violation extends Error {}
 
 export const wasDamaged = ({ storage, store }: Member): boolean => storage.wasDamaged || store.wasDamaged
 
 interface Operation {
   readonly key: string
-  /** Present: a write of this value. */
+  /** The value that the operation writes, or `undefined` for a read. */
   readonly value: string | undefined
-  /** The value that the command has read. */
+  /** The value that the operation read. */
   readonly reply: string
-  /** The newest entry about this key that any client had seen when the operation began. */
+  /** Number of the newest entry for this key that any client had seen when the operation began. */
   readonly seen: number
-  /** Its deadline is over: nobody repeats it. */
+  /** Whether the operation's deadline has passed, so that it will not be retried. */
   readonly isLate: () => boolean
 }
 
 interface CommittedEntry {
   readonly term: number
   readonly time: number
-  /** By key. */
+  /** The values that the entry writes, by key. */
   readonly values: ReadonlyMap<string, string>
 }
 
-/** A strong partition as the topology and clients see it. All that clients and nodes see must fit together. */
+/**
+ * The test oracle for one strong partition. It plays the topology by keeping the partition's configurations, and
+ * records the committed entries and the clients' operations.
+ *
+ * `StrongCluster` reports every applied entry, reply and loss to it. It throws a `Violation` if replicas apply
+ * different entries, a reply is not linearizable, or a loss is reported without cause.
+ */
 export class CheckedPartition {
   readonly number: number
   partitionConfigs: PartitionConfig[]
   learners: readonly MemberNumber[] = []
   answered = 0
-  /** The records of all owners were damaged, and that was reported. Nothing is promised about them any more. */
+  /**
+   * Whether a leader has continued with damaged records and reported the loss. No guarantees are checked afterwards.
+   */
   #isUncheckable = false
   readonly #isValidNextReplicaSet: StrongModules['isValidNextReplicaSet']
   readonly #open = new Map<number, Operation>()
-  /** Leaders of these terms have given up the entries after `end`. A learner may still apply them. */
+  /**
+   * Reported losses: the leader of `term` discarded the entries after `end`. A learner may still apply those entries.
+   */
   readonly #losses: { readonly term: number; readonly end: number }[] = []
   readonly #committed: (CommittedEntry | undefined)[] = []
-  /** Of the newest entry that was ever committed, also if it was lost. */
+  /** Timestamp of the newest entry ever committed, even if that entry was later lost. */
   #time = 0
-  /** The newest entry about a key that a client has seen. */
+  /** For each key, the number of the newest entry that a client has seen. */
   readonly #seen = new Map<string, number>()
-  /** Values of writes that never ran, as clients were told. */
+  /** Values of writes whose clients were told that the write never ran. */
   readonly #refused = new Set<string>()
-  /** By node: the last of its writes that was acknowledged. */
+  /** For each node, the id of its last acknowledged write. */
   readonly #written = new Map<MemberNumber, number>()
-  /** Operations that ran before an earlier one of the same node, which was told to run elsewhere. */
+  /** Operations that overtook an earlier operation of the same node, which has to be retried at another leader. */
   readonly #overtaking = new Set<number>()
 
   constructor(number: number, owners: readonly MemberNumber[], { isValidNextReplicaSet }: StrongModules) {
@@ -61,7 +71,7 @@ export class CheckedPartition {
 
   // The topology
 
-  /** The next row, if the owners may change so. */
+  /** Appends a configuration with the next term. Does nothing if the replica change is invalid (rule 6). */
   addConfig(leader: MemberNumber, owners: readonly MemberNumber[]): void {
     if (!this.#isValidNextReplicaSet(this.partitionConfigs, owners)) return
     this.partitionConfigs = [
@@ -75,7 +85,7 @@ export class CheckedPartition {
     if (last.term === term) this.partitionConfigs = [...this.partitionConfigs.slice(0, -1), { ...last, settled: true }]
   }
 
-  /** The leader of the last row lacks what another owner has. */
+  /** Appoints the replica `better`, because the leader of `term` is missing entries or records that `better` has. */
   replaceUnfit(term: number, better: MemberNumber): void {
     if (this.partitionConfigs.at(-1)!.term !== term) return
     const { owners } = this.partitionConfigs.findLast((partitionConfig) => partitionConfig.owners.includes(better))!
@@ -84,7 +94,7 @@ export class CheckedPartition {
 
   // Clients
 
-  /** As the store has it. */
+  /** Returns the key as stored: prefixed with the partition number. */
   keyOf(key: string): Uint8Array {
     return Buffer.concat([Buffer.from([this.number]), Buffer.from(key)])
   }
@@ -93,12 +103,12 @@ export class CheckedPartition {
     this.#open.set(id, { key, value, reply, seen: this.#seen.get(key) ?? 0, isLate })
   }
 
-  /** How many commands have no answer yet. */
+  /** Number of operations that have no reply yet. */
   get waiting(): number {
     return this.#open.size
   }
 
-  /** Nobody waits for these answers any more. */
+  /** Stops waiting for the replies to the selected operations. */
   forget(isForgotten: (id: number) => boolean): void {
     for (const id of this.#open.keys()) if (isForgotten(id)) this.#open.delete(id)
   }
@@ -135,14 +145,17 @@ export class CheckedPartition {
     this.#seen.set(key, Math.max(this.#seen.get(key) ?? 0, newest))
   }
 
-  /** The command runs again at another node. So no later write of its client may be acknowledged that ran before. */
+  /**
+   * Checks ordering for an operation that will be retried at another node: no later write of the same client that ran
+   * before the retry may be acknowledged.
+   */
   #expectNoLater(id: number): void {
     if ((this.#written.get(memberOf(id)) ?? 0) > id) throw new Violation(`operation ${id} runs after later ones`)
     for (const later of this.#open.keys())
       if (later > id && memberOf(later) === memberOf(id)) this.#overtaking.add(later)
   }
 
-  /** The last entry up to `end` that wrote the key. 0: none. */
+  /** Returns the number of the last entry up to `end` that wrote the key, or 0 if there is none. */
   #newestOf(key: string, end: number): number {
     return Math.max(
       this.#committed.findLastIndex((each, number) => number <= end && each?.values.has(key)),
@@ -150,7 +163,10 @@ export class CheckedPartition {
     )
   }
 
-  /** The entry that wrote a value. 0 for none, and for the empty value of a key that was never written. */
+  /**
+   * Returns the number of the entry that wrote the value. Returns 0 if there is none, as for the empty value of an
+   * unwritten key.
+   */
   #numberOf(key: string, value: string): number {
     return Math.max(
       this.#committed.findLastIndex((each) => each?.values.get(key) === value),
@@ -158,7 +174,7 @@ export class CheckedPartition {
     )
   }
 
-  // What owners apply
+  // Applied entries
 
   checkApplied(member: MemberNumber, number: number, entry: Entry): void {
     if (this.#isUncheckable || this.#losses.some(({ term, end }) => number > end && entry.term < term)) return
@@ -178,13 +194,16 @@ export class CheckedPartition {
     this.#committed[number] = { ...entry, values }
   }
 
-  /** After damage, entries of two terms can have the same number and time. */
+  /**
+   * Whether this is the committed entry with that number. Compares the term too, because after corruption two entries
+   * can have the same number and timestamp.
+   */
   #isCommitted(number: number, { term, time }: Entry): boolean {
     const known = this.#committed[number]
     return known !== undefined && known.term === term && known.time === time
   }
 
-  /** Some loss has been reported. */
+  /** Whether any data loss has been reported. */
   get hasLosses(): boolean {
     return this.#isUncheckable || this.#losses.length > 0
   }
@@ -201,7 +220,10 @@ export class CheckedPartition {
     this.#committed.length = 0
   }
 
-  /** A new leader says that writes after `end` may be lost. That is true only if no owner has them. */
+  /**
+   * Handles a new leader's report that writes beyond the entry `after` may be lost. Throws if a replica still has the
+   * first lost entry, and otherwise drops the lost entries from the expected state.
+   */
   onLoss(members: readonly Member[], leader: MemberNumber, after: number): void {
     if (this.#isUncheckable) return
     const storedBy = ({ storage }: Member) => [...storage.stored()].find(({ partition }) => partition === this.number)
@@ -212,7 +234,7 @@ export class CheckedPartition {
     const isDamaged = members.some(wasDamaged)
     if (isDamaged && base > 0 && this.#committed[base]?.term !== baseTerm)
       this.#beginAnew(baseTerm, base, members[leader - 1]!.store.contents(this.number))
-    // The last entries may be those of leaders that have never served.
+    // Skip trailing empty entries, which leaders that never served may have appended.
     let end = after
     while (journal.entry(end)?.writes.length === 0 && !this.#isCommitted(end, journal.entry(end)!)) end--
     this.#losses.push({ term, end: after })
@@ -220,21 +242,22 @@ export class CheckedPartition {
     for (const member of members) {
       const { number } = member
       const stored = storedBy(member)
-      // A damaged journal is the last choice.
+      // Ignore damaged journals, which leader recovery uses only as a last resort.
       if (!owners.includes(number) || stored?.state.damaged) continue
       const next = stored?.journal.entry(end + 1)
       if (next !== undefined && this.#isCommitted(end + 1, next))
         throw new Violation(`entry ${end + 1} was given up, but member ${number} has it`)
     }
-    // Damage may take entries of any term. A journal without them may have others in their places.
+    // Corruption can destroy entries of any term, so the leader's journal may have different entries at committed
+    // positions.
     const isOther = (each: CommittedEntry | undefined, number: number) =>
       number > base && number <= end && each !== undefined && each.term !== journal.termAt(number)
     const other = isDamaged ? this.#committed.findIndex(isOther) : -1
     const kept = other === -1 ? end : other - 1
     this.#committed.length = Math.min(this.#committed.length, kept + 1)
-    // Damage may take reserved times too.
+    // Corruption can also destroy timestamp reservations, so timestamps may go back.
     if (isDamaged) this.#time = this.#committed.at(-1)?.time ?? 0
-    // The leader has kept these, so they are committed now.
+    // The leader has kept the trailing empty entries, so they count as committed.
     if (kept === end)
       for (let number = end + 1; number <= after; number++)
         this.#committed[number] = { ...journal.entry(number)!, values: new Map() }
@@ -244,10 +267,13 @@ export class CheckedPartition {
       this.#open.set(id, { ...operation, seen: left(operation.key, operation.seen) })
   }
 
-  /** After damage the leader goes on with the records that it has, whatever they are. */
+  /**
+   * Resets the expected state to the leader's records, because after corruption the leader continues with whatever it
+   * has.
+   */
   #beginAnew(term: number, number: number, records: Record<string, string>): void {
     this.#losses.push({ term, end: 0 })
-    // The reserved times may be lost too.
+    // Timestamp reservations may be lost too.
     this.#time = 0
     this.#committed.length = 0
     this.#committed[number] = { term, time: this.#time, values: new Map(Object.entries(records)) }
@@ -262,7 +288,7 @@ export class CheckedPartition {
   }
 }
 
-/** Which node ran the operation. */
+/** Extracts the node that ran an operation from the operation's id. */
 const memberOf = (id: number): MemberNumber => (id >> 2) % 8
 
 function valuesOf(writes: Uint8Array): Map<string, string> {
@@ -270,7 +296,7 @@ function valuesOf(writes: Uint8Array): Map<string, string> {
   const cursor = new WriteCursor().begin(writes)
   while (cursor.next()) {
     const bytes = Buffer.from(cursor.bytes)
-    // Without the number of the partition.
+    // Strip the partition number from the key.
     const key = bytes.toString('latin1', cursor.keyStart + 1, cursor.keyEnd)
     values.set(key, bytes.toString('latin1', cursor.valueStart, cursor.valueEnd))
   }

@@ -32,7 +32,7 @@ class ClockCluster {
   readonly #random: SeededRandom
   readonly #modules: ClockModules
   readonly #topology: Topology
-  /** Deliveries by the time of their arrival. */
+  /** Pending message deliveries, by arrival time. */
   readonly #arrivals = new Map<number, (() => void)[]>()
   #nowMs = 0
 
@@ -79,7 +79,7 @@ class ClockCluster {
   #read({ number, clock }: ClockNode): Now {
     const wallMs = clock.now()
     const errorMs = wallMs - beginMs - this.#nowMs
-    // The time of a starting node is only a lower bound.
+    // A starting node's time is only a lower bound, so it may be behind but not ahead.
     if ((clock.isKnown ? Math.abs(errorMs) : errorMs) > errorMsMax)
       throw new Violation(`after ${this.#nowMs} ms, the time of member ${number} is off by ${errorMs} ms`)
     return { monotonicMs: this.#nowMs, wallMs }
@@ -87,8 +87,9 @@ class ClockCluster {
 }
 
 /**
- * The clocks of a minority jump several times in a row, before or after their peers have answered about the previous jump.
- * Throws a `Violation` if a node uses a wrong time, or if the verdicts do not name exactly the wrong clocks.
+ * Runs a random history in which the clocks of a minority jump several times in a row, before or after the peers have
+ * responded about the previous jump. Throws a `Violation` if a node uses a wrong time, or if the health checks do not
+ * flag exactly the wrong clocks.
  */
 export function runClockHistory(seed: number, modules: ClockModules = { ClusterClock, Health }): void {
   const random = new SeededRandom(seed)

@@ -22,7 +22,10 @@ interface Machine {
   readonly strong: StrongOptions
 }
 
-/** Complete nodes, numbered from 1. Frames take `frameMs` and are never lost, unless `link` returns false. */
+/**
+ * A test cluster of complete `CoordinatedNode`s in virtual time, numbered from 1. A network frame takes `frameMs`, and
+ * is lost only if `link` returns false.
+ */
 export class CoordinatedCluster {
   nowMs = 1000
   readonly events: string[] = []
@@ -59,7 +62,7 @@ export class CoordinatedCluster {
     return this.#machines[number]!.store
   }
 
-  /** Starts a node on its store, or on another one. */
+  /** Starts a node on its previous store, or on `options.store`. */
   start(number: number, options: { create?: Topology; store?: ModelReplicaStore; address?: string } = {}): void {
     const store = options.store ?? this.#machines[number]?.store ?? new ModelReplicaStore()
     const before = this.#machines[number]
@@ -90,7 +93,7 @@ export class CoordinatedCluster {
     })
   }
 
-  /** Ends the process. Writes that are not durable are lost. */
+  /** Crashes the node. Writes that are not durable are lost. */
   crash(number: number): void {
     const machine = this.#machines[number]!
     machine.store.crash()
@@ -118,7 +121,7 @@ export class CoordinatedCluster {
     }
   }
 
-  /** The machine of all nodes stands still: no node runs, and no frame gets on. */
+  /** Simulates a stall of the machine that hosts all nodes: time passes, but no node runs and no frame advances. */
   pause(ms: number): void {
     this.nowMs += ms
     for (const sent of this.#wire) sent.atMs += ms
@@ -135,7 +138,7 @@ export class CoordinatedCluster {
 
 const labels = (number: number) => ({ host: `host${number}`, zone: '', address: `address${number}` })
 
-/** A command is a key to write, or empty for a read. */
+/** Runs a test command. The command's bytes are the key to write, or empty for a read. */
 const putKey: StrongOptions['run'] = (store, key) => {
   if (key.length > 0) store.putSync(key, key)
   return new Uint8Array()

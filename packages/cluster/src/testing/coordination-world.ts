@@ -38,14 +38,14 @@ interface Process {
 }
 
 /**
- * Runs only the coordination of some nodes, over an unreliable network. Time advances in steps of 1 ms. All randomness
- * comes from one seed.
+ * Simulates only the topology consensus (`Coordination`) of several nodes, over an unreliable network. Time advances in
+ * steps of 1 ms, and all randomness comes from one seed.
  */
 export class CoordinationWorld {
   nowMs = 0
   readonly nodes: number
   readonly changes: ObservedChange[] = []
-  /** For each epoch, the encoded topologies that nodes have taken over. More than one is an error. */
+  /** For each epoch, the encoded topologies that nodes have adopted. More than one per epoch is a violation. */
   readonly topologies = new Map<number, Set<string>>()
   readonly #stores: ModelReplicaStore[] = []
   readonly #processes: (Process | undefined)[] = []
@@ -73,7 +73,7 @@ export class CoordinationWorld {
     }
   }
 
-  /** `undefined` while the node is down. */
+  /** Returns the node's topology, or `undefined` while the node is down. */
   topologyOf(member: number): Topology | undefined {
     return this.#processes[member]?.coordination.topology
   }
@@ -98,14 +98,14 @@ export class CoordinationWorld {
     this.#processes[member]?.coordination.change(change, id, this.nowMs + timeoutMs, done, this.#now())
   }
 
-  /** Gives the node an empty disk. It then becomes another member. */
+  /** Gives the node an empty disk. The node restarts as a different member. */
   wipe(member: number): void {
     this.#processes[member] = undefined
     this.#stores[member]!.wipe()
     this.#numbers[member] = 1000 + member
   }
 
-  /** Writes that are not durable are lost. The node starts again within 20 ms. */
+  /** Crashes the node, losing writes that are not durable. The node restarts within 20 ms. */
   crash(member: number): void {
     this.#processes[member] = undefined
     this.#stores[member]!.crash()
@@ -136,7 +136,7 @@ export class CoordinationWorld {
     const process = this.#processes[member]!
     const store = this.#stores[member]!
     process.coordination.onTimer(this.#now())
-    // Instead of membership's probes: frames that carry the epoch.
+    // Send periodic frames that carry the epoch, as membership probes do in a real node.
     if (this.nowMs % 200 === 0)
       this.#post(member, 1 + this.random(this.nodes), coordinationType.hello, new Uint8Array(0))
     if (this.#random() < this.faults.sync) {
@@ -173,7 +173,7 @@ export class CoordinationWorld {
     this.#processes[member] = process
   }
 
-  /** The topology on the node's disk, or else the first one, which is part of its configuration. */
+  /** Returns the topology on the node's disk, or else the initial topology from its configuration. */
   #storedTopology(member: number): Topology {
     return storedTopology(this.#stores[member]!) ?? this.#first
   }

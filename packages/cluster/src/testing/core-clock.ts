@@ -3,12 +3,12 @@ import { existsSync, readFileSync } from 'node:fs'
 const path = '/proc/self/schedstat'
 const readEveryMs = 2
 
-/** For how long the main thread could have run, but had to wait for a core. Only Linux tells. */
+/** Total time for which the main thread was runnable but waited for a CPU. Always 0 on systems other than Linux. */
 const waitedMs = (): number => (existsSync(path) ? Number(readFileSync(path, 'utf8').split(' ')[1]) / 1e6 : 0)
 
 /**
- * Makes `performance.now` stand still while this process waits for a core, until the result is disposed of. So a deadline
- * measures the work and the pauses of the code under test, and not how busy the machine is.
+ * Makes `performance.now` stand still while this process waits for a CPU, until the result is disposed. A deadline then
+ * measures the work and pauses of the code under test, and not the load on the machine.
  */
 export function useCoreClock(): Disposable {
   const real = performance.now.bind(performance)

@@ -1,6 +1,6 @@
 /**
- * How every test network delivers a message: its bytes are overwritten as soon as the receiver returns, as the next read of a
- * socket would do. So a receiver that keeps a view of them, and not a copy, fails its tests.
+ * Delivers a message in a test network. The bytes are overwritten as soon as the receiver returns, as the next socket
+ * read would do, so a receiver that keeps a view instead of a copy fails its tests.
  */
 export function deliver(message: Uint8Array, receive: (bytes: Uint8Array) => void): void {
   const borrowed = Buffer.from(message)

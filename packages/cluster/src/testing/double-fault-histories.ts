@@ -12,7 +12,10 @@ const replicasOf = (count: number) => ({
   owners: Array.from({ length: count }, (_, i) => i + 1),
 })
 
-/** The clocks jump ahead twice while syncs are slow. Then all machines lose power, and start with correct clocks. */
+/**
+ * Makes the clocks jump ahead twice while fsyncs are slow. Then all machines lose power, and restart with correct
+ * clocks.
+ */
 export function runClockJumps(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)
   const { rates, owners } = replicasOf(random.pick([1, 3, 5]))
@@ -23,7 +26,7 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
     const { leader } = history.partitionConfigs.at(-1)!
     for (const { storage } of members) storage.syncsImmediately = false
     for (let jump = 0; jump < 2; jump++) {
-      // A partition keeps the time of an earlier round, so each round jumps further.
+      // Jump further in each round, because the partition keeps the timestamp that it reached in the previous round.
       const byMs = random.pick([6000, 60_000]) * 4 ** round
       for (const member of members) member.backMs -= byMs
       for (let writes = 1 + random.below(2); writes > 0; writes--) {
@@ -55,8 +58,8 @@ function expectWritable(history: StrongHistory): void {
 }
 
 /**
- * Replicas lose blocks whose key ranges overlap, also while earlier ones are being repaired. Each key has one replica at
- * which it is never damaged, so nothing may be lost.
+ * Corrupts table blocks with overlapping key ranges on several replicas, also while earlier damage is being repaired.
+ * Each key has one replica on which it is never damaged, so nothing may be lost.
  */
 export function runOverlappingDamage(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)
@@ -77,7 +80,7 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
   }
 
   for (let round = 0; round < 4; round++) {
-    // At these indexes the intact replica may change, so a repair needs two sources.
+    // Aim at the key indexes where the intact replica may change, so that a repair needs two sources.
     const borders = Array.from({ length: 1 + random.below(4) }, () => 10 * random.between(1, holders.length))
     for (const index of [...borders, borders[0]!])
       for (const member of random.shuffled(owners))
@@ -93,8 +96,9 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
 }
 
 /**
- * A minority of the replicas is away, each from its own time on. The backlogs of the others get gaps: a chunk in the middle is
- * damaged, or nothing is kept for a while. All replicas must still end with the same records.
+ * Takes a minority of the replicas down, one after another. The backlogs that the other replicas keep for them get
+ * gaps: a chunk in the middle is corrupted, or nothing is retained for a while. All replicas must still end with the
+ * same records.
  */
 export function runBacklogGaps(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)

@@ -6,12 +6,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-/** The tests also need all addresses of 127.0.0.0/8, as Linux has them. */
+/** Whether the etcd tests can run. Besides the programs, they need Linux, where all of 127.0.0.0/8 is loopback. */
 export const hasEtcd = (): boolean =>
   process.platform === 'linux' &&
   ['etcd', 'etcdctl', 'openssl'].every((name) => spawnSync('which', [name]).status === 0)
 
-/** A member of etcd, on a loopback address of its own: so nobody takes its ports while it is stopped. */
+/**
+ * An etcd member in a child process. It has its own loopback address, so that no other process takes its ports while it
+ * is stopped.
+ */
 export class EtcdProcess implements AsyncDisposable {
   readonly host = `127.${randomInt(100, 255)}.${randomInt(255)}.${randomInt(1, 255)}`
   readonly directory = mkdtempSync(join(tmpdir(), 'caskade-etcd-'))
@@ -56,7 +59,7 @@ export class EtcdProcess implements AsyncDisposable {
     if (this.#child?.kill('SIGKILL')) await once(this.#child, 'exit')
   }
 
-  /** It answers nothing more, but its connections stay open. */
+  /** Suspends the process, so that it stops responding while its connections stay open. */
   pause(): void {
     this.#child!.kill('SIGSTOP')
   }
@@ -66,7 +69,7 @@ export class EtcdProcess implements AsyncDisposable {
     return (await promisify(execFile)('etcdctl', [...flags, ...args])).stdout
   }
 
-  /** Starts with the data of a snapshot. With another `token` than the default, etcd gets another cluster id. */
+  /** Restarts etcd from a snapshot. A non-default `token` gives it a different cluster id. */
   async restore(snapshot: string, token = 'etcd-cluster'): Promise<this> {
     await this.kill()
     rmSync(this.#data, { recursive: true, force: true })

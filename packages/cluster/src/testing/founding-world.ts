@@ -5,9 +5,10 @@ import { clusterIdOf, type DiscoveryResult, nextStartStep, type StartStep } from
 import type { NodeId } from '../port/identity.js'
 
 /*
- * Nodes that have the same `--join`, which names all of them. Each question of a round is answered at a moment of its own,
- * and between any two events a process may be killed, a disk emptied, an address changed, or a name may lead nowhere or to
- * the asking node. The agreement of a cluster on its members is taken as given.
+ * Randomized simulation of cluster bootstrap, for nodes whose identical `--join` lists all of them. Each discovery
+ * request of a round is answered at a different moment. Between any two events, a process may be killed, a disk wiped
+ * or an address changed, and a name may resolve to nothing or to the wrong node. Consensus on membership within a
+ * cluster is assumed, not simulated.
  */
 
 interface Disk {
@@ -25,10 +26,10 @@ interface Cluster {
 interface Process {
   readonly id: NodeId
   nodeInfo: NewNodeInfo
-  /** Of the present round. */
+  /** The discovery results of the current round. */
   answers: DiscoveryResult[]
   undiscovered: number[]
-  /** Decided, and not on the disk yet. */
+  /** The step that was decided but is not yet persisted. */
   step: StartStep | undefined
 }
 
@@ -40,7 +41,7 @@ interface Machine {
 }
 
 export interface FoundingReport {
-  /** More than one only if every disk of a cluster was emptied. */
+  /** Number of clusters created. More than one only if every disk of a cluster was wiped. */
   readonly clusters: number
   readonly replaced: number
   readonly highestBallot: number
@@ -55,7 +56,7 @@ export class FoundingWorld {
   #replaced = 0
   #highestBallot = 0
 
-  /** `decide` may have a deliberate bug. */
+  /** `decide` is the bootstrap policy under test, which may have a deliberate bug. */
   constructor(seed: number, decide = nextStartStep) {
     this.#random = new SeededRandom(seed)
     this.#decide = decide
@@ -67,7 +68,10 @@ export class FoundingWorld {
     }))
   }
 
-  /** @throws AssertionError if there are two clusters at once, or if the nodes are not one cluster when the faults have ended */
+  /**
+   * @throws AssertionError if two clusters exist simultaneously, or if the nodes do not form one cluster after the
+   * faults have ended
+   */
   run(): FoundingReport {
     const faultShare = this.#random.pick([0.005, 0.02, 0.1])
     for (let left = this.#random.between(0, 800); left > 0; left--) {

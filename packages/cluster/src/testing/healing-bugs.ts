@@ -7,9 +7,12 @@ import { StrongHistory, type StrongHistoryOptions } from './strong-history.js'
 
 export const healedKeys: readonly string[] = Array.from({ length: 100 }, (_, i) => `key${100 + i}`)
 
-/** The owners, by default members 1 to 3, have 100 records, which a pass reads one in each turn. */
+/**
+ * A scripted history for corruption tests. The replicas, by default members 1 to 3, start with 100 records, and a store
+ * scan reads one record per turn.
+ */
 export class HealingHistory extends StrongHistory {
-  /** Of records and entries that were sent in `run`. */
+  /** Bytes of records and entries that were sent during `run`. */
   sentBytes = 0
 
   constructor(options: StrongHistoryOptions = {}) {
@@ -19,7 +22,7 @@ export class HealingHistory extends StrongHistory {
     this.work(100, this.partitionConfigs[0]!.owners)
   }
 
-  /** The member finds that it cannot read these keys, which may be deleted ones. */
+  /** Corrupts these keys on the member, which then detects the corruption. The keys may be deleted ones. */
   damage(number: MemberNumber, ...keys: string[]): void {
     const { store } = this.member(number)
     for (const key of keys) store.corruptKey(this.partition.keyOf(key))
@@ -36,7 +39,7 @@ export class HealingHistory extends StrongHistory {
     })
   }
 
-  /** Until the member has given up its journal. */
+  /** Runs until the member has discarded its journal, and its records count as incomplete. */
   untilPartial(number: MemberNumber): void {
     for (let ms = 0; !this.member(number).node.status(1)!.partial; ms++) {
       if (ms > 1000) throw new Error(`member ${number} keeps its journal`)
@@ -59,7 +62,10 @@ export class HealingHistory extends StrongHistory {
 const healing = inFile('healing.js')
 const followerRole = inFile('follower-role.js')
 
-/** Each bug breaks rule 38 of docs/cluster/strong.md, and its steps show that. */
+/**
+ * Deliberate bugs that break rule 38 of docs/cluster/strong.md (erase only the damaged range), each with the steps that
+ * expose it.
+ */
 const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => void]> = {
   'a deleted key that damage has brought back stays': [
     inFile('store-pass.js')('retainedKeys !== undefined &&', 'retainedKeys !== undefined || retainedKeys &&'),

@@ -31,7 +31,7 @@ export class HistoryBuilder {
     return this.#add({ kind: 'get', values, ...details })
   }
 
-  /** Adds a final read of all owners. */
+  /** Adds a final read at level `all`. */
   finally(values: string[], details: Details = {}): this {
     this.#finalReads.push(this.#operation({ kind: 'get', level: 'all', values, ...details }))
     return this

@@ -2,7 +2,7 @@ import { inFile, type StrongBug } from './strong-bugs.js'
 
 const view = inFile('command-view.js')
 
-/** Each lets the entries of an index differ from a full scan. */
+/** Deliberate bugs that make an index differ from a full scan. */
 export const indexBugs = {
   'a deletion leaves its entries': view('this.#derived?.delete(source, start, end);', ';'),
   'the old record is read past the writes that are not committed': view(
@@ -13,5 +13,5 @@ export const indexBugs = {
   'a leader keeps its first catalog': view('this.#derived.catalog = catalog', 'this.#derived.catalog ??= catalog'),
 } satisfies Record<string, StrongBug>
 
-/** A lock ends with the first part of its writes. */
+/** Deliberate bug: a transaction's lock is released after only the first batch of its writes has been applied. */
 export const unlockBug: StrongBug = inFile('transaction-steps.js')('view.isUnfinished = true;', '')

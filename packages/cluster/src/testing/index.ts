@@ -1,6 +1,6 @@
 /*
- * `@caskade/cluster/testing`: what the simulator (test/simulator) and the tests of the server need beside the cluster
- * itself. Not published.
+ * Entry point of `@caskade/cluster/testing`: the internals and test doubles that the simulator (test/simulator) and the
+ * server's tests need. Not published.
  */
 
 export { createTopology } from '../coordination/create-topology.js'

@@ -13,13 +13,13 @@ interface Process {
 }
 
 /**
- * Runs only the membership of some nodes, over a network. Time advances in steps of 5 ms. All randomness comes from one
- * seed.
+ * Simulates only the gossip membership (`Membership`) of several nodes. Time advances in steps of 5 ms, and all
+ * randomness comes from one seed.
  */
 export class MembershipWorld {
   nowMs = 1000
   messages = 0
-  /** Wrong verdicts: processes that were considered dead although they were running. */
+  /** False positives of the failure detector: running processes that were declared dead. */
   readonly falseDeaths: string[] = []
   /** Probability that a message is lost. */
   loss = 0
@@ -49,7 +49,7 @@ export class MembershipWorld {
     return this.#processes[node]!.supplanted
   }
 
-  /** Starts a process of this node. `boot` is the number of the start that its disk contains. */
+  /** Starts a process for this node. `boot` is the restart counter stored on the node's disk. */
   start(node: number, boot = this.#boots[node]! + 1): void {
     this.#boots[node] = boot
     const process: Process = { membership: undefined as unknown as Membership, paused: undefined, supplanted: false }
@@ -108,7 +108,7 @@ export class MembershipWorld {
     }
   }
 
-  /** The verdicts of all other running nodes on this node. */
+  /** Returns the liveness states in which the other running nodes see the node `of`. */
   verdicts(of: number): Set<string> {
     const others = this.#processes.filter((process, node) => process !== undefined && node !== of)
     return new Set(others.map((process) => process!.membership.of(idOf(of))))

@@ -2,10 +2,13 @@ import { StoreError } from '../store/store-error.js'
 import type { BacklogChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 
-/** A backlog in memory. Each entry counts as one byte, and a sync takes two calls. */
+/**
+ * An in-memory `BacklogStorage` for tests. Each entry counts as one byte, and a sync completes on the second call of
+ * `sync`.
+ */
 export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY
-  /** Reads and writes throw. */
+  /** If true, `open` and `read` throw an I/O error. */
   isFailing = false
   readonly #chunks = new Map<number, BacklogChunk>()
   readonly #damagedOffsets = new Set<number>()
@@ -35,7 +38,10 @@ export class ModelBacklog implements BacklogStorage {
     return this.#chunks.get(offset)!
   }
 
-  /** Damages the chunk at this position, from 0 to 1. As in `LogBacklog`, reading it throws, and a start leaves it out. */
+  /**
+   * Corrupts the chunk at the relative position `at`, from 0 to 1. As in `LogBacklog`, reading the chunk throws, and a
+   * restart skips it.
+   */
   damage(at: number): void {
     const offset = [...this.#chunks.keys()][Math.floor(at * this.#chunks.size)]
     if (offset !== undefined) this.#damagedOffsets.add(offset)
@@ -47,7 +53,7 @@ export class ModelBacklog implements BacklogStorage {
     return isSynced
   }
 
-  /** A power cut. */
+  /** Simulates a power loss, which drops the unsynced chunks. */
   crash(): void {
     while (this.#end > this.#syncedEnd) this.#chunks.delete(--this.#end)
   }

@@ -31,7 +31,7 @@ import { WriteCursor } from '../strong/journal/write-list.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ModelBacklog } from './model-backlog.js'
 
-/** A change that cannot be read any more. */
+/** Marker for a log record that is unreadable. */
 const damaged = { isDamaged: true } as const
 
 type Change =
@@ -50,13 +50,20 @@ function* entriesOf(bytes: Uint8Array, start: number, end: number) {
   }
 }
 
-/** Journals in memory. The end of the machine undoes the newest changes. */
+/**
+ * An in-memory `JournalStorage` with fault injection: slow fsyncs, a full disk, corruption, crashes and power losses.
+ * Like a disk, it outlives the node's process. Each log record takes one LSN, so offsets and sizes count records
+ * instead of bytes.
+ */
 export class ModelJournalStorage implements JournalStorage {
   syncedLsn = 0
   committedLsn = 0
-  /** Whether `sync` takes effect at once. Otherwise `completeSync` does it, and later writes need another sync. */
+  /**
+   * Whether `sync` completes immediately. Otherwise `completeSync` completes it, and covers only the writes made before
+   * `sync`.
+   */
   syncsImmediately = true
-  /** The disk takes no more writes. */
+  /** If true, writes throw `CASKADE_DISK_FULL`. */
   isFull = false
   wasDamaged = false
   version = 1
@@ -65,7 +72,7 @@ export class ModelJournalStorage implements JournalStorage {
   #syncing = 0
   #changes: Change[] = []
   #begin = 0
-  /** When the machine went down last. */
+  /** The end of the log after the last power loss. */
   #powerLossLsn = 0
   #recoveredLsn = 0
   #hasTimeFloor = false
@@ -79,7 +86,10 @@ export class ModelJournalStorage implements JournalStorage {
     this.version = version
   }
 
-  /** Between two processes: as `LogJournal.compare`. It also works on a full disk, as a start waits for space. */
+  /**
+   * Records that the store has lost data, as startup does after `LogJournal.compare`. Call it while the node is down.
+   * It succeeds even on a full disk, because a real startup waits for free space.
+   */
   recordStoreLoss(loss: StoreLoss): void {
     const { isFull } = this
     this.crashProcess()
@@ -99,7 +109,7 @@ export class ModelJournalStorage implements JournalStorage {
     return this.#begin + this.#changes.length
   }
 
-  /** The first place that was not forgotten. */
+  /** The first offset that has not been trimmed. */
   get begin(): number {
     return this.#begin
   }
@@ -170,7 +180,7 @@ export class ModelJournalStorage implements JournalStorage {
     this.committedLsn = this.lsn
   }
 
-  /** What was not committed is gone. */
+  /** Simulates a process crash, which drops the records appended since the last `commit`. */
   crashProcess(): void {
     this.#changes.length = Math.min(this.lsn, this.committedLsn) - this.#begin
     this.committedLsn = this.lsn
@@ -183,7 +193,7 @@ export class ModelJournalStorage implements JournalStorage {
     if (this.syncsImmediately) this.completeSync()
   }
 
-  /** `completeSync` would have an effect. */
+  /** Whether a sync is in flight, waiting for `completeSync`. */
   get isSyncing(): boolean {
     return this.#syncing > this.syncedLsn
   }
@@ -202,7 +212,7 @@ export class ModelJournalStorage implements JournalStorage {
     return this.#begin
   }
 
-  /** The end of the machine: `kept` says how much of what is not synced remains, from 0 to 1. */
+  /** Simulates a power loss. `kept` is the fraction of the unsynced records that survives, from 0 to 1. */
   crash(kept: number): void {
     this.crashProcess()
     this.backlog.crash()
@@ -219,7 +229,10 @@ export class ModelJournalStorage implements JournalStorage {
     return this.#changes.includes(damaged)
   }
 
-  /** So many changes become unreadable, from this part of all on. Begin a new process then. */
+  /**
+   * Corrupts `count` log records, starting at the relative position `from` (0 to 1). This crashes the process, so
+   * restart the node afterwards.
+   */
   damage(from: number, count: number): void {
     this.crashProcess()
     const first = Math.floor(this.#changes.length * from)
@@ -227,7 +240,7 @@ export class ModelJournalStorage implements JournalStorage {
     this.wasDamaged = true
   }
 
-  /** The committed change at this part of all, from 0 to 1, becomes unreadable while the node runs. */
+  /** Corrupts the committed log record at the relative position `at` (0 to 1) while the node is running. */
   corrupt(at: number): void {
     const count = this.committedLsn - this.#begin
     if (count <= 0) return
@@ -258,7 +271,7 @@ interface UndoRecord {
   readonly key: string
   readonly before: StoredRecord | undefined
   readonly wasCorrupt: boolean
-  /** The journal had so much when this was written. */
+  /** The journal's LSN at the time of this write. */
   readonly journalLsn: number
 }
 
@@ -269,39 +282,42 @@ const isRestoreKey = (key: Uint8Array, start: number, end: number) =>
   end - start === restoreKey.length && textOf(key, start, end) === restoreKey
 
 /**
- * Records in memory. The end of the machine undoes the newest writes. The first byte of a key is the number of its
- * partition.
+ * An in-memory `StrongStore` with fault injection. A simulated power loss rolls back the newest unsynced writes. The
+ * first byte of a key is normally its partition number.
  */
 export class ModelStrongStore implements StrongStore {
   readonly #storage: ModelJournalStorage
   readonly #records = new Map<string, StoredRecord>()
   readonly #lender = new Lender()
-  /** What the end of the machine may undo. */
+  /** Undo records for the unsynced writes, which a power loss may roll back. */
   #undo: UndoRecord[] = []
   #syncing = 0
   durableTicket = 0
   damage: string | undefined
   willHeal = true
-  /** How many the cluster has, for hidden keys and those that begin with a hash tag. Other keys begin with their partition. */
+  /**
+   * Number of partitions in the cluster, used to hash hidden keys and keys that begin with a hash tag. Other keys begin
+   * with their partition number.
+   */
   partitions = 1
-  /** Records or earlier versions of them were damaged once. */
+  /** Whether any record was ever corrupted, including records that were overwritten since. */
   wasDamaged = false
   /** Keys whose records cannot be read. */
   readonly #corruptKeys = new Set<string>()
   /** The first and last keys of the damaged blocks. */
   #corruptBlocks: { readonly gte: string; readonly lte: string }[] = []
-  /** Ends the `discardDamaged` that is under way. */
+  /** Completes the `discardDamaged` call that is in flight. */
   #endDiscarding: (() => void) | undefined
-  /** The checkpoints of `keep`: for each, the values by key. */
+  /** The checkpoints that `keep` has taken, each as a map from key to value. */
   readonly checkpoints: ReadonlyMap<string, Uint8Array>[] = []
-  /** Set: `keep` fails with this reason. */
+  /** If set, `keep` fails with this reason. */
   keepFailure: string | undefined
-  /** Ends the `keep` that is under way. */
+  /** Completes the `keep` call that is in flight. */
   #endKeeping: (() => void) | undefined
-  /** What `borrowRange` has read: records, and bytes of all values but the last. */
+  /** Totals read by `borrowRange`. `bytes` counts a value only when the scan continues past it. */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
-  /** As that of `EngineStrongStore`. */
+  /** Called with the key of each collection that is written, like `EngineStrongStore.onCollection`. */
   onCollection: ((source: Uint8Array, start: number, end: number) => void) | undefined
 
   isNearlyFull = false
@@ -346,7 +362,10 @@ export class ModelStrongStore implements StrongStore {
     prepareScan: () => true,
   }
 
-  /** Overwrites the value that was lent before, as the engine does when it decompresses the next one. */
+  /**
+   * Returns the record in a temporary buffer, and overwrites the previous one, as the engine does when it decompresses
+   * the next value.
+   */
   #lend<T extends BorrowedRecord>(record: T): T {
     this.#lender.reclaim()
     return { ...record, bytes: this.#lender.lend(record.bytes) }
@@ -358,7 +377,7 @@ export class ModelStrongStore implements StrongStore {
     throw new StoreError('CASKADE_CORRUPTION', `${this.damage} is damaged`)
   }
 
-  /** The record at this part of all, from 0 to 1, becomes unreadable. Later writes hide that. */
+  /** Corrupts the record at the relative position `at`, from 0 to 1. A later write to the key hides the corruption. */
   corrupt(at: number): void {
     const key = [...this.#records.keys()][Math.floor(at * this.#records.size)]
     if (key === undefined) return
@@ -370,12 +389,15 @@ export class ModelStrongStore implements StrongStore {
     return this.#corruptKeys.size > 0
   }
 
-  /** A check of all checksums. */
+  /** Simulates verifying all checksums, which detects any corrupt record. */
   scrub(): void {
     if (this.#corruptKeys.size > 0) this.damage ??= 'a record'
   }
 
-  /** If the key has no record, its deletion becomes unreadable. Without that, an older record shows. */
+  /**
+   * Corrupts the key's record or, if there is none, its tombstone. Discarding a corrupt tombstone resurrects an older
+   * value.
+   */
   corruptKey(key: Uint8Array): void {
     this.#corruptKeys.add(textOf(key))
     this.wasDamaged = true
@@ -410,14 +432,14 @@ export class ModelStrongStore implements StrongStore {
     if (this.#storage.syncsImmediately) this.#endKeeping()
   }
 
-  /** Between two processes: as `repairStore`, and the next start. */
+  /** Simulates an offline `repairStore` and the following startup. Call it while the node is down. */
   repair(): void {
     if (this.#corruptKeys.size === 0) return
     this.#discard()
     this.#storage.recordStoreLoss('records')
   }
 
-  /** Every other damaged record is gone. In place of the others, older ones show. */
+  /** Drops the corrupt records. About half of their keys become absent, and the others expose an older value. */
   #discard(): void {
     for (const [i, key] of [...this.#corruptKeys].entries()) {
       const stored = this.#records.get(key)
@@ -439,7 +461,10 @@ export class ModelStrongStore implements StrongStore {
     this.damage = undefined
   }
 
-  /** Between two processes: the store alone loses what was not synced, but for this part of it. */
+  /**
+   * Simulates the store losing unsynced writes while the journal loses none. The fraction `kept` survives. Call it
+   * while the node is down.
+   */
   loseTail(kept: number): void {
     this.#storage.crashProcess()
     this.crash(kept)
@@ -463,8 +488,8 @@ export class ModelStrongStore implements StrongStore {
   *#scan(options?: ScanOptions): Iterable<BorrowedEntry> {
     for (const record of rangeOf(this.#records, options)) {
       if (this.#corruptKeys.size > 0) this.#read(textOf(record.keyBytes))
-      // The few locks of a partition are read at once, before its first command.
-      // Pages of the history and of listings have limits of their own.
+      // Do not count lock records, because a partition's few locks are all read before its first command. Do not count
+      // history and listing pages either, because they have their own limits.
       const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
       if (isCounted) this.scanned.records++
       yield this.#lend(record)
@@ -504,7 +529,9 @@ export class ModelStrongStore implements StrongStore {
     else this.#records.set(key, stored)
   }
 
-  /** Takes effect as late as that of the journal: see `ModelJournalStorage.syncsImmediately`. */
+  /**
+   * Syncs the journal and the store. `ModelJournalStorage.syncsImmediately` decides whether this completes immediately.
+   */
   sync(): void {
     this.#storage.sync()
     this.#syncing = this.ticket
@@ -515,7 +542,7 @@ export class ModelStrongStore implements StrongStore {
     return this.#syncing > this.durableTicket || (this.#endDiscarding ?? this.#endKeeping) !== undefined
   }
 
-  /** Records reach the disk after the journal. */
+  /** Completes a sync in flight. The journal becomes durable before the records. */
   completeSync(): void {
     this.#storage.completeSync()
     this.#endKeeping?.()
@@ -524,7 +551,10 @@ export class ModelStrongStore implements StrongStore {
     this.durableTicket = Math.max(this.durableTicket, this.#syncing)
   }
 
-  /** The end of the machine, after that of the journal. `kept`: how much remains of what may, from 0 to 1. */
+  /**
+   * Simulates a power loss. Call it after `ModelJournalStorage.crash`, because the store never keeps writes that the
+   * journal lost. `kept` is the surviving fraction of the other unsynced writes, from 0 to 1.
+   */
   crash(kept: number): void {
     const { lsn } = this.#storage
     const most = this.#undo.filter(({ journalLsn }) => journalLsn <= lsn).length
@@ -538,14 +568,14 @@ export class ModelStrongStore implements StrongStore {
     this.#undo = []
   }
 
-  /** Keys of the hidden records that never expire. */
+  /** Returns the keys of hidden records without expiry: the locks and outcomes of unfinished transactions. */
   openRecords(): string[] {
     return [...this.#records]
       .filter(([, { tag, expiresAt }]) => tag === valueTag.hidden && expiresAt === 0)
       .map(([key]) => key)
   }
 
-  /** For comparisons: the records of a partition. */
+  /** Returns a partition's records as strings, for comparisons. */
   contents(partition: number): Record<string, string> {
     const own = [...this.#records].filter(([key]) => key.charCodeAt(0) === partition).sort()
     return Object.fromEntries(own.map(([key, { value }]) => [key.slice(1), Buffer.from(value).toString()]))

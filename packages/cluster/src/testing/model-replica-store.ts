@@ -27,23 +27,26 @@ interface Undo {
 }
 
 /**
- * A store in memory for tests, with simulated disk faults. Like a disk, it outlives the node: after `crash` it is given
- * to the next process of the node.
+ * An in-memory `ReplicaStore` for tests, with simulated disk faults. Like a disk, it outlives the node: after `crash`,
+ * pass it to the node's next process.
  *
- * Memory: the records, and an undo entry for each write that is not durable.
+ * It holds the records, and an undo entry for each write that is not yet durable.
  */
 export class ModelReplicaStore implements ReplicaStore {
-  /** No byte is left: all writes throw CASKADE_DISK_FULL. Reads still work. */
+  /** If true, the disk is completely full, and all writes throw CASKADE_DISK_FULL. Reads still work. */
   full = false
-  /** What the store uses of a nearly full disk. In the `margin` it `refusesValues`, and in the `reserve`, `put` throws too. */
+  /** Simulates a nearly full disk. At `margin`, `refusesValues` is true. At `reserve`, `put` also throws. */
   shortage: 'margin' | 'reserve' | undefined
-  /** `sync` does not make writes durable. The test calls `becomeDurable` instead. */
+  /** If true, `sync` does not make writes durable until the test calls `becomeDurable`. */
   slow = false
-  /** Records that scans have returned. */
+  /** Number of records that scans have returned. */
   scanned = 0
-  /** While it is set, records must be loaded from the disk. It gets a function that ends the load of one. */
+  /**
+   * If set, records start out uncached and must be loaded from disk. The function is called for each load, with a
+   * callback that completes the load.
+   */
   loadLater: ((end: () => void) => void) | undefined
-  /** Records that were borrowed without a load while `loadLater` was set. */
+  /** Number of `borrow` calls that would have blocked on the disk, because the record was not loaded first. */
   blockingReads = 0
   /** Number of calls of `prepareScan` until the store is sorted. */
   sortStepsLeft = 0
@@ -57,7 +60,7 @@ export class ModelReplicaStore implements ReplicaStore {
   #syncWanted = 0
   #lostUnsynced = false
   readonly #partitions = new Map<number, Map<string, StoredRecord>>()
-  /** The names of a partition in key order. Built by a scan, and dropped when a key is added or removed. */
+  /** Each partition's keys in sorted order. Built by a scan, and invalidated when a key is added or removed. */
   readonly #sorted = new Map<number, string[]>()
   readonly #undo: Undo[] = []
 
@@ -73,7 +76,7 @@ export class ModelReplicaStore implements ReplicaStore {
     return this.#lostUnsynced
   }
 
-  /** The ticket up to which `sync` was requested. */
+  /** The LSN up to which a sync was requested. */
   get syncWantedLsn(): number {
     return this.#syncWanted
   }
@@ -84,7 +87,7 @@ export class ModelReplicaStore implements ReplicaStore {
     return stored === undefined ? undefined : copyOf(readable(stored, partition))
   }
 
-  /** The next read or write overwrites the bytes, so that a later use of them shows. */
+  /** Returns bytes that the next read or write overwrites, so that tests detect any later use of them. */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
     if (this.#isCold(key)) this.blockingReads++
     this.#borrowed = this.get(partition, key)
@@ -217,14 +220,15 @@ export class ModelReplicaStore implements ReplicaStore {
     this.#undo.splice(0, durableCount)
   }
 
-  /** Simulates a failed sync. Writes then throw CASKADE_READ_ONLY, and `durableTicket` no longer rises. */
+  /** Simulates a failed fsync. Writes then throw CASKADE_READ_ONLY, and `durableTicket` stops advancing. */
   failSync(): void {
     this.#readOnly = true
   }
 
   /**
-   * Simulates a power cut and the next open. Durable writes remain, and others up to `survivingLsn`, because a disk
-   * may have written more than it has confirmed. All faults except damaged records and `shortage` end.
+   * Simulates a power loss and the next open. Durable writes survive, as do later writes up to `survivingLsn`, because
+   * a disk may have written more than it acknowledged. Clears `full`, `slow` and a failed sync, but not corrupt records
+   * or `shortage`.
    */
   crash(survivingLsn = this.#durableLsn): void {
     const last = Math.max(this.#durableLsn, Math.min(survivingLsn, this.#lsn))
@@ -260,8 +264,8 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   /**
-   * Notes the records as if they were flushed to tables. The result simulates later damage in the log: of the keys that
-   * have changed since, those that `isLost` selects get their flushed records back.
+   * Takes a snapshot of the records, as if they were flushed to tables. The returned function simulates later
+   * corruption of the log: each key that has changed since reverts to its flushed record if `isLost` returns true.
    */
   flush(): (isLost: () => boolean) => void {
     const flushed = new Map(this.partitions().map((each) => [each, new Map(this.#partitions.get(each))]))
@@ -327,10 +331,10 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 }
 
-/** One character for each byte, so that the strings sort like the bytes. */
+/** Converts a key to a string with one character per byte, which sorts like the bytes. */
 const nameOf = (key: Uint8Array): string => Reflect.apply(String.fromCharCode, undefined, key)
 
-/** `slice` of a Buffer would return a view. */
+/** Copies bytes. `slice` would not do, because on a Buffer it returns a view. */
 const copyOf = (bytes: Uint8Array) => new Uint8Array(bytes)
 
 const latin1 = (name: string) => Buffer.from(name, 'latin1')

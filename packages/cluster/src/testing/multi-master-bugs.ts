@@ -4,7 +4,7 @@ const local = inFile('local-replica.js')
 const removalPolicy = inFile('removal-policy.js')
 const minter = inFile('minter.js')
 
-/** Deliberate bugs of multi-master buckets and of the register. The simulator must find each. */
+/** Deliberate bugs in multi-master buckets and the consensus register. The simulator must find each. */
 export const multiMasterBugs = {
   'ack-before-write': local('this.#unsynced.lsnOf(partition, key)', '0'),
   'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),

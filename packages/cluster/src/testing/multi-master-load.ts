@@ -13,7 +13,7 @@ import { defaultBucket, idOf } from './small-cluster.js'
 
 const nodeCount = 8
 const partitions = 64
-/** Requests in a turn: 64 for each node. */
+/** Number of requests per batch: 64 for each node. */
 const batch = 64 * nodeCount
 const value = Buffer.alloc(100, 7)
 const keys = Array.from({ length: 10_000 }, (_, i) => Buffer.from(`user${String(i).padStart(12, '0')}`))
@@ -22,14 +22,17 @@ const fail = (reason: unknown) => {
   throw new Error(String(reason))
 }
 
-/** Eight nodes with hash trees and stores on disk, and a bucket with n = 3 and r = w = 2. There is no network. */
+/**
+ * A benchmark fixture for multi-master requests: eight nodes in one process, with hash trees and on-disk stores, and a
+ * bucket with n = 3 and r = w = 2. Frames are passed in memory.
+ */
 export class MultiMasterLoad {
   readonly #topology = createTopology({
     nodes: Array.from({ length: nodeCount }, (_, i) => ({ id: idOf(i + 1), host: `${i}`, zone: '', address: '' })),
     partitions,
     buckets: [defaultBucket],
   })
-  /** For each key, the index of the node that mints its writes. */
+  /** For each key, the index of the node that mints (assigns versions to) its writes. */
   readonly #minters = keys.map((key) => this.#topology.claim[partitionOf(storedKey(0, key), partitions)]![0]! - 1)
   readonly #nodes: MultiMasterNode[] = []
   readonly #frames: { from: NodeId; to: NodeId; frame: Uint8Array }[] = []
@@ -67,7 +70,7 @@ export class MultiMasterLoad {
     this.#nodes.push(node)
   }
 
-  /** Returns the processor time of all nodes and threads for one request, in microseconds. */
+  /** Returns the CPU time per request in microseconds, summed over all nodes and threads. */
   measure(type: 'get' | 'put', atMinter: boolean, batches: number): number {
     const before = process.cpuUsage()
     for (let i = 0; i < batches; i++) this.#batch(type, atMinter)

@@ -4,7 +4,10 @@ import type { CommandStore, RecordView } from '../strong/journal/command-view.js
 import { Violation } from './checked-partition.js'
 import type { ModelStrongStore } from './model-journal.js'
 
-/** The lists of `ListClients` as collections with a page for every few values. */
+/**
+ * Stores the lists of `ListClients` as collections with tiny pages, so that transaction tests exercise multi-page
+ * values.
+ */
 export class PagedLists {
   readonly #partitions: number
   #ids = 0
@@ -13,7 +16,10 @@ export class PagedLists {
     this.#partitions = partitions
   }
 
-  /** Pages lie in the slot of their head. So a list gets a hash tag of the partition that its first byte names. */
+  /**
+   * Returns the stored key. A list's key gets a hash tag that maps to the partition in its first byte, because pages
+   * are stored in the hash slot of their head record.
+   */
   keyOf(key: Uint8Array): Uint8Array {
     for (let tag = 0; Buffer.from(key).includes('list'); tag++) {
       const tagged = Buffer.concat([key, Buffer.from(`{${tag}}`)])
@@ -29,7 +35,7 @@ export class PagedLists {
     return new Collection(place, key, 'list', store.borrow(key, 0, key.length))
   }
 
-  /** As the text that a plain list would have. */
+  /** Reads a paged list, and returns the text that a single-record list would contain. */
   read(store: RecordView, plainKey: Uint8Array): Pick<Entry, 'value'> | undefined {
     const key = this.keyOf(plainKey)
     if (key === plainKey) return store.getEntry(key)
@@ -40,7 +46,10 @@ export class PagedLists {
       : undefined
   }
 
-  /** For `runListCommand`. A write also pops the last elements and pushes them again, so that pages come and go. */
+  /**
+   * Wraps a store for `runListCommand`, so that lists are paged. A write also pops the last elements and pushes them
+   * again, so that pages are freed and allocated.
+   */
   over(store: CommandStore): CommandStore {
     const putSync = (plainKey: Uint8Array, text: Uint8Array) => {
       const key = this.keyOf(plainKey)
@@ -56,7 +65,9 @@ export class PagedLists {
     return { getEntry: (key: Uint8Array) => this.read(store, key), putSync } as CommandStore
   }
 
-  /** The store has no other pages of the partition than those that the heads of these keys reach. */
+  /**
+   * Checks that the partition has no orphaned pages: the store must hold exactly as many as the heads of `keys` reach.
+   */
   checkPages({ records }: ModelStrongStore, partition: number, keys: readonly Uint8Array[]): void {
     const heads = keys.filter((key) => key[0] === partition && this.keyOf(key) !== key)
     const reached = heads.flatMap((key) => [...this.#open(records, this.keyOf(key)).pageNumbers()]).length

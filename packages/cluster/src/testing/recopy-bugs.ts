@@ -1,6 +1,6 @@
 import { inFile } from './strong-bugs.js'
 
-/** Deliberate bugs in making new copies without an operator. The simulator must find each. */
+/** Deliberate bugs in automatic re-replication. The simulator must find each. */
 export const recopyBugs = {
   'a returned node drops writes that only it has': inFile('partition-handoff.js')('!isRepaired &&', 'false &&'),
   'a move leaves out owners that are a quorum': inFile('move-policy.js')('missing.length >= quorum', 'false'),

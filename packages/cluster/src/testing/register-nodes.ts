@@ -18,24 +18,27 @@ export interface Outcome {
 
 const nodes = [0, 1, 2].map((i) => ({ id: String(i).padStart(16, '0'), host: `${i}`, zone: '', address: '' }))
 const randomId = () => randomBytes(8).toString('hex')
-/** Runs five times as fast as the real one, so that pauses of the registers are short. */
+/** A clock that runs five times as fast as real time, which shortens the registers' pauses. */
 const now = () => ({ monotonicMs: 5 * performance.now(), wallMs: 0 })
 
-/** A value for the next epoch that is like no other. */
+/** Returns a unique topology for the next epoch. */
 export const after = (topology: Topology): Topology => ({
   ...topology,
   epoch: topology.epoch + 1,
   recentChanges: [randomId()],
 })
 
-/** The registers of the nodes 0, 1 and 2, which tell each other of no topology. */
+/**
+ * A test fixture with the consensus registers of nodes 0, 1 and 2, backed by voters or by etcd. The nodes do not notify
+ * each other of chosen topologies.
+ */
 export class RegisterNodes implements Disposable {
   readonly clusterId = randomId()
   readonly registers: Register[] = []
   first = createTopology({ nodes, partitions: 1 })
-  /** No request of these nodes arrives. */
+  /** Nodes whose requests are all dropped. */
   readonly cutOff = new Set<number>()
-  /** Each of these is cut off once its next write has been made, before the answer. */
+  /** Nodes to cut off after their next write has been applied, but before the response arrives. */
   readonly cutAfterWrite = new Set<number>()
   readonly #clients: EtcdClient[] = []
   readonly #timer = setInterval(() => {
@@ -113,7 +116,7 @@ export class RegisterNodes implements Disposable {
     return outcomeOf((reply) => this.registers[node]!.compareAndSet(value, now().monotonicMs + timeoutMs, reply, now()))
   }
 
-  /** The deadlines of the node's calls are reached. */
+  /** Makes the node's pending calls time out. */
   timeOut(node: number): void {
     this.registers[node]!.onTimer({ ...now(), monotonicMs: now().monotonicMs + 300_000 })
   }

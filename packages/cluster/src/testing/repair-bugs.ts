@@ -5,7 +5,10 @@ import { inFile, type StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { StrongHistoryOptions } from './strong-history.js'
 
-/** A `HealingHistory` with protocol 8, whose journals no longer have the entries of the 100 records. */
+/**
+ * A `HealingHistory` with range repair enabled (protocol 8 and later). The entries that wrote the 100 records are
+ * already trimmed from the journals.
+ */
 export class RepairHistory extends HealingHistory {
   constructor(options: StrongHistoryOptions = {}) {
     super({ keptBytes: 20, checkpointBytes: 20, ...options })
@@ -20,7 +23,10 @@ export class RepairHistory extends HealingHistory {
     return this.partitionConfigs.at(-1)!.leader
   }
 
-  /** Dead members do not work. The others follow the topology, and a leader that has stepped down takes a new term. */
+  /**
+   * Runs all members except dead ones. The members follow the topology, and a leader that has stepped down is
+   * reappointed in a new term.
+   */
   override run(ms: number, members = this.members.map(({ number }) => number).filter((n) => !this.dead.has(n))): void {
     for (let i = 0; i < ms; i++) {
       if (this.member(this.leader).node.hasAbandonedTerm(1, this.partitionConfigs.at(-1)!.term))
@@ -48,7 +54,10 @@ export class RepairHistory extends HealingHistory {
 const records = inFile('range-records.js')
 const repair = inFile('range-repair.js')
 
-/** Each bug breaks one of the rules 39 to 41 of docs/cluster/strong.md, and its steps show that. */
+/**
+ * Deliberate bugs that break the range repair rules 39 to 41 of docs/cluster/strong.md, each with the steps that expose
+ * it.
+ */
 const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => void]> = {
   'a repair keeps a deleted key that damage has brought back': [
     records('changes.set(key, undefined);', ';'),

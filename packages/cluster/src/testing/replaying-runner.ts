@@ -7,7 +7,7 @@ import { type LargeRules, runLarge } from '../strong/transactions/large-store.js
 export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
   readonly rules: LargeRules
   run(store: PartitionStore, job: LargeJob): Uint8Array
-  /** Lets the time of a run pass. */
+  /** Schedules `action` after the simulated duration of a run. */
   later(action: () => void): void
   committed?(): void
 }
@@ -15,7 +15,10 @@ export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
 const nameIn = ({ kind }: RecordRequest, key: Uint8Array): string => `${kind} ${nameOf(key)}`
 const stopped = Symbol('the run waits for records')
 
-/** Runs large commands in a simulation, which has one thread. Where a worker would wait, the run ends, and begins again later. */
+/**
+ * Creates a `LargeRunner` for single-threaded simulations. Where a worker thread would block for records, the run is
+ * aborted, and is replayed from the start once the records have arrived.
+ */
 export const replayingRunner = ({
   keysOf,
   rules,
@@ -25,9 +28,9 @@ export const replayingRunner = ({
 }: ReplayingOptions): LargeRunner => ({
   keysOf,
   begin(job, onEvent) {
-    /** By key: its record as a list of writes. */
+    /** The records fetched so far, by key, each encoded as a write list. */
     const known = new Map<string, Uint8Array>()
-    /** By range. */
+    /** The listing pages fetched so far, by key range. */
     const pages = new Map<string, RecordResponse>()
     const builder = new WriteListBuilder()
     let missed: RecordRequest | undefined

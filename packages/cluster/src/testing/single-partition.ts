@@ -9,7 +9,7 @@ const fail = (error: unknown) => {
   throw error
 }
 
-/** A strong partition with one owner, which leads it. Its records are in `store`. */
+/** A test fixture with one strong partition, whose sole replica is its leader. The records are kept in `store`. */
 export class SinglePartition {
   readonly #node: StrongNode
   readonly #clock: () => number
@@ -55,15 +55,15 @@ export class SinglePartition {
     this.#node.tick(this.#now)
   }
 
-  /** Later commands see what it writes, but `store` has it only after `endTurn`. */
+  /** Runs a command. Later commands see its writes immediately, but `store` has them only after `endTurn`. */
   run(command: (store: PartitionStore) => void): void {
     command(this.#node.begin(0, this.#now)!)
     this.#node.end(++this.#id, Number.POSITIVE_INFINITY)
   }
 
-  /** What was written is committed. */
+  /** Ends the event loop turn, which commits all writes. */
   endTurn(): void {
-    // If the clock has leapt, its times must be reserved first.
+    // After a clock jump, the commit takes extra turns, because the new timestamps must first be reserved on disk.
     for (let turns = 0; turns < 3 && this.#answered !== this.#id; turns++) this.#tick(20)
     if (this.#answered !== this.#id) throw new Error(`${this.#id - this.#answered} commands have no answer`)
   }

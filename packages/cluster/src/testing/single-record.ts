@@ -14,7 +14,7 @@ const first: Sibling = {
   value: new Uint8Array(0),
 }
 
-/** A record with one sibling. */
+/** Encodes a multi-master record with a single sibling (value). */
 export function singleRecord(fields: Partial<Sibling>): Uint8Array {
   const sibling = { ...first, ...fields }
   return encodeRecord({ history: [sibling.actor, sibling.counter], siblings: [sibling] })

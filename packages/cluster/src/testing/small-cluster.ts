@@ -51,8 +51,8 @@ export function succeeded(result: Result): ValueResult {
 }
 
 /**
- * A few nodes, members 1 and up, for tests with exact sequences of messages. Frames take 1 ms, and are lost if `link`
- * returns false. There is only one partition, so that the owners of all keys are known.
+ * A few multi-master nodes, numbered from 1, for tests with exact message sequences. Frames take 1 ms, and are lost if
+ * `link` returns false. There is only one partition, so all keys have the same known replicas.
  */
 export class SmallCluster {
   readonly nodes: MultiMasterNode[] = []
@@ -60,10 +60,10 @@ export class SmallCluster {
   readonly events: string[] = []
   readonly results = new Map<number, Result>()
   readonly verdicts = new Map<number, Verdict>()
-  /** See `Liveness.isUnreachable`. */
+  /** The members for which `Liveness.isUnreachable` returns true. */
   readonly unreachable = new Set<number>()
   readonly sent: InFlight[] = []
-  /** By how much the wall clock of a member is ahead. */
+  /** How far each member's wall clock is ahead. */
   readonly clockErrorsMs = new Map<number, number>()
   frames = 0
   nowMs = 1000
@@ -102,7 +102,7 @@ export class SmallCluster {
     return { monotonicMs: this.nowMs, wallMs: this.wallMs + (this.clockErrorsMs.get(member) ?? 0) }
   }
 
-  /** From now on exactly these members are cut off, and considered dead. */
+  /** Cuts off exactly these members and marks them dead. All other members are reconnected. */
   isolate(...members: number[]): void {
     this.link = (from, to) => !members.includes(from) && !members.includes(to)
     this.verdicts.clear()
@@ -139,7 +139,7 @@ export class SmallCluster {
     return node
   }
 
-  /** Restarts the member. Writes that are not durable, and frames on their way to it, are lost. */
+  /** Crashes and restarts the member. Writes that are not durable, and frames in flight to the member, are lost. */
   crash(member: number): void {
     this.stores[member]!.crash()
     this.sent.splice(0, this.sent.length, ...this.sent.filter(({ to }) => to !== member))

@@ -1,4 +1,4 @@
-/** A deliberate bug: text of a compiled module, and what stands there instead. */
+/** A deliberate bug for mutation testing: in the compiled module `file`, `text` is replaced by `instead`. */
 export interface StrongBug {
   readonly file: string
   readonly text: string
@@ -19,7 +19,7 @@ const partitionConfig = inFile('partition-config.js')
 const sender = inFile('snapshot-sender.js')
 const healing = inFile('healing.js')
 
-/** Each breaks one rule of docs/cluster/strong.md. */
+/** Deliberate bugs in the replication of strong partitions. Each breaks one rule of docs/cluster/strong.md. */
 export const strongBugs: Record<string, StrongBug> = {
   'a write is answered before a majority has it': leaderRole(
     'reachedByMajority(leaderState.partitionConfig.owners',

@@ -23,11 +23,11 @@ const realModules: StrongModules = { StrongNode, isValidNextReplicaSet }
 export interface StrongClusterOptions {
   readonly modules?: StrongModules | undefined
   readonly config: StrongConfig
-  /** One for each member: how fast its clock runs. */
+  /** The clock rate of each member, where 1 is real time. */
   readonly rates: readonly number[]
-  /** How far their clocks differ. */
+  /** Offset between the wall clocks of consecutive members. */
   readonly clockSkewMs?: number
-  /** One list for each partition. The first owner leads. */
+  /** The replicas of each partition. The first replica leads. */
   readonly owners: readonly (readonly MemberNumber[])[]
 }
 
@@ -39,23 +39,28 @@ export interface Member {
   boot: number
   startedAtMs: number
   node: StrongNode
-  /** Nothing happens to it until then. */
+  /** The member is paused until this time: it neither runs nor receives messages. */
   pausedUntilMs: number
-  /** So far its wall clock was put back. */
+  /** How far the member's wall clock is set back. Negative if the clock is ahead. */
   backMs: number
-  /** What it has read of the topology, by partition. It still knows that after a start. */
+  /** The member's copy of the topology, by partition. It survives restarts. */
   readonly knownConfigs: Map<
     number,
     { readonly partitionConfigs: PartitionConfigs; readonly learners: readonly MemberNumber[] }
   >
 }
 
-/** A few nodes with strong partitions. */
+/**
+ * Base class for protocol tests of strong partitions: a few `StrongNode`s with in-memory disks and virtual clocks. A
+ * `CheckedPartition` per partition plays the topology, and checks every reply and applied entry.
+ *
+ * Subclasses supply the network: `StrongHistory` for scripted steps, and `StrongWorld` for random faults.
+ */
 export abstract class StrongCluster {
   readonly members: Member[] = []
   readonly config: StrongConfig
   readonly partitions: readonly CheckedPartition[]
-  /** The one that steps are about. */
+  /** The partition that test steps currently act on. */
   partition: CheckedPartition
   operations = 0
   nowMs = 0
@@ -63,7 +68,7 @@ export abstract class StrongCluster {
   readonly #clockSkewMs: number
   #hasBlocks = false
   #hasRepairs = false
-  /** Members that the others consider dead. An operator has removed those that are given up. */
+  /** Members that the others consider dead. `givenUp` has the members that an operator has removed. */
   readonly dead: Set<MemberNumber> = new Set()
   readonly givenUp: Set<MemberNumber> = new Set()
 
@@ -109,7 +114,7 @@ export abstract class StrongCluster {
     }
   }
 
-  /** Starts the process, or ends it and starts another one. The monotonic clock begins again. */
+  /** Starts the member's process, crashing any running one first. The monotonic clock restarts at 0. */
   start(member: Member): void {
     member.boot++
     member.startedAtMs = this.nowMs
@@ -160,13 +165,13 @@ export abstract class StrongCluster {
       member.node.adopt(partition, partitionConfigs, learners, this.clock(member))
   }
 
-  /** From now on the members send blocks, also after a start. */
+  /** Enables block replication on all members, including after restarts. */
   enableBlocks(): void {
     this.#hasBlocks = true
     for (const { node } of this.members) node.enableBlocks()
   }
 
-  /** From now on the members repair ranges in place, keep a backlog and save last copies, as with protocol 9. */
+  /** Enables range repair, the backlog and the saving of last copies on all members, as in protocol 9. */
   beginRepairs(): void {
     this.#hasRepairs = true
     for (const { node } of this.members) {
@@ -176,7 +181,10 @@ export abstract class StrongCluster {
     }
   }
 
-  /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */
+  /**
+   * Simulates a power loss. The arguments are the fractions of unsynced journal and store writes that survive, from 0
+   * to 1.
+   */
   loseUnsynced({ storage, store }: Member, keptOfJournal: number, keptOfStore: number): void {
     storage.crash(keptOfJournal)
     store.crash(keptOfStore)
@@ -184,7 +192,7 @@ export abstract class StrongCluster {
 
   // The topology
 
-  /** The member reads the topology as it was when it had so many rows. */
+  /** Gives the member the topology as it was when the current partition had `count` configurations. */
   syncTopology(member: Member, count = this.partitionConfigs.length): void {
     const partitionConfigs = this.partitionConfigs.slice(0, count)
     const settled = partitionConfigs.findLastIndex(
@@ -198,7 +206,10 @@ export abstract class StrongCluster {
 
   // Clients
 
-  /** A client reads a key, and then writes to it if there is a `value`. `path`: how the node tries to answer at once. */
+  /**
+   * Runs a client operation at the member: it reads the key and, if `write` is set, writes a unique value. `path`
+   * selects a fast path on which the node tries to reply immediately.
+   */
   operate(member: Member, key: string, write: boolean, path?: 'readNow' | 'endNow'): void {
     const { partition } = this
     const id = (++this.operations * 8 + member.number) * 4 + partition.number
@@ -235,7 +246,7 @@ export abstract class StrongCluster {
   }
 }
 
-/** As the receiver sees it. */
+/** Encodes and decodes a message, so that the receiver gets what the wire format preserves. */
 function throughWire(message: StrongMessage): StrongMessage {
   const writer = new ByteWriter(256)
   writeStrong(writer, message)

@@ -10,7 +10,7 @@ interface DecodedMessage {
   readonly bytes: number
 }
 
-/** The messages between owners of strong partitions in a frame. */
+/** Decodes the replication messages of strong partitions in a network frame. */
 export function strongMessagesIn(frame: Uint8Array): DecodedMessage[] {
   const reader = new ByteReader()
   const found: DecodedMessage[] = []
@@ -29,7 +29,7 @@ export function strongMessagesIn(frame: Uint8Array): DecodedMessage[] {
   return found
 }
 
-/** How many messages of multi-master requests a frame has. */
+/** Counts the messages in a network frame that belong to multi-master requests. */
 export function requestMessagesIn(frame: Uint8Array): number {
   let count = 0
   for (let at = frameHeaderBytes; at < frame.length; at += messageHeaderBytes) {

@@ -3,7 +3,10 @@ import { Violation } from './checked-partition.js'
 import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory } from './strong-history.js'
 
-/** Only member 1 and the other one have an acknowledged write. All three have journals of version 2. */
+/**
+ * Returns a history in which only members 1 and `other` have an acknowledged write. All three members have journals of
+ * format version 2.
+ */
 function withWriteAt(other: number, modules: StrongModules | undefined): StrongHistory {
   const history = new StrongHistory({ modules })
   for (const { node } of history.members) node.raiseVersion()
@@ -13,8 +16,8 @@ function withWriteAt(other: number, modules: StrongModules | undefined): StrongH
 }
 
 /**
- * Histories that chance seldom finds. Each is harmless, but breaks a promise if the deliberate bug of the same name is
- * there: see `strongBugs`.
+ * Scripted histories that random testing seldom finds. Each passes on the real code, but breaks a guarantee if the
+ * deliberate bug of the same name is injected. See `strongBugs`.
  */
 export const strongHistories: Record<string, (modules?: StrongModules) => void> = {
   'a promise is not on disk before it is sent'(modules) {
@@ -25,7 +28,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(150, [2, 3])
     history.restartMachine(3, 0)
     storage.syncsImmediately = true
-    // The third member follows the first one again.
+    // If member 3 has sent a promise and then lost it, it follows member 1 again.
     history.write(1)
     history.work(20, [1, 3])
     history.work(200, [2, 3])
@@ -74,7 +77,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a leader with damaged records serves'(modules) {
     const history = withWriteAt(2, modules)
     const { node, store } = history.member(1)
-    // This write keeps the leader in place.
+    // This pending write keeps the damaged leader from stepping down.
     history.operate(history.member(1), 'b', true)
     store.corrupt(0)
     store.scrub()
@@ -95,7 +98,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(50, [1, 2])
     history.member(1).knownConfigs.clear()
     history.start(history.member(1))
-    // It reads an old row, in which it was the only owner.
+    // Member 1 reads an old configuration, in which it was the sole replica.
     history.syncTopology(history.member(1), 1)
     history.work(200, [1])
   },
@@ -110,7 +113,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.member(1).storage.syncsImmediately = true
     history.syncTopology(history.member(1))
     history.work(200, [1, 3, 4, 5])
-    // Now two entries have the same number and term.
+    // With the bug, two different entries have the same number and term at this point.
     history.work(200, [1, 2, 3, 4, 5])
   },
 
@@ -154,7 +157,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(250, [1, 4, 5])
     history.write(1)
     history.work(10, [1, 4])
-    // The second member had entry 4 of the first term.
+    // Deliver a stale acknowledgement: member 2 had entry 4 of term 1.
     history.deliver('appendAck', 2, 1, ({ matchIndex }) => matchIndex === 4)
     history.turn(1)
     history.appoint(5)
@@ -230,7 +233,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.write(1)
       history.turn(1)
     }
-    // The leader forgets the first write, which it believes the second member to lack.
+    // The leader trims the first write from its journal, while it believes that member 2 is missing that write.
     for (const prevIndex of [1, 2]) {
       history.deliver('append', 1, 3, (message) => message.prevIndex === prevIndex)
       history.turn(3)
@@ -257,7 +260,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.write(1)
       history.work(5, [1, 2])
     }
-    // The leader has more turns, so it reads its records faster than member 3 removes the old ones.
+    // Give the leader more turns, so that it reads its records faster than member 3 deletes its old ones.
     history.work(200, [1, 1, 1, 1, 1, 1, 1, 1, 2, 3])
     history.appoint(3)
     history.work(150, [1, 2, 3])
@@ -278,7 +281,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(20, [1])
     history.partition.learners = [2]
     for (const member of history.members) history.syncTopology(member)
-    // After the first record has been read, but before the last.
+    // Write after the snapshot scan has read the first record, but before it has read the last.
     history.work(30, [1, 2])
     history.write(1)
     history.work(100, [1, 2])
@@ -300,11 +303,11 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.operate(history.member(1), 'b', true)
     history.work(5, [1, 2])
     storage.syncsImmediately = true
-    // Its journal does not say that it has applied the last write.
+    // Restart member 1, whose journal does not record that it has applied the last write.
     history.start(history.member(1))
     history.appoint(1)
     history.work(300, [1, 3], ({ kind }, to) => to === 1 && kind === 'appendAck')
-    // The two owners that had the write lose it.
+    // Both replicas that had the write lose it.
     history.restartMachine(2, 0)
     history.member(2).storage.syncsImmediately = true
     storage.damage(0, storage.lsn)
@@ -321,7 +324,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     second!.storage.syncsImmediately = false
     history.write(1)
     history.work(5, [1, 2])
-    // It has the write, but does not know that it has everything.
+    // After this power loss, member 2 still has the write, but cannot prove that its journal is intact.
     history.restartMachine(2, 1)
     second!.storage.syncsImmediately = true
     first!.storage.damage(0, first!.storage.lsn)
@@ -329,7 +332,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.start(first!)
     history.appoint(1)
     history.work(300, [1, 2])
-    // Member 2 is to lead.
+    // Member 1 has yielded to member 2, which must learn of its appointment.
     history.syncTopology(second!)
     history.work(400, [1, 2])
     if (first!.store.contents(1).a === undefined) throw new Violation('a write was given up that member 2 had')
@@ -343,7 +346,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     leader!.storage.syncsImmediately = false
     history.operate(leader!, 'b', true)
     history.work(50, [1, 2])
-    // Its journal does not say that it has applied the write.
+    // Restart the learner, whose journal does not record that it has applied the write.
     history.start(learner!)
     history.restartMachine(1, 0)
     leader!.storage.syncsImmediately = true
@@ -364,7 +367,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(200, [2, 3])
     history.appoint(3)
     history.work(250, [1, 3])
-    // If it finds that another one should lead.
+    // Member 1 reads the topology again, in case member 3 has found that another replica must lead.
     history.syncTopology(history.member(1))
     history.work(250, [1, 3])
   },
@@ -406,7 +409,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a lease counts from its answer'(modules) {
     const history = new StrongHistory({ modules })
     history.work(500, [1, 2, 3])
-    // Its clock begins again.
+    // The restart resets member 1's monotonic clock.
     history.start(history.member(1))
     history.appoint(1)
     history.work(250, [1, 2, 3])
@@ -450,7 +453,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(30, [1, 2, 3])
     storage.sync()
     storage.completeSync()
-    // The store has lost both writes, and the journal the first one.
+    // The store loses both writes, and the journal loses the first one.
     history.loseUnsynced(member, 1, 0)
     storage.damage((storage.lsn - 2) / storage.lsn, 1)
     storage.syncsImmediately = true
@@ -483,7 +486,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const history = new StrongHistory({ modules, rates: [1], owners: [1] })
     const member = history.member(1)
     member.storage.syncsImmediately = false
-    // Its clock is ahead for a while.
+    // The member's clock is 20 seconds ahead until the power loss.
     member.backMs = -20_000
     history.write(1)
     history.work(5, [1])
@@ -503,7 +506,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(250, [1, 3], isAppend)
     history.appoint(2)
     history.work(250, [2, 3])
-    // Both keep the entry of term 2. But without that of term 4, the one of term 3 looks newer.
+    // Members 2 and 3 both keep the entry of term 2. But if they lose the entry of term 4, member 1's entry of term 3
+    // looks newer.
     history.restartMachine(2, 0)
     history.restartMachine(3, 0.5, 0)
     history.appoint(2)
@@ -512,8 +516,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
 }
 
 /**
- * Members 1 and 2 have the entries 2 to 5 of the first term, member 3 those up to 3. It has been appointed twice, and
- * will have another entry 4 and 5.
+ * Returns a history with conflicting journal tails. Members 1 and 2 have entries 2 to 5 of term 1, and member 3 has
+ * only those up to 3. Member 3 has been appointed twice, so its entries 4 and 5 will be different.
  */
 function withConflictingTail(modules: StrongModules | undefined): StrongHistory {
   const history = new StrongHistory({ modules, rates: [1, 1, 1, 1, 1], messageBytes: 1 })

@@ -13,16 +13,17 @@ type Filter = (message: StrongMessage, to: MemberNumber) => boolean
 
 export interface StrongHistoryOptions extends Partial<StrongConfig> {
   readonly modules?: StrongModules | undefined
-  /** One for each member: how fast its clock runs. */
+  /** The clock rate of each member, where 1 is real time. */
   readonly rates?: readonly number[]
   readonly owners?: readonly MemberNumber[]
-  /** Of a second partition, which begins without a leader. */
+  /** The replicas of an optional second partition, which starts without a leader. */
   readonly secondReplicas?: readonly MemberNumber[]
 }
 
 /**
- * A history in exact steps. It begins when member 1 leads. A message arrives only in a step: between members that work
- * together, or if `deliver` names it, late or again.
+ * A test cluster driven by scripted steps, starting with member 1 as leader. A message arrives only when a step says
+ * so: `work` passes messages between the listed members, and `deliver` passes one chosen message, possibly late or
+ * repeatedly.
  */
 export class StrongHistory extends StrongCluster {
   readonly #sent: SentMessage[] = []
@@ -57,7 +58,7 @@ export class StrongHistory extends StrongCluster {
     for (const message of messages) this.#sent.push({ from, to, message })
   }
 
-  /** The topology names a leader, which reads the new row. */
+  /** Adds a configuration with this leader. Only the new leader learns of it. */
   appoint(leader: MemberNumber, owners = this.partitionConfigs.at(-1)!.owners): void {
     this.partition.addConfig(leader, owners)
     this.syncTopology(this.member(leader))
@@ -71,7 +72,10 @@ export class StrongHistory extends StrongCluster {
     this.operate(this.member(leader), 'a', false)
   }
 
-  /** The machine goes down. Of what is not synced, these parts remain, from 0 to 1. */
+  /**
+   * Simulates a power loss and restart. The arguments are the fractions of unsynced journal and store writes that
+   * survive, from 0 to 1.
+   */
   restartMachine(number: MemberNumber, keptOfJournal: number, keptOfStore = keptOfJournal): void {
     const member = this.member(number)
     this.loseUnsynced(member, keptOfJournal, keptOfStore)
@@ -83,7 +87,10 @@ export class StrongHistory extends StrongCluster {
     member.node.tick(this.clock(member))
   }
 
-  /** A message between these members takes a millisecond, unless it is `lost`. */
+  /**
+   * Runs the given members for `ms` milliseconds. A message between them takes one millisecond, unless `lost` selects
+   * it.
+   */
   work(ms: number, members: readonly MemberNumber[], lost: Filter = () => false): void {
     for (let i = 0; i < ms; i++) {
       this.nowMs++
@@ -94,7 +101,7 @@ export class StrongHistory extends StrongCluster {
     }
   }
 
-  /** Delivers the newest message of this kind that fits. */
+  /** Delivers the newest sent message of this kind for which `fits` returns true. */
   deliver<Kind extends StrongMessage['kind']>(
     kind: Kind,
     from: MemberNumber,
@@ -109,7 +116,7 @@ export class StrongHistory extends StrongCluster {
     this.#receive(sent)
   }
 
-  /** While these members work, clients read at member 1 and write at member 2. */
+  /** Runs the given members while clients read at the old leader, member 1, and write at the new leader, member 2. */
   compete(members: readonly MemberNumber[], lost?: Filter): void {
     for (let ms = 0; ms < 250; ms++) {
       this.write(2)

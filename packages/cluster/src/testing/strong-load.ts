@@ -16,25 +16,28 @@ interface Replica {
 }
 
 const partitions = 64
-/** Operations in a turn. */
+/** Number of operations per turn. */
 const batch = 64
 const keys = 100_000
 const keyLength = 16
 const value = Buffer.alloc(100, 7)
 
-/** Three nodes that own all partitions, with journals and stores on disk. Member 1 leads. There is no network. */
+/**
+ * A benchmark fixture for strong partitions: three nodes in one process, with on-disk journals and stores. Each node
+ * replicates all partitions, member 1 leads, and messages are passed in memory.
+ */
 export class StrongLoad {
   readonly #replicas: Replica[] = []
   readonly #directory: string
   readonly #writer = new ByteWriter(1 << 16)
   readonly #reader = new ByteReader()
-  /** One after another. */
+  /** All keys, concatenated. */
   readonly #keys = Buffer.from(Array.from({ length: keys }, (_, i) => `user${String(i).padStart(12, '0')}`).join(''))
-  /** The keys of a batch, as a socket would have brought them. */
+  /** The keys of the current batch, concatenated as in a socket buffer. */
   readonly #received = Buffer.alloc(batch * keyLength)
-  /** Of each of them. */
+  /** The partition of each key in the current batch. */
   readonly #partitions = new Uint8Array(batch)
-  /** The last key that arrived. */
+  /** Index of the last key that was received. */
   #at = 0
   #answers = 0
   #operations = 0
@@ -45,7 +48,7 @@ export class StrongLoad {
     load.#adopt(false)
     while (load.#leads < partitions) {
       load.#turn()
-      // The logs sync.
+      // Yield to the event loop, so that the journals' fsyncs can complete.
       await new Promise((resolve) => setImmediate(resolve))
     }
     load.#adopt(true)
@@ -71,7 +74,7 @@ export class StrongLoad {
       .length
   }
 
-  /** Time of the owners: a turn takes a millisecond. */
+  /** The nodes' virtual time. A turn takes one millisecond. */
   #nowMs = 1_800_000_000_000
 
   get #now() {
@@ -122,7 +125,7 @@ export class StrongLoad {
     this.#replicas[to - 1]!.inbox.push({ from, bytes: this.#writer.copy() })
   }
 
-  /** The messages of an owner arrive, and its turn ends. */
+  /** Delivers the member's pending messages, and ends its turn. */
   #run(member: number): void {
     const { node, inbox } = this.#replicas[member - 1]!
     const now = this.#now
@@ -140,7 +143,7 @@ export class StrongLoad {
     for (let member = 1; member <= 3; member++) this.#run(member)
   }
 
-  /** The commands of a batch arrive: their keys are in the processor's cache. */
+  /** Simulates the arrival of a batch of commands, which leaves their keys in the CPU cache. */
   #receive(): void {
     for (let i = 0; i < batch; i++) {
       this.#at = (this.#at + 7919) % keys
@@ -165,14 +168,14 @@ export class StrongLoad {
     }
   }
 
-  /** The writes are answered in the next turn. */
+  /** Runs one batch of writes. Their replies follow in the next turn. */
   #puts(): void {
     this.#receive()
     this.#operate(true)
     this.#turn()
   }
 
-  /** Microseconds of each owner for an operation. */
+  /** Returns the time that each replica spends per operation, in microseconds. */
   measure(writes: boolean, rounds: number): number[] {
     const spentMs = [0, 0, 0]
     const timed = (member: number, action: () => void) => {

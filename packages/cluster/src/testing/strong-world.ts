@@ -9,7 +9,7 @@ export interface StrongWorldOptions {
   readonly seed: number
   readonly modules?: StrongModules
   readonly hasBlocks?: boolean
-  /** See `beginRepairs`. Such histories have more damage. */
+  /** Whether to enable range repair (see `beginRepairs`). Such histories also get more corruption. */
   readonly hasRepairs?: boolean
 }
 
@@ -22,7 +22,7 @@ interface InFlight {
 
 const keys = ['a', 'b']
 
-/** What happens in a history, and how often compared with the others. */
+/** The kinds of random step, with their relative frequencies. */
 const usualWeights = {
   write: 20,
   tell: 30,
@@ -36,13 +36,14 @@ const usualWeights = {
   fill: 1,
   time: 3,
 }
-/** The same for faults of the files of a node that runs. They have their own random numbers. */
+/** The kinds of store and journal faults, repeated to weight them. They are drawn from a separate random generator. */
 const storeFaults = ['rot', 'rot', 'entry', 'entry', 'scrub', 'repair', 'tail', 'tail'] as const
 const kinds = Object.keys(usualWeights) as (keyof typeof usualWeights)[]
 
 /**
- * A random history. The network loses, repeats, delays and reorders messages; processes stop and start, machines forget
- * what was not synced, clocks run at different speeds, nodes are paused, disks are full, and the topology names other leaders and owners.
+ * A test cluster driven by random faults. The network drops, duplicates, delays and reorders messages. Processes crash,
+ * restart and pause, machines lose unsynced data, clocks drift, and disks fill up or become corrupt. The topology
+ * changes leaders and replicas at any time.
  */
 export class StrongWorld extends StrongCluster {
   readonly random: SeededRandom
@@ -55,10 +56,10 @@ export class StrongWorld extends StrongCluster {
   readonly #syncChance: number
   /** Links on which messages are lost, as `from * 10 + to`. */
   readonly #cutLinks = new Set<number>()
-  /** This member hears nothing of the topology. */
+  /** The member that is cut off from the topology, or 0 for none. */
   #withoutTopology: MemberNumber = 0
   readonly #repeatPercent: number
-  /** The process of this member ends when it has received the next message, before its turn ends. */
+  /** The member that will crash after receiving its next message, before its turn ends, or 0 for none. */
   #ending: MemberNumber = 0
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
@@ -124,7 +125,7 @@ export class StrongWorld extends StrongCluster {
 
   // The topology
 
-  /** Names another leader, and perhaps adds or removes one owner. */
+  /** Appoints a random leader, and may also change the replicas and learners. */
   #appoint(): void {
     const { random } = this
     let next = this.partitionConfigs.at(-1)!.owners
@@ -138,7 +139,7 @@ export class StrongWorld extends StrongCluster {
     this.partition.learners = random.chance(0.3) ? [random.pick(this.#numbers)] : []
   }
 
-  /** As when the leader does not answer: it may be alone, and know nothing of its successor. */
+  /** Simulates a failover. The old leader may be isolated, and unaware of its successor. */
   #failOver(): void {
     const { random } = this
     const { leader } = this.partitionConfigs.at(-1)!
@@ -149,7 +150,7 @@ export class StrongWorld extends StrongCluster {
     if (random.chance(0.3)) this.#restart(other)
     if (random.chance(0.2)) return
     this.#syncTopology(successor)
-    // Clients go on with both.
+    // Clients keep using both the old and the new leader.
     for (let times = random.below(20); times > 0; times--) {
       this.run(random.below(10))
       this.#operate(successor, true)
@@ -165,7 +166,7 @@ export class StrongWorld extends StrongCluster {
     return this.members.map(({ number }) => number)
   }
 
-  /** Cuts the member off from the topology and from these, in one direction or both. */
+  /** Cuts the member off from the topology and from `others`, in one direction or both. */
   #isolate(member: MemberNumber, others: readonly MemberNumber[]): void {
     this.#withoutTopology = member
     const direction = this.random.below(3)
@@ -180,7 +181,7 @@ export class StrongWorld extends StrongCluster {
     this.#cutLinks.clear()
   }
 
-  /** `late`: how many of the newest rows have not reached the member yet. */
+  /** Gives the member the topology of all partitions, except for the newest `late` configurations. */
   #syncTopology(member: Member, late = 0): void {
     if (member.number === this.#withoutTopology) return
     this.#inEach(() => this.syncTopology(member, Math.max(this.partitionConfigs.length - late, 1)))
@@ -201,23 +202,23 @@ export class StrongWorld extends StrongCluster {
 
   #restart(member: Member): void {
     this.#ending = 0
-    // A node starts when its disk has space again.
+    // Free the disk, because a real node waits for free space before it starts.
     member.storage.isFull = false
-    // What it knows of the topology may be older than before.
+    // The restarted node may read an older topology than it knew before.
     const late = this.random.chance(0.3) ? this.random.below(4) : 0
     if (late > 0 && member.number !== this.#withoutTopology) member.knownConfigs.clear()
     this.start(member)
     this.#syncTopology(member, late)
   }
 
-  /** The machine goes down. */
+  /** Simulates a power loss and restart, which may also set the member's clock back. */
   #losePower(member: Member): void {
     this.loseUnsynced(member, this.random.next(), this.random.next())
     if (this.random.chance(0.3)) member.backMs += this.random.below(1000)
     this.#restart(member)
   }
 
-  /** A millisecond, in which each node has a turn. */
+  /** Advances time by `ms` milliseconds. Each node that is not paused gets one turn per millisecond. */
   run(ms = 1): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs++
@@ -233,7 +234,7 @@ export class StrongWorld extends StrongCluster {
       }
       for (const member of this.members) {
         if (member.pausedUntilMs > this.nowMs) continue
-        // Whoever believes to lead may answer a read at any time.
+        // Try reads at every node, because any node that believes it is the leader may serve them.
         if (this.random.chance(0.2)) this.#inEach(() => this.#operate(member, false))
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.storage.completeSync()
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.store.completeSync()
@@ -242,7 +243,7 @@ export class StrongWorld extends StrongCluster {
     }
   }
 
-  /** Something at random. */
+  /** Performs one random step, such as a write, a fault or a topology change. */
   step(): void {
     const { random } = this
     this.partition = random.pick(this.partitions)
@@ -293,8 +294,8 @@ export class StrongWorld extends StrongCluster {
   }
 
   /**
-   * When nodes, network and topology work, writes must soon be answered. Then also if the leader is lost: it still reaches
-   * other owners, but hears neither of the topology nor of its successor.
+   * Ends all faults, and checks that writes are soon acknowledged again. Then checks the same after a failover in which
+   * the old leader still reaches other replicas, but neither the topology nor its successor.
    */
   heal(): void {
     for (const { storage } of this.members) storage.isFull = false
@@ -305,10 +306,10 @@ export class StrongWorld extends StrongCluster {
     for (const member of this.members) member.pausedUntilMs = 0
     for (const { storage, store } of this.members) {
       storage.syncsImmediately = true
-      // What was being synced.
+      // Complete any sync that was in flight.
       store.completeSync()
     }
-    // Also where the node is the only owner, and cannot heal.
+    // Detect all remaining corruption. A node that cannot heal online, such as a sole replica, is repaired offline.
     for (const member of this.members.filter(({ store }) => store.wasDamaged)) {
       member.store.scrub()
       if (member.node.isHealing) continue
@@ -326,7 +327,7 @@ export class StrongWorld extends StrongCluster {
     this.#expectProgress('everything works again')
     const last = this.partitionConfigs.at(-1)!
     this.#expectReads(last.leader)
-    // These restarts may have found damage in a journal.
+    // Wait for healing, because the restarts in `#expectReads` may have found a corrupt journal.
     for (let ms = 0; ms < 500 && this.members.some(({ node }) => node.damagedPartitions > 0); ms++) this.run()
     const caughtUp = last.owners.filter((replica) => this.partition.isCaughtUp(this.member(replica)))
     if (caughtUp.length < majorityOf(last.owners))
@@ -340,7 +341,7 @@ export class StrongWorld extends StrongCluster {
     this.#expectProgress('a majority of the owners works')
   }
 
-  /** Owners that have applied the same entries have the same records. */
+  /** Checks that replicas which have applied the same entries have the same records. */
   #expectSameRecords(owners: readonly MemberNumber[]): void {
     const { number } = this.partition
     const records = new Map<number, string>()
@@ -355,7 +356,7 @@ export class StrongWorld extends StrongCluster {
     }
   }
 
-  /** Also if other nodes restart while nobody writes. */
+  /** Checks that the leader serves reads after the other nodes have restarted, without any write in between. */
   #expectReads(leader: MemberNumber): void {
     for (const member of this.members) {
       if (member.number === leader) continue
@@ -373,11 +374,11 @@ export class StrongWorld extends StrongCluster {
 
   #expectProgress(state: string): void {
     const answered = this.answered
-    // A new owner may need a snapshot first, in many pieces.
+    // Allow extra time, because a new replica may first need a snapshot of many chunks.
     for (let i = 0; i < 60 || (i < 600 && this.answered - answered < 10); i++) {
       for (const member of this.members) this.#syncTopology(member)
       this.run(this.config.leaseMs / 10)
-      // A leader that meets damage only now proposes a new row.
+      // A leader that finds corruption only at this point abandons its term, and needs a new configuration.
       const { leader, term, owners } = this.partitionConfigs.at(-1)!
       const { storage, node } = this.member(leader)
       if (storage.wasDamaged && node.hasAbandonedTerm(this.partition.number, term))
@@ -390,7 +391,7 @@ export class StrongWorld extends StrongCluster {
   }
 }
 
-/** Runs one random history. Throws a `Violation` if a promise was broken. */
+/** Runs one random history. Throws a `Violation` if a guarantee is broken. */
 export function runStrongHistory(options: StrongWorldOptions, steps = 300): StrongWorld {
   const world = new StrongWorld(options)
   for (let i = 0; i < steps; i++) world.step()

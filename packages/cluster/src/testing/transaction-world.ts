@@ -54,24 +54,33 @@ export interface TransactionMember {
   boot: number
   startedAtMs: number
   partitions: StrongPartitions
-  /** Nothing happens to it until then. */
+  /** The member is paused until this time: it neither runs nor receives messages. */
   pausedUntilMs: number
   epoch: number
 }
 
 const partitionCount = 4
 const partitionOf = (key: string) => key.charCodeAt(0)
-/** So long after all faults, transactions that nobody ends must have ended. */
+/** Time after the last fault within which all abandoned transactions must be resolved. */
 const lockedMaxMs = 5000
-/** A large command waits 10 s for a step that was lost, and others wait for their turn behind it. */
+/**
+ * Replaces `lockedMaxMs` in runs with large commands. A large command waits 10 s for a lost step, and other commands
+ * queue behind it.
+ */
 const largeMaxMs = 30_000
-/** Nodes apply rules 6, 7 and 16 of docs/cluster/transactions.md at this interval. */
+/**
+ * Interval at which nodes run the cleanup, recovery and keepalive timers (rules 6, 7 and 16 of
+ * docs/cluster/transactions.md).
+ */
 const sweepMs = 100
-/** Rule 16: an announcement that is not withdrawn stops deadlines for so long. */
+/** How long a keepalive that is not withdrawn pauses the timeouts of waiting commands (rule 16). */
 const keepaliveTtlMs = 2000 + sweepMs
-/** Rule 6, and five looks: a leader visits each of its partitions within these. */
+/**
+ * Time within which a finished transaction's outcome record is removed (rule 6), plus the five sweeps in which a leader
+ * visits all its partitions.
+ */
 const outcomeRemovalMs = 1500 + 5 * sweepMs
-/** Rule 7: a leader ends an outcome that it has known for so long. */
+/** Age at which a leader resolves an outcome record without the coordinator (rule 7). */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
@@ -82,7 +91,10 @@ function isWithdrawal(keepalive: Uint8Array): boolean {
   return readKeepalive(reader).partitions.length === 0
 }
 
-/** Locks all keys of the home. If the listing and the records disagree, it spoils a record: only a committed run must be right. */
+/**
+ * Lists all keys of the transaction's home partition, which locks them. If the listing and the records disagree, it
+ * writes an invalid value instead of throwing, because only a run that commits must be consistent.
+ */
 function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
   const listed = Array.from(storedKeys(records, {}), ({ key }) => Buffer.from(key).toString('latin1'))
   for (const key of (JSON.parse(Buffer.from(command).toString()) as ListCommand).keys)
@@ -91,9 +103,12 @@ function checkListing(records: PartitionStore, command: Uint8Array, home: number
 }
 
 /**
- * A random history with transactions and other commands: processes end and start, nodes are paused, messages are delayed,
- * reordered and lost with their connections, disks are full, other nodes are named as leaders, also without a reason, and
- * partitions move.
+ * A randomized test of transactions and ordinary commands on real `StrongPartitions` with in-memory disks. Processes
+ * crash, restart and pause, and disks fill up. Messages are delayed, reordered, and lost with their connections.
+ * Leaders change, even without cause, and partitions move.
+ *
+ * `ListClients` generates and checks the workload. After the faults end, all commands must be answered and all locks
+ * released.
  */
 export class TransactionWorld implements ListCluster {
   readonly random: SeededRandom
@@ -101,7 +116,7 @@ export class TransactionWorld implements ListCluster {
   nowMs = 0
   readonly #modules: TransactionModules
   readonly #clients: ListClients
-  /** Of commands without an answer: which node has them, and what follows if its process ends. */
+  /** The unanswered commands: the node that received each, and the callback to run if that node crashes. */
   readonly #open = new Map<object, { readonly member: TransactionMember; readonly end: () => void }>()
   #topology: Topology
   #net: Message[] = []
@@ -111,21 +126,21 @@ export class TransactionWorld implements ListCluster {
   readonly #cut = new Set<MemberNumber>()
   #delayMaxMs: number
   #isHealed = false
-  /** Withdrawals of announcements (rule 16) that were sent, but are lost or still under way. */
+  /** Number of keepalive withdrawals (rule 16) that were sent, but are lost or still in flight. */
   #undeliveredWithdrawals = 0
-  /** By partition: when its leader last changed in the topology. */
+  /** For each partition, the time of the last leader change in the topology. */
   readonly #appointedAtMs: number[] = new Array(partitionCount).fill(0)
   readonly #isOrdered: boolean
-  /** Of a message that is under way for seconds. */
+  /** Probability that a message is delayed by up to three seconds. */
   #lateChance: number
   readonly #faultChance: number
   readonly #durability: 'machine' | 'process'
-  /** So much of the journals is kept. Others get snapshots. */
+  /** Amount of journal that nodes retain. A replica that is further behind gets a snapshot. */
   readonly #keptBytes: number
 
-  /** Some commands run as large ones. */
+  /** Whether some commands run as large commands, which are offloaded from the leader. */
   readonly #hasLarge: boolean
-  /** Absent: a list is one record. */
+  /** Stores the lists as paged collections. If `undefined`, each list is a single record. */
   readonly #paged: PagedLists | undefined
 
   constructor(seed: number, modules: TransactionModules, hasPages = false) {
@@ -213,7 +228,7 @@ export class TransactionWorld implements ListCluster {
         return true
       },
       propose: (change, _, ended) => this.#propose(change, () => ended({ status: 'ok', epoch: 0 }, this.clock(member))),
-      // The checks find out whether anything is lost.
+      // Ignore events, because the clients' checks detect any data loss.
       event: () => {},
       now: this.clock(member),
     })
@@ -223,7 +238,10 @@ export class TransactionWorld implements ListCluster {
     return runListCommand(this.#paged?.over(records) ?? records, command)
   }
 
-  /** It knows only the first key of a command. No collector runs here, so nothing is staged. */
+  /**
+   * Creates a runner for large commands that knows only each command's first key in advance. Its limits are so high
+   * that no pages are staged, because no page collector runs in this test.
+   */
   #largeRunner({ store }: TransactionMember): LargeRunner {
     const sizes = { stagedBatchBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
     return replayingRunner({
@@ -278,14 +296,14 @@ export class TransactionWorld implements ListCluster {
     if (next !== this.#topology) this.#topology = { ...next, epoch: this.#topology.epoch + 1 }
   }
 
-  /** Names another leader of a partition, without any reason. */
+  /** Appoints a leader for the partition without any cause: `leader` if it is a replica, or else a random replica. */
   #appoint(partition: number, leader?: MemberNumber): void {
     const { term, owners } = this.#topology.rows[partition]!.at(-1)!
     const next = leader !== undefined && owners.includes(leader) ? leader : this.random.pick(owners)
     this.#change(applyConfigSteps(this.#topology, [{ partition, term, leader: next }]))
   }
 
-  /** The partition moves to other nodes. */
+  /** Gives the partition a random new target placement. */
   #move(partition: number): void {
     const target = [...this.#topology.target]
     const members = this.random.shuffled(this.members).map(({ number }) => number)
@@ -293,7 +311,10 @@ export class TransactionWorld implements ListCluster {
     this.#change({ ...this.#topology, target })
   }
 
-  /** A leader is alone for a while, and leads again later. What it has written meanwhile is lost. */
+  /**
+   * Isolates the partition's leader for a while, and reappoints it later. The writes that it accepts while isolated
+   * never commit.
+   */
   #isolateLeader(partition: number): void {
     const { leader } = this.#topology.rows[partition]!.at(-1)!
     const member = this.members[leader - 1]!
@@ -411,7 +432,10 @@ export class TransactionWorld implements ListCluster {
     }
   }
 
-  /** Call it when the faults end. Locks, unanswered commands and outcomes each have their own deadline. */
+  /**
+   * Checks that all transactions finish after the faults have ended. Locks, unanswered commands and outcome records
+   * each have their own deadline.
+   */
   #expectTransactionsEnd(): void {
     const clients = this.#clients
     const healedAtMs = this.nowMs
@@ -428,7 +452,8 @@ export class TransactionWorld implements ListCluster {
     if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
 
     if (openRecords().length > 0) this.run(outcomeRemovalMs)
-    // A new leader counts the age of an outcome from zero. Leaders also change after the faults, to restore the balance.
+    // Count from the last leader change, because a new leader restarts the age of an outcome record. Leader balancing
+    // can change leaders even after the faults.
     const appointedAtMs = Math.max(0, ...openRecords().map((key) => this.#appointedAtMs[partitionOf(key)]!))
     this.#runUntil(() => openRecords().length === 0, appointedAtMs + outcomeAgeMs + outcomeRemovalMs)
     expectNone(openRecords())
@@ -467,7 +492,7 @@ export class TransactionWorld implements ListCluster {
     if (token === '' && keys.every((key) => partitionOf(key) === partition))
       member.partitions.submit(new Command(asker, 0, partition, bytes, writes, deadlineMs), now)
     else {
-      // Some commands name only their first key.
+      // Some commands declare only their first key in advance.
       const hasOtherKeys = bytes.length % 4 === 0
       member.partitions.transact(
         {
@@ -492,7 +517,7 @@ export class TransactionWorld implements ListCluster {
     if (this.random.chance(0.1) && this.#paged === undefined) this.#list(command)
   }
 
-  /** A client reads at any owner what it has just written. */
+  /** Checks read-your-writes: a read at a random replica must see what the client has just written. */
   #readHere({ keys, appends }: ListCommand, version: number): void {
     const member = this.random.pick(this.members)
     for (const [i, key] of keys.entries()) {
@@ -504,7 +529,7 @@ export class TransactionWorld implements ListCluster {
     }
   }
 
-  /** A listing has what was answered before. */
+  /** Checks that a listing includes the writes acknowledged before it, and no unknown keys. */
   #list({ keys, appends }: ListCommand): void {
     const member = this.random.pick(this.members)
     const now = this.clock(member)
@@ -539,7 +564,7 @@ export class TransactionWorld implements ListCluster {
   }
 }
 
-/** Runs one random history. Throws a `Violation` if a promise was broken. */
+/** Runs one random history. Throws a `Violation` if a guarantee is broken. */
 export function runTransactionHistory(seed: number, modules: TransactionModules, ms = 1000): TransactionWorld {
   const world = new TransactionWorld(seed, modules)
   world.play(ms)

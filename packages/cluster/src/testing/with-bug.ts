@@ -16,7 +16,7 @@ interface Modules extends StrongModules, TransactionModules {
   readonly Locks: typeof Locks
 }
 
-/** The folders of strong partitions above the journal. */
+/** The folders with the layers of strong partitions that sit above the journal. */
 const commandFolders = ['strong/commands', 'strong/listing', 'strong/transactions', 'strong/partitions']
 
 export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
@@ -63,7 +63,10 @@ export const withRecopyBug = (
 ): Promise<{ planRecopy: typeof planRecopy; changeTopology: typeof changeTopology }> =>
   withBug(bug, ['coordination', 'placement', 'rebalance'], ['rebalance/recopy-policy', 'coordination/topology-change'])
 
-/** Loads `paths` from a copy of the compiled modules in these folders, with one text replaced. It lies one level below them. */
+/**
+ * Imports `paths` from a temporary copy of the compiled modules in `folders`, with the bug's text replaced. The copy is
+ * one directory deeper than the originals, so imports of other folders are rewritten.
+ */
 async function withBug<T>({ file, text, instead }: StrongBug, folders: string[], paths: string[]): Promise<T> {
   const original = fileURLToPath(new URL('..', import.meta.url))
   const copy = mkdtempSync(join(original, 'with-bug-'))

@@ -24,7 +24,7 @@ export interface BackendOptions {
 /** Opens a store of one backend on any storage. */
 export interface Backend {
   name: 'lsm' | 'bitcask'
-  /** Absent: its files are plain. */
+  /** The cipher for encryption at rest. Absent if the files are unencrypted. */
   cipher?: CipherName
   open(
     storage: Storage,
@@ -52,7 +52,7 @@ export const encryptedLsm = (cipher: CipherName): Backend => ({
   open: (storage, ...others) => lsm.open(encryptedOn(storage, cipher), ...others),
 })
 
-/** Its scans are sorted, so that tests can compare them with those of the other backend. */
+/** The Bitcask backend. Its scans are sorted, so that tests can compare them with those of the LSM backend. */
 export const bitcask: Backend = {
   name: 'bitcask',
   open: async (storage, { segmentBytes, cacheBytes: _, ...options } = {}, later, directory) =>

@@ -11,8 +11,8 @@ const keys = Array.from({ length: 2000 }, (_, i) => Buffer.from(`key${1000 + i}`
 const blocks = 1 << 17
 
 /**
- * Copies the files that `write` leaves to a loop device that cannot read one page of the first file with this ending.
- * `page` -1 is its last one.
+ * Copies the files that `write` creates to a loop device with one unreadable page. The page is number `page` (-1 for
+ * the last) of the first file whose name ends with `ending`.
  */
 async function withBadSector(
   ending: string,
@@ -32,7 +32,7 @@ async function withBadSector(
   await written.close()
   const name = readdirSync(directory).find((each) => each.endsWith(ending))!
   const bad = page < 0 ? (statSync(join(directory, name)).size - 1) >> 12 : page
-  // The page moves to the last block of the device, which is then cut off.
+  // Remap the page to the last block of the device, and then truncate the device.
   sh(`umount disk && printf 'setb ${blocks - 1}\nbmap /data/${name} ${bad} ${blocks - 1}\n' | debugfs -w -f - image`)
   sh('mount -o loop image disk && truncate -s -4096 image && losetup -c $(findmnt -n -o SOURCE disk)')
   return directory

@@ -11,7 +11,7 @@ import { PowerCutStorage } from './power-cut-storage.js'
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 
-/** Background merges take only files of which more than half is dead. */
+/** A policy under which background merges select only files that are more than half dead. */
 const partial = { smallFiles: 1000, totalDeadRatioMax: 1, deadRatioMax: 0.5 }
 
 function open(disk: PowerCutStorage, options: Partial<BitcaskOptions> = {}, later?: (run: () => void) => void) {
@@ -28,7 +28,8 @@ async function merged(store: BitcaskStore, merges: number): Promise<void> {
 }
 
 /**
- * Checks the store that a process finds after a crash now, with and without hints, also after it has merged all files.
+ * Simulates a crash, and runs `check` on the recovered store: with and without hint files, and before and after a full
+ * merge.
  */
 async function afterRestart(disk: PowerCutStorage, check: (store: BitcaskStore) => void, options = {}): Promise<void> {
   for (const hints of [true, false]) {
@@ -49,7 +50,7 @@ test('a merge whose outputs hold a single record each does not run out of files'
   const store = await openInlineBitcask(new PowerCutStorage({ mapped: true }), { dataFileBytes: framesStart + 512 })
   const key = (i: number) => Buffer.from(`key ${i}`)
   const value = Buffer.alloc(300, 7)
-  // A batch is always in one file.
+  // A batch is never split, so all records start in one file.
   store.writeSync(Array.from({ length: 60 }, (_, i) => ({ type: 'put', key: key(i), value })))
   for (let i = 0; i < 60; i += 7) store.deleteSync(key(i))
   await store.compactRange({})
@@ -66,7 +67,7 @@ test('files that are nearly dead give their space back on a disk without room fo
   await store.close()
   disk.remove(`${storeDirectory}/${reserveName}`)
   const { usedBytes } = disk
-  // A data file has 16 KiB.
+  // Leave less free space than the 16 KiB of a data file.
   disk.totalBytes = usedBytes + (15 << 10)
   const reopened = await open(disk, { policy: {}, retryMs: 1 })
   for (let i = 0; i < 100 && disk.usedBytes > usedBytes / 2; i++) await setTimeout(1)
@@ -87,7 +88,7 @@ test('a deleted key stays deleted after a merge of only the file with its tombst
   fill(store, 'dying', 'second')
   await store.flush()
   await merged(store, 1)
-  // An older file has a record of the key: the tombstone was kept.
+  // The tombstone is kept, because an older file still has a record of the key.
   expect(store.stats().details['bitcask.tombstonesDropped']).toBe(0)
   const check = (found: BitcaskStore) => {
     expect(text(found.getSync(bytes('gone')))).toBeUndefined()
@@ -143,7 +144,7 @@ test('a merge does not read the log, which another job may shorten at the same m
   store.putSync(bytes('later'), bytes('value'))
   await flushed
   await merged(store, 1)
-  // By the job that finalizes the file of the second values.
+  // The only segment open comes from the job that finalizes the file with the second values.
   expect(opened).toHaveLength(1)
   await store.close()
 })

@@ -10,14 +10,17 @@ const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toSt
 
 async function opened(disk: PowerCutStorage | FaultStorage, options: Partial<BitcaskOptions> = {}) {
   const events: StoreEvent[] = []
-  // Dead records stay until `compactRange`, so that each open finds the same files.
+  // Keep dead records until `compactRange`, so that each open finds the same files.
   const policy = { deadRatioMax: 2, totalDeadRatioMax: 2 }
   const store = await openInlineBitcask(disk, { policy, onEvent: (event) => events.push(event), ...options })
   const named = (name: string) => events.filter((event) => event.name === name)
   return { store, named, source: named('recovered')[0]?.details?.source }
 }
 
-/** The disk after a clean close: merged files, tombstones that are still needed, overwritten and expiring records. */
+/**
+ * Returns a cleanly closed disk with merged files, tombstones that are still needed, and overwritten and expiring
+ * records.
+ */
 async function closed(options: Partial<BitcaskOptions> = {}): Promise<PowerCutStorage> {
   const disk = new PowerCutStorage({ mapped: true })
   const { store } = await opened(disk, options)

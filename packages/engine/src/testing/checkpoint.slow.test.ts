@@ -152,7 +152,7 @@ describe.each(cases)('checkpoint, $name, mapped $mapped', ({ backend, mapped }) 
       else if (more) {
         expect(error, label).toMatchObject({ code: 'CASKADE_DISK_FULL' })
         if (!disk.makeDirectory(target)) {
-          // The fault may have hit the removal itself: then a file marks the directory as unfinished.
+          // The fault may have hit the cleanup itself, in which case a marker file flags the directory as unfinished.
           const names = disk.list(target)
           expect(
             names.length === 0 || names.includes('UNFINISHED') || names.join() === 'LOCK',

@@ -8,7 +8,7 @@ const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(6, '0')}`)
 const contentOf = (i: number) => Buffer.from(`value${i}`.repeat(8))
 const options = { mappedBytes: 0, tables: { blockBytes: 256, bloomBitsPerKey: 10, compression: 'none' as const } }
 
-/** A store of 400 records in tables that are not mapped, with an empty cache. `seen` counts the reads. */
+/** Returns a store with 400 records in unmapped tables, and an empty cache. `seen` counts the disk reads. */
 async function coldStore() {
   const disk = new PowerCutStorage({ mapped: true })
   const filled = await openInline(disk, options)
@@ -58,7 +58,7 @@ test('the tables that a compaction writes are mapped when those that it replaces
     await store.compactRange()
   }
   await fill(200)
-  // The budget has space for the old and the new tables, but not for three generations.
+  // The mmap budget fits the old and the new tables, but not three generations.
   expect(store.stats().diskBytes).toBeGreaterThan(60_000)
   const { open } = storage
   const unmapped: string[] = []

@@ -4,18 +4,22 @@ import { SeededRandom } from './seeded-random.js'
 import { stampOptions } from './stamp-options.js'
 
 /**
- * A step of the workload that the crash and fault tests run. The workload has every kind of write and of maintenance,
- * and is always the same. Each step leads to a different content of the store, so that the content found after a crash
- * tells how many steps it contains.
+ * One step of the deterministic workload for crash and fault tests, which covers every kind of write and maintenance.
+ * Each step changes the store's content or follows a write of a step counter, so the content found after a crash shows
+ * how far the workload got.
  */
 export interface WorkloadStep {
   name: string
   run(store: Store): Promise<unknown>
-  /** Does the same on the model. */
+  /** Applies the step to the model of the store's content. */
   apply(model: Map<string, string>): void
-  /** After it has resolved, this step and all before it survive a power cut, with any durability. */
+  /**
+   * Whether this step and all earlier ones survive a power loss once `run` has resolved, with any durability setting.
+   */
   syncs: boolean
-  /** After it has resolved, this step and all before it survive a power cut with the durability `sync`. */
+  /**
+   * Whether this step and all earlier ones survive a power loss once `run` has resolved, with the durability `sync`.
+   */
   acknowledged: boolean
 }
 
@@ -63,7 +67,7 @@ function deleteRange(random: SeededRandom): WorkloadStep {
 
 const snapshots = new WeakMap<Store, { snapshot: Snapshot; state: string }>()
 
-/** Reads the snapshot that the last such step has opened, and opens a new one. */
+/** Returns a step that verifies the snapshot opened by the previous snapshot step, and opens a new one. */
 function useSnapshot(): WorkloadStep {
   return {
     ...step('snapshot', async (store) => {
@@ -82,7 +86,7 @@ function useSnapshot(): WorkloadStep {
   }
 }
 
-/** Ingests records over keys that are in memory and in tables. */
+/** Returns a step that ingests records over keys that exist both in the memtable and in tables. */
 function ingest(i: number, random: SeededRandom): WorkloadStep {
   const from = random.below(30)
   const records = Array.from({ length: 15 }, (_, n) => ({ key: `key${from + n}`, value: `${randomValue(i, random)}!` }))
@@ -97,7 +101,7 @@ function ingest(i: number, random: SeededRandom): WorkloadStep {
   }
 }
 
-/** Writes the number of the step, so that no two steps lead to the same content. */
+/** Returns a step that writes the step counter, so that the content identifies the position in the workload. */
 function mark(i: number, acknowledged: boolean): WorkloadStep {
   return {
     name: `mark ${i}`,
@@ -108,13 +112,16 @@ function mark(i: number, acknowledged: boolean): WorkloadStep {
   }
 }
 
-/** A write that is not awaited becomes durable with a later sync. */
+/**
+ * Performs a write, and waits for `durable` if `acknowledged` is set. Otherwise the write becomes durable with a later
+ * sync.
+ */
 async function write(store: Store, acknowledged: boolean, apply: () => unknown): Promise<void> {
   apply()
   if (acknowledged) await store.durable()
 }
 
-/** The stamp of a write: none, a time of writing, or a version. */
+/** Returns the stamp for write `i`, alternating between none, a write time and a version. */
 function stampFor(i: number): number {
   const writtenAt = 1_790_000_000_000 + 1000 * i
   return i % 2 === 0 ? 0 : i % 4 === 1 ? writtenAt : hybridTimeOf(writtenAt) + i
@@ -174,7 +181,7 @@ function batch(i: number, random: SeededRandom): WorkloadStep {
   }
 }
 
-/** The content of a model or a store as one text. */
+/** Serializes the content of a model or a store to one string, for comparisons. */
 export function stateOf(content: Iterable<readonly [string, string]>): string {
   return JSON.stringify([...content].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
@@ -185,7 +192,10 @@ export function storeState(store: Store, snapshot?: Snapshot): string {
   return stateOf([...entries].map((entry) => [text(entry.key), stamped(text(entry.value), stampOf(entry))] as const))
 }
 
-/** The content after each number of steps, and for each content the numbers of steps that lead to it. */
+/**
+ * Returns the expected content after each number of steps (`states`), and the step counts that produce each content
+ * (`stepsTo`).
+ */
 export function workloadStates(workload: readonly WorkloadStep[]): {
   states: string[]
   stepsTo: Map<string, number[]>

@@ -15,23 +15,26 @@ import { SeededRandom } from './seeded-random.js'
 /** Small segments, so that the store also flushes and compacts in the background. */
 const small: BackendOptions = { segmentBytes: 12 << 10, changesBytes: 40 << 10, retryMs: 1 }
 
-/** Only every n-th storage call is followed by a crash. */
+/** A crash is simulated only after every `everyCall`-th storage call. */
 const everyCall = rounds(1, 10)
 
 interface Subject {
   backend: Backend
   durability: Durability
-  /** The numbers of steps that lead to the content of a store, by the hash of its files. */
+  /**
+   * Cache of recovery results: for each hash of a store's files, the workload step counts that match the recovered
+   * content.
+   */
   recovered: Map<string, number[]>
 }
 
-/** The disk after a crash, and the number of steps that its content may consist of. */
+/** The disk after a crash, with the range of workload steps that its content may reflect. */
 interface Crash {
   disk: PowerCutStorage
   label: string
   stepsMin: number
   stepsMax: number
-  /** The smallest number of steps that survive if the power is cut too. */
+  /** Minimum number of steps that survive if the power is lost as well. */
   syncedSteps: number
 }
 
@@ -49,10 +52,10 @@ async function crashEverywhere(
   let started = 0
   let finished = 0
   let refused = 0
-  /** Steps that survive a power cut. */
+  /** Number of steps that must survive a power loss. */
   let syncedSteps = 0
   const crashes: Crash[] = []
-  // Jobs and syncs end after a random time, so that they end in every order.
+  // Complete jobs and syncs after random delays, so that they finish in every order.
   const random = new SeededRandom(11)
   const later = (run: () => void) => {
     const turns = random.below(4)
@@ -92,7 +95,10 @@ async function crashEverywhere(
   const checkCrashes = async () => {
     for (const crash of crashes.splice(0)) await onCrash(crash)
   }
-  /** Some steps find little disk space, few descriptors or many open snapshots. What is refused is tried again. */
+  /**
+   * Runs a step, sometimes with little disk space, few file descriptors or another open snapshot. A rejected step is
+   * retried without the limits.
+   */
   const runShort = async (run: WorkloadStep['run']) => {
     if (random.chance(0.3)) storage.totalBytes = storage.usedBytes + random.below(40 << 10)
     if (random.chance(0.3)) storage.openFilesMax = storage.openFiles + random.below(4)
@@ -126,7 +132,7 @@ async function crashEverywhere(
   return calls
 }
 
-/** The changes that are still kept go on to the newest write without a gap. */
+/** Checks that the retained changes reach up to the newest write without a gap. */
 function expectChangesWithoutGap(store: Store): void {
   const newest = store.stats().sequence
   let since = 0
@@ -140,7 +146,7 @@ function expectChangesWithoutGap(store: Store): void {
   assert.equal(since, newest)
 }
 
-/** The same for disks with the same files. */
+/** Returns a hash that is equal for disks with identical store files. */
 function filesHash(disk: PowerCutStorage): string {
   const hash = createHash('sha1')
   for (const name of disk.list(storeDirectory)) {
@@ -151,7 +157,10 @@ function filesHash(disk: PowerCutStorage): string {
   return hash.digest('hex')
 }
 
-/** Values repeat a number, and a manifest has the first key of each table. */
+/**
+ * Checks that no file contains plaintext: the repeated numbers of the workload's values, or the manifest's field
+ * `smallestKey`.
+ */
 function expectNoPlainText(disk: PowerCutStorage): void {
   for (const name of disk.list(storeDirectory).filter((each) => each !== reserveName))
     assert.doesNotMatch(
@@ -160,14 +169,17 @@ function expectNoPlainText(disk: PowerCutStorage): void {
     )
 }
 
-/** The store must open after the crash, with the content of the first steps of the workload, none of them half done. */
+/**
+ * Checks that the store opens after the crash, and that its content reflects a prefix of the workload without any
+ * partial step.
+ */
 async function recoverAndCheck(
   { disk, label, stepsMin, stepsMax }: Crash,
   stepsTo: ReadonlyMap<string, number[]>,
   { backend, durability, recovered }: Subject,
 ): Promise<void> {
   try {
-    // More than half of the crashes leave the same files as another one. They are recovered once.
+    // Recover identical disks only once: more than half of the crashes leave the same files as another crash.
     const hash = filesHash(disk)
     let steps = recovered.get(hash)
     if (steps === undefined) {
@@ -197,7 +209,7 @@ const everyCase: { name: string; backend: Backend; mapped: boolean; durability: 
       (['os', 'sync'] as Durability[]).map((durability) => ({ name: backend.name, backend, mapped, durability })),
     ),
 )
-/** Few rounds: every pair of two settings is still there. */
+/** Short runs use four cases, which still cover every pair of settings. */
 const cases = everyCase.filter((_, i) => rounds(1, 0) === 1 || [0, 3, 5, 6].includes(i))
 // Without koffi, files are not mapped.
 for (const [i, durability] of (['os', 'sync'] as const).entries())
@@ -229,7 +241,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     const random = new SeededRandom(seed)
     let recoveries = 0
-    // Odd numbers, so that the four kinds of crash take turns.
+    // The intervals are odd, so that the selection rotates through the four kinds of crash.
     const every = rounds(249, 25)
     let crashes = random.below(every)
     const shouldCrash = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0
@@ -251,7 +263,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
           })
         }
         const store = await backend.open(disk, { ...small, durability })
-        // Later recoveries must show these steps too: somebody may have read them.
+        // The recovered content must reflect a number of steps within the allowed range.
         const steps = stepsTo.get(storeState(store))!
         disk.onChange = () => {}
         await store.close()

@@ -15,8 +15,8 @@ const seed = Number(process.env.CASKADE_SEED ?? 1)
 type Outcome = 'refused' | 'read error' | 'clean' | 'older'
 
 /**
- * Opens the store and reads everything: each value must be right, or an error must name the file and the offset.
- * `older`: the newest writes are missing, and an event has reported it.
+ * Opens the store and reads everything. Each value must be correct, or an error must name the file and the offset. The
+ * outcome `older` means that the newest writes are missing, and that an event has reported the loss.
  */
 async function readAll({ open }: Backend, disk: PowerCutStorage, intact: IntactStore): Promise<Outcome> {
   const events: StoreEvent[] = []
@@ -65,7 +65,7 @@ const cases = backends.flatMap((backend) => [true, false].map((mapped) => ({ nam
 
 describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
   const isLsm = backend === lsm
-  /** A hint only makes opening faster: without it, nothing is lost. */
+  /** Whether the file is a Bitcask hint file, which only speeds up opening and can be lost without harm. */
   const isHint = (name: string) => name.endsWith('.hint')
 
   test('the store of these tests has every kind of file', async () => {
@@ -137,7 +137,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
         continue
       }
       const opening = backend.open(disk, options)
-      // Also the newest segment is missed: the manifest lists it.
+      // Even a missing newest segment is detected, because the manifest lists it.
       await expect(opening, name).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
       await expect(opening).rejects.toThrow(name)
       expect(disk.openFiles).toBe(0)
@@ -183,7 +183,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
 
   test('a file of another store with the same number is refused', async () => {
     const intact = await makeIntact(backend, mapped)
-    // With other salts, as the random ones of real stores are.
+    // The other stores get different salts, like the random salts of real stores.
     const others = [
       await makeIntact(backend, mapped, { firstSalt: 100 }),
       await makeIntact(backend, mapped, { firstSalt: 100, word: 'in' }),
@@ -215,13 +215,13 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
     const disk = copyOf(intact)
     const table = [...intact.files.keys()].find((name) => /\.(sst|data)$/.test(name))!
     const content = disk.contentOf(`/store/${table}`)
-    // In the last block: the parts before and after the blocks are read when the store opens.
+    // Corrupt the last data block, because the parts before and after the blocks are already read when the store opens.
     const lastBlockEnd = isLsm
       ? Number(viewOf(content).getBigUint64(content.length - footerBytes, true))
       : content.length
     content[lastBlockEnd - filterAlignment - 8]! ^= 1
     const store = await backend.open(disk, { ...options, ...{ damagedTables: 'stop' } })
-    // Background work may have found it before.
+    // Background work may have found the corruption first, and made the store read-only.
     const code = expect.stringMatching(/CASKADE_(CORRUPTION|READ_ONLY)/)
     await expect(store.compactRange()).rejects.toMatchObject({ code, message: expect.stringContaining(table) })
     expect(store.stats().readOnlyReason).toContain(table)

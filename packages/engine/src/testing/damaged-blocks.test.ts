@@ -12,7 +12,7 @@ const count = 1000
 const all = Array.from({ length: count }, (_, i) => keyOf(i))
 const options: Partial<LsmOptions> = { damagedTables: 'set-aside' }
 
-/** One level of tables of a block each. The third block has a flipped bit. */
+/** Returns a disk with one level of single-block tables, in which the third table has a flipped bit. */
 async function damagedDisk(): Promise<PowerCutStorage> {
   const disk = new PowerCutStorage({ mapped: true })
   const store = await openInline(disk)
@@ -99,7 +99,7 @@ test('after the damaged range is deleted and written again, scans, compactions a
 test('a get of an absent key fails only if a damaged block could have it and its range is not deleted', async () => {
   const store = await openInline(await damagedDisk(), options)
   const get = (key: string) => store.getSync(bytes(key))
-  // The bloom filter has 1 % false positives: some of so many absent keys are searched in the last or the damaged
+  // The bloom filter has 1 % false positives, so some of these absent keys are looked up in the last or the damaged
   // block.
   const others = Array.from({ length: 2000 }, (_, i) => `zzz${i}`)
   for (const key of others) expect(get(key)).toBeUndefined()

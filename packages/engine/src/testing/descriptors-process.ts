@@ -1,7 +1,8 @@
 import fs from 'node:fs'
 import { openStore } from '../index.js'
 
-// Runs with few file descriptors. Uses a store while none is free and afterwards, and prints the results as JSON.
+// Child process, run with a low file descriptor limit. It uses a store while no descriptor is free and afterwards, and
+// prints the results as JSON.
 const [directory = '', backend] = process.argv.slice(2)
 const options = { store: backend === 'bitcask' ? 'bitcask' : 'lsm' } as const
 const key = (i: number) => Buffer.from(`key${i}`)

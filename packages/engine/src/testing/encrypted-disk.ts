@@ -8,13 +8,16 @@ import { type KeyRing, keyRingOf } from '../key-ring.js'
 export const testKey = '5c'.repeat(32)
 export const otherTestKey = 'a7'.repeat(32)
 
-/** `koffi`: direct calls of OpenSSL, where they are possible. */
+/** The AES-GCM implementation to use. `koffi` calls OpenSSL directly where that is possible. */
 export type CipherName = 'koffi' | 'node:crypto'
 
-/** The checksum of what was sealed, by key and nonce. It is shared by all disks, because a clone has the keys of its original. */
+/**
+ * Checksums of all encrypted plaintexts, by key and nonce. Shared by all disks, because a cloned disk has the keys of
+ * its original.
+ */
 const sealed = new Map<string, Map<string, number>>()
 
-/** A cipher that throws if a key and a nonce are used for two contents. */
+/** Returns a cipher that throws on nonce reuse: the same key and nonce for two different plaintexts. */
 export function checkedCipher(name: CipherName): NewAesGcm {
   return (key) => {
     const cipher = name === 'koffi' ? newAesGcm(key) : new PortableAesGcm(key)

@@ -8,7 +8,7 @@ import { PowerCutStorage } from './power-cut-storage.js'
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const day = 24 * 3600 * 1000
 
-/** A clock, and the wake-up call of a store, under the control of a test. */
+/** A clock and a `wakeLater` timer for a store, both controlled by the test. */
 class ManualClock {
   now = 1000 * day
   #wakeUp: { run: () => void; at: number } | undefined
@@ -75,7 +75,7 @@ test('records under ever newer keys leave no tables behind when they expire', as
     await store.flush()
     if (round >= 8) tablesMax = Math.max(tablesMax, tables())
   }
-  // Five rounds are alive, each some 40 KiB in tables of 16 KiB.
+  // Five rounds are unexpired, each about 40 KiB in tables of 16 KiB.
   expect(tablesMax).toBeLessThan(30)
   expect([...store.scan()]).toHaveLength(499)
   // Each record is written by one flush, and by one compaction at most.
@@ -106,7 +106,7 @@ test('a table is dropped without being read when all its records have expired, a
 
 test('a table is rewritten when half of it has expired, and not again before there is more to drop', async () => {
   const { store, clock, count, tableBytes } = await emptyStore({ tableBytes: 1 << 20 })
-  // Of 512 records one stays for ever, and half of the others expire each day.
+  // One of the 512 records never expires. Of the others, half of those remaining expire each day.
   for (let i = 0; i < 512; i++) {
     const days = 10 - Math.floor(Math.log2(Math.max(i, 1)))
     store.putSync(bytes(`key ${1000 + i}`), value, i === 0 ? {} : { expiresAt: clock.now + days * day })
@@ -120,7 +120,7 @@ test('a table is rewritten when half of it has expired, and not again before the
   expect(tableBytes()).toBeLessThan(before / 4)
   await clock.idle(1000 * day)
   expect([...store.scan()]).toHaveLength(1)
-  // Each time half of what is left is written again.
+  // Each compaction rewrites only half of the remaining records.
   expect(count('compactions') - compactions).toBeLessThanOrEqual(10)
   expect(count('bytesCompacted') - flushed).toBeLessThan(before * 1.1)
   const last = count('compactions')

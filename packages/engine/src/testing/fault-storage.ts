@@ -30,24 +30,27 @@ export interface FaultCall {
   operation: FaultOperation
   path: string
   kind: FileKind
-  /** The number of the call: the first has 1. */
+  /** Sequence number of the call, starting at 1. */
   index: number
 }
 
 /**
- * `EIO`, `ENOSPC`: the call fails and has done nothing. `short`: half of the bytes are written, then the disk is full.
- * `flip`: the read succeeds, but one bit of its result is wrong.
+ * A fault to inject into one call:
+ *
+ * - `EIO`, `ENOSPC`: the call fails without any effect.
+ * - `short`: half of the bytes are written, and then the disk is full.
+ * - `flip`: the read succeeds, but one bit of its result is wrong.
  */
 export type Fault = 'EIO' | 'ENOSPC' | 'short' | 'flip'
 
 /**
- * A storage whose calls fail when the test wants it, like Pebble's errorfs. As with a kernel, only one sync reports an
- * error, and the next one succeeds.
+ * A `Storage` wrapper that injects faults into the calls that `rule` selects, like Pebble's errorfs. As with the
+ * kernel's fsync, an error is reported only once, and the next sync succeeds.
  */
 export class FaultStorage implements Storage {
   readonly mapped: boolean
   readonly #inner: Storage
-  /** Called before every call. Returns the fault, if the call should have one. */
+  /** Called before every storage call. Returns the fault to inject, if any. */
   rule: (call: FaultCall) => Fault | undefined = () => undefined
   calls = 0
   /** The calls that had a fault. */
@@ -58,7 +61,10 @@ export class FaultStorage implements Storage {
     this.mapped = inner.mapped
   }
 
-  /** Throws the fault of a call if it is an error. Returns it if the call has to act differently. */
+  /**
+   * Counts a call and consults `rule`. Throws an `EIO` or `ENOSPC` fault, and returns any other fault for the caller to
+   * simulate.
+   */
   #enter(operation: FaultOperation, path: string): 'short' | 'flip' | undefined {
     const call = { operation, path, kind: kindOf(path), index: ++this.calls }
     const fault = this.rule(call)

@@ -19,11 +19,11 @@ interface Outcome {
   /** Every error that the caller got. */
   errors: CaskadeError[]
   events: StoreEvent[]
-  /** The contents that the store may have: a step that failed may have happened or not. */
+  /** The contents that the store may have, given that a failed step may or may not have taken effect. */
   possible: Set<string>
 }
 
-/** Returns the error of an action. It must have a code. */
+/** Runs an action and returns its `CaskadeError`, if any. Other errors are rethrown. */
 async function coded(action: () => unknown): Promise<CaskadeError | undefined> {
   try {
     await action()
@@ -58,14 +58,14 @@ async function runFaulty({ open }: Backend, storage: FaultStorage): Promise<Outc
         apply(next)
         return next
       })
-      // A step that failed may have happened or not.
+      // A failed step may or may not have taken effect, so keep both models.
       if (error !== undefined) outcome.errors.push(error)
       const distinct = new Map(
         (error === undefined ? after : [...models, ...after]).map((model) => [asState(model), model]),
       )
       models = [...distinct.values()]
       const readError = await coded(() => {
-        // A read throws or is right. It never returns “not found” because of an error.
+        // A read must either throw or be correct. It must never turn an error into “not found”.
         const found = storeState(store!)
         if (!distinct.has(found)) expect([...distinct.keys()]).toContain(found)
         models = [distinct.get(found)!]
@@ -99,10 +99,10 @@ const withEncrypted = [...backends, encryptedLsm('koffi')].map((backend) => ({
 }))
 
 describe.each(withEncrypted)('$title', ({ backend }) => {
-  /** The file that background work writes when a segment is full. */
+  /** The kind of file that background work writes when a segment is full. */
   const resultKind = backend.name === 'lsm' ? 'table' : 'hint'
 
-  // Not mapped: then every read and write is a storage call, and can fail.
+  // These tests do not map files, so that every read and write is a storage call that can fail.
   describe.each([
     { fault: 'EIO', lasting: false },
     { fault: 'EIO', lasting: true },
@@ -113,7 +113,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
     test('at any storage call: no wrong read, no lost write, no file left open', async () => {
       const calls = await countCalls(backend)
       const seed = Number(process.env.CASKADE_SEED ?? 1)
-      // The first calls, then some of the others: they are much alike. Bitcask has more reads, one for each record.
+      // Test all early calls, and only a sample of the later ones, which are similar. Bitcask reads once per record, so
+      // its reads are sampled more sparsely.
       const everyRead = backend.name === 'lsm' ? 1 : 11
       for (let n = 1; n <= calls.length; n++) {
         const { operation, path } = calls[n - 1]!
@@ -128,11 +129,11 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
           const { errors, events, possible } = await runFaulty(backend, storage)
           expect(storage.injected.length, 'the fault was injected').toBeGreaterThan(0)
           const surfaced = errors.length > 0 || events.some(({ level }) => level !== 'info')
-          // After ENOSPC the store has tried again with a smaller segment.
+          // The store can absorb a single ENOSPC by retrying with a smaller allocation.
           const isRecovered = fault === 'ENOSPC' && !lasting && ['allocate', 'createSegment'].includes(operation)
           expect(surfaced || isRecovered, 'the error surfaced').toBe(true)
           expect(disk.openFiles, 'files left open').toBe(0)
-          // Without faults, everything acknowledged must be there.
+          // After a reopen without faults, all acknowledged writes must be present.
           storage.rule = () => undefined
           disk.makeDirectory('/store')
           const reopened = await backend.open(disk.processCrashClone(), options)
@@ -279,7 +280,7 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
     test('failed attempts of background work leave no files behind', async () => {
       const { storage, store, disk } = await faulty()
       for (let i = 0; i < 20; i++) store.putSync(bytes(`key ${i}`), bytes('value '.repeat(50)))
-      // The next segment is listed in the manifest, but what comes of the sealed one is not.
+      // Allow the manifest edit that adds the next segment, but fail the edit that adds the sealed segment's output.
       let edits = 0
       storage.rule = ({ operation, kind }) =>
         operation === 'append' && kind === 'manifest' && edits++ > 0 ? 'ENOSPC' : undefined
@@ -298,13 +299,14 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
       const { storage, store, disk } = await faulty()
       const [first] = disk.list('/store').filter((name) => name.endsWith('.log'))
       store.atomic(() => store.putSync(bytes('before'), bytes('1')))
-      // Until it ends, a batch writes to the segment it began in only to seal it.
+      // Fail the commit that seals the first segment. An unfinished batch writes nothing else to the segment in which
+      // it began.
       storage.rule = ({ operation, path }) =>
         operation === 'commit' && path.endsWith(first!) && storage.injected.length === 0 ? 'ENOSPC' : undefined
       const batch = () =>
         store.atomic(() => {
           store.putSync(bytes('first'), bytes('of the batch'))
-          // A deletion that finds the disk full is tried again.
+          // Use deletions, because the store retries a deletion that hits a full disk.
           for (let i = 0; i < 300; i++) store.deleteSync(bytes(`a key that takes some space ${i}`))
         })
       expect(batch).toThrow(expect.objectContaining({ code: 'CASKADE_DISK_FULL' }))
@@ -346,7 +348,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
 
     test('with a flipped bit throws an error that names file and offset', async () => {
       const { storage, store } = await faulty()
-      // The records are larger than the first read, so that the bit in its middle is part of the record.
+      // Use records that are larger than the first read, so that the flipped bit in the middle of that read lies within
+      // the record.
       for (let i = 0; i < 300; i++) store.putSync(bytes(`key ${i}`), bytes(`value ${i} `.repeat(600)))
       await store.compactRange()
       storage.rule = ({ operation }) => (operation === 'read' ? 'flip' : undefined)
@@ -394,12 +397,12 @@ describe.each(backends)('without free descriptors, $name', (backend) => {
 
 test('on a full disk a deletion waits for a flush that gives space back', async () => {
   const disk = new PowerCutStorage({ mapped: true })
-  // Jobs run only when somebody waits for them.
+  // The no-op scheduler makes jobs run only when the store waits for them.
   const store = await lsm.open(disk, { segmentBytes: 12 << 10 }, () => {})
   for (let i = 0; i < 11; i++) store.putSync(bytes('key'), Buffer.alloc(1000))
   const flushed = store.flush()
   disk.remove(`${storeDirectory}/${reserveName}`)
-  // Enough for the flush, but not for a segment with a long key.
+  // Leave enough space for the flush, but not for a segment that holds the long key.
   disk.totalBytes = disk.usedBytes + 8000
   expect(store.deleteSync(new Uint8Array(13_000))).toBe(12)
   await flushed

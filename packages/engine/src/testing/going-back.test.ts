@@ -19,7 +19,7 @@ const hourMs = 3_600_000
 afterEach(() => vi.restoreAllMocks())
 
 describe.each(backends)('$name: time', ({ open }) => {
-  /** A store whose record has expired, and whose clock is then set back. */
+  /** Returns a store whose record has expired, and whose clock was then set back. */
   async function expired(mapped: boolean, observe: (store: Store, disk: PowerCutStorage) => unknown) {
     const time = { now: 100_000 }
     const events: StoreEvent[] = []
@@ -99,7 +99,7 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
     vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
     const issued = new Set<number>()
     const first = new PowerCutStorage({ mapped: true })
-    // What a store may be started from, and whether that needs a repair.
+    // The earlier disk states from which a store may be started. `isDamaged` marks those that need a repair first.
     const pasts: { disk: PowerCutStorage; directory: string; isDamaged?: boolean }[] = []
     for (let restart = 0; restart < rounds(40, 12); restart++) {
       const past = pasts[restart === 1 ? 0 : random.below(pasts.length || 1)] ?? { disk: first, directory: '/store' }
@@ -119,7 +119,7 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
           issued.add(version)
         }
       }
-      // The first one is of an empty store.
+      // The first checkpoint is of an empty store.
       await store.checkpoint(`/backup-${restart}`)
       pasts.push({ disk, directory: `/backup-${restart}` })
       write()
@@ -128,7 +128,7 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
       pasts.push({ disk: disk.processCrashClone(), directory, isDamaged: true })
       write()
       await store.close()
-      // Nothing tells a copy of a closed store from the store, but the time.
+      // Only the time distinguishes two copies of a cleanly closed store, so test this only with an advancing clock.
       if (stepMs > 0 && restart === 0) pasts.push({ disk, directory }, { disk, directory })
     }
   })

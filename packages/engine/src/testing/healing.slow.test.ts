@@ -90,7 +90,7 @@ describe('with verifyLogReads, no flipped bit of a memtable gives a wrong result
   )
 })
 
-/** Returns how many of the keys are left. */
+/** Discards the damaged data, checks that the store is healthy, and returns the number of remaining keys. */
 async function expectHealed(store: LsmStore): Promise<number> {
   await store.healing.discardDamaged()
   expect(await damageOf(store)).toEqual([])

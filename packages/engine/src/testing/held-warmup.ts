@@ -1,6 +1,9 @@
 import { WorkerPool } from '../jobs/worker-pool.js'
 
-/** Until it is disposed, no warm-up job of this thread begins, as on a very slow disk. Dispose it before its store closes. */
+/**
+ * Holds back all warm-up jobs of this thread until the result is disposed, simulating a very slow disk. Dispose the
+ * result before closing the store.
+ */
 export function holdWarmup(): Disposable {
   const { enqueue } = WorkerPool.prototype
   const held: (() => void)[] = []

@@ -1,6 +1,7 @@
 /*
- * `@caskade/engine/testing`: for tests and benchmarks of other packages in this repository. It has the engine on a
- * storage that simulates power cuts, and parts of the engine that are measured alone. It is not published.
+ * Entry point of `@caskade/engine/testing`, for the tests and benchmarks of other packages in this repository. It
+ * exports the engine on a storage that simulates power losses, and internals that are benchmarked in isolation. Not
+ * published.
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
 export { canMount } from './can-mount.js'

@@ -3,7 +3,7 @@ import type { Storage } from '../io/storage.js'
 import { inlineRunners } from './inline-jobs.js'
 import { storeDirectory } from './inline-store.js'
 
-/** Opens a Bitcask store on any storage. As with `openInline`, every run is the same. */
+/** Opens a Bitcask store on any storage. Like `openInline`, it is deterministic. */
 export function openInlineBitcask(
   storage: Storage,
   options: Partial<BitcaskOptions> = {},

@@ -6,8 +6,8 @@ import type { Job, JobCallback, JobRunner } from '../jobs/job-runner.js'
 import type { StoreRunners } from '../log/log-store.js'
 
 /**
- * Runs background jobs on the calling thread, on any storage: when `later` calls back, or in a `pump` or `wait` before
- * that. So the same calls always lead to the same order of events.
+ * A deterministic `JobRunner` that runs background jobs on the calling thread, on any storage. A job runs when `later`
+ * calls back, or in an earlier `pump` or `wait`.
  */
 export class InlineJobs implements JobRunner {
   readonly #storage: Storage
@@ -50,7 +50,7 @@ export class InlineJobs implements JobRunner {
     callback(response.error, response.result)
   }
 
-  /** An error is passed on as from a worker thread. */
+  /** Runs a job. An error is serialized and deserialized, as if it came from a worker thread. */
   #execute(job: StoreJob) {
     try {
       return { error: undefined, result: runJob(this.#storage, job) }

@@ -5,7 +5,7 @@ import { encryptedOn } from './encrypted-disk.js'
 import { inlineRunners } from './inline-jobs.js'
 import { lendingLog } from './lender.js'
 
-/** Opens a record log on any storage. As with `openInline`, every run is the same. */
+/** Opens a record log on any storage. Like `openInline`, it is deterministic. */
 export function openUnwrappedRecordLog(
   storage: Storage,
   options: Partial<StoredRecordLogOptions> = {},
@@ -17,11 +17,14 @@ export function openUnwrappedRecordLog(
   return StoredRecordLog.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
 }
 
-/** As `openUnwrappedRecordLog`, but the log overwrites lent bytes at its next call. */
+/**
+ * Like `openUnwrappedRecordLog`, but each call to the log overwrites the borrowed bytes that the previous call
+ * returned.
+ */
 export const openInlineRecordLog: typeof openUnwrappedRecordLog = async (...parameters) =>
   lendingLog(await openUnwrappedRecordLog(...parameters))
 
-/** The disks that a record log is tested on, each with its `openInlineRecordLog`. */
+/** The storage variants on which record logs are tested, each with a function that opens the log. */
 export const recordLogCases = [
   { name: 'mapped', mapped: true, open: openInlineRecordLog },
   { name: 'not mapped', mapped: false, open: openInlineRecordLog },

@@ -10,16 +10,16 @@ export type History = Map<string, Set<string>>
 
 export interface IntactStore {
   disk: PowerCutStorage
-  /** The content of the store. */
+  /** The expected content of the store. */
   model: Map<string, string>
   history: History
   files: Map<string, Uint8Array>
 }
 
 /**
- * An undamaged, small store as a crash has left it. It has files that maintenance wrote (tables at two levels, or
- * merged and finalized data files), a log segment that was recovered after an earlier crash, and one that was not. All
- * are synced.
+ * Builds a small, uncorrupted store in the state that a crash left it. It has files written by maintenance (tables at
+ * two levels, or merged and finalized data files), a log segment that was recovered after an earlier crash, and a
+ * segment that was not. All files are synced.
  */
 export async function makeIntact(
   { open }: Backend,
@@ -44,12 +44,12 @@ export async function makeIntact(
   for (let i = 0; i < 60; i += 3) await put(i, 1)
   await store.flush()
   for (let i = 1; i < 60; i += 5) await put(i, 2)
-  // The first process dies. The second one replays its segment, writes to a new one, and dies too.
+  // Crash twice. The second process replays the first one's segment, and writes to a new segment.
   const crashed = disk.processCrashClone()
   store = await open(crashed, { ...salted, segmentBytes: 16 << 10 }, () => {})
   for (let i = 2; i < 60; i += 7) await put(i, 3)
   const afterCrash = crashed.processCrashClone()
-  // The reserve file has no data, so that damage to it would not be noticed.
+  // Omit the reserve file, which holds no data, so corrupting it would go undetected.
   const names = afterCrash.list('/store').filter((name) => name !== reserveName)
   const files = new Map(names.map((name) => [name, afterCrash.contentOf(`/store/${name}`).slice()]))
   return { disk: afterCrash, model, history, files }
@@ -62,7 +62,7 @@ export function copyOf(intact: IntactStore): PowerCutStorage {
   return disk
 }
 
-/** Length without the zeros at the end of a segment. */
+/** Returns the length of a segment's content without its trailing zeros. */
 export function usedBytes(content: Uint8Array): number {
   return content.findLastIndex((byte) => byte !== 0) + 1
 }

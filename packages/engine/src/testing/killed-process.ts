@@ -1,6 +1,7 @@
 import { openStore } from '../index.js'
 
-// `write` fills a part of a data file and kills itself; `verify` opens the store and verifies it at once.
+// Child process for Bitcask. With `write`, it partly fills a data file and kills itself. With `verify`, it opens the
+// store and verifies it immediately.
 const [action, directory = ''] = process.argv.slice(2)
 const store = await openStore(directory, { store: 'bitcask' })
 if (action === 'write') {

@@ -14,7 +14,7 @@ const contents = ({ store }: StoreRun) =>
     ...keys.map((key, i) => `${layoutKeys[i]} is read at ${store.getEntry(key)?.sequence}`),
   ].join('\n')
 
-/** Background jobs take some turns of the event loop, so that other operations run beside them. */
+/** Delays a background job by some event loop turns, so that other operations interleave with it. */
 const afterTurns = (turns: number, run: () => void) =>
   void (turns === 0 ? queueMicrotask(run) : setImmediate(afterTurns, turns - 1, run))
 

@@ -1,6 +1,9 @@
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
 
-/** Lends copies of bytes, and overwrites each when it is no longer valid. So a borrower that keeps one fails its tests. */
+/**
+ * Detects use of borrowed bytes after their lifetime. It hands out copies, and `reclaim` overwrites them, so code that
+ * keeps a reference fails its tests.
+ */
 export class Lender {
   #lent: Uint8Array[] = []
 
@@ -10,16 +13,16 @@ export class Lender {
     return copy
   }
 
-  /** Overwrites everything that was lent. */
+  /** Overwrites all copies handed out so far. */
   reclaim(): void {
     for (const bytes of this.#lent.splice(0)) bytes.fill(0xdb)
   }
 }
 
-/** The same log, but each call overwrites the bytes that the call before returned. */
+/** Wraps a log so that each call overwrites the borrowed bytes that the previous call returned. */
 export function lendingLog(log: RecordLog): RecordLog {
   const lender = new Lender()
-  /** Keeps one byte before the record, so that `start` is never 0. */
+  /** Copies a record with one extra byte before it, so that `start` is never 0. */
   const lend = ({ bytes, start, end }: BorrowedBytes): BorrowedBytes => ({
     bytes: lender.lend(bytes, start - 1, end),
     start: 1,

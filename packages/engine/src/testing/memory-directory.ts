@@ -2,8 +2,8 @@ import { existsSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 
 /**
- * As `tmpdir`, but a file system in memory if there is one with enough room. For tests that sync thousands of times and do
- * not test what a sync does: on a disk they mostly wait.
+ * Like `tmpdir`, but returns `/dev/shm` if that has enough free space. It speeds up tests that fsync thousands of times
+ * without testing durability.
  */
 export function memoryDirectory(): string {
   if (!existsSync('/dev/shm')) return tmpdir()

@@ -41,13 +41,13 @@ export function put(key: string | Uint8Array, value: string | Uint8Array = '', s
   }
 }
 
-/** In the order of a table. */
+/** Returns the records in table order: ascending by key, then descending by sequence. */
 export function sorted(records: readonly ModelRecord[]): ModelRecord[] {
   return records.toSorted((a, b) => compareBytes(a.key, b.key) || b.sequence - a.sequence)
 }
 
 export function asRecordFields(record: ModelRecord): RecordFields {
-  // Key and value lie at odd offsets of one buffer, as in a log segment.
+  // Put the key and value at unaligned offsets in one buffer, as in a log segment.
   const source = Buffer.concat([bytes('<'), record.key, bytes('|'), record.value, bytes('>')])
   const keyEnd = 1 + record.key.length
   return {
@@ -81,7 +81,7 @@ export function owned(fields: RecordFields): ModelRecord {
   }
 }
 
-/** A copy of the record where the cursor is. */
+/** Returns a copy of the record at the cursor. */
 export function ownedAt(cursor: RecordCursor): ModelRecord {
   const entry = cursor.copyEntry(false)
   const { key, value, sequence, expiresAt, tag } = entry
@@ -117,10 +117,10 @@ export function openTable(
   return TableReader.open(new MemoryReadFile('000007.sst', table, mapped), number, cache)
 }
 
-/** A copy of the record that `find` lends; `undefined` if it finds none. */
+/** Looks up a key in the table, and returns a copy of the record, or `undefined` if there is none. */
 export function find(reader: TableReader, key: Uint8Array, sequenceMax = 2 ** 48 - 1): ModelRecord | undefined {
   const target = asRecordFields(put(''))
-  // Inside a larger buffer, so that a lookup that ignores its bounds is caught.
+  // Embed the key in a larger buffer, to catch a lookup that ignores the key's bounds.
   const source = Buffer.concat([bytes('??'), key, bytes('??')])
   const found = reader.find(hashOf(key), source, 2, 2 + key.length, sequenceMax, target)
   return found ? owned(target) : undefined
@@ -133,7 +133,7 @@ export function scan(reader: TableReader, pattern?: AccessPattern): ModelRecord[
   return records
 }
 
-/** As `toEqual`, but fast enough for a hundred thousand records. */
+/** Compares two records like `toEqual`, but fast enough for a hundred thousand records. */
 export function sameRecord(a: ModelRecord | undefined, b: ModelRecord | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   return (

@@ -18,15 +18,15 @@ const seed = process.env.CASKADE_SEED === undefined ? {} : { seed: Number(proces
 
 const retryMs = 1
 
-/** What is scarce in a run: disk space or file descriptors. Or it has many open snapshots. */
+/** The resource limits of a run: little disk space, few file descriptors, or many open snapshots. */
 const shortages = fc.record({
   diskBytes: fc.oneof(fc.constant(Infinity), fc.integer({ min: 150_000, max: 500_000 })),
-  /** So many files can be opened, during a quarter of the operations. */
+  /** Number of additional files that can be opened during a quarter of the operations. */
   freeFiles: fc.oneof(fc.constant(Infinity), fc.nat(4)),
   manySnapshots: fc.boolean(),
 })
 
-/** Whether an operation may fail with this error. Then it must have changed nothing. */
+/** Whether the operation is allowed to fail with this error, in which case it must have changed nothing. */
 function isRefusal(operation: Operation, error: unknown): boolean {
   const { code } = error as CaskadeError
   if (code === 'CASKADE_EXHAUSTED') return operation.type !== 'reopen'
@@ -34,7 +34,7 @@ function isRefusal(operation: Operation, error: unknown): boolean {
   return code === 'CASKADE_DISK_FULL' && !isDeletion && !['delete', 'clear', 'reopen'].includes(operation.type)
 }
 
-/** Performs an operation on both, or on none if the store refuses it. */
+/** Performs an operation on both the store and the model, or on neither if the store rejects it. */
 async function compareOne(operation: Operation, model: StoreRun, subject: StoreRun): Promise<void> {
   let result: unknown
   try {
@@ -81,7 +81,7 @@ test.each(scarce)(
           await run.reopen()
           await compare(operations, model, run, async (i, { type }) => {
             disk.openFilesMax = i % 40 < 10 && type !== 'reopen' ? disk.openFiles + freeFiles : Infinity
-            // Another program takes what is left, for a while.
+            // Simulate another program that temporarily takes all free space.
             if (diskBytes < Infinity && i % 40 === 20) disk.totalBytes = disk.usedBytes
             if (i % 40 === 30) disk.totalBytes = diskBytes
             if (manySnapshots) await compareOne({ type: 'snapshot', at: 0 }, model, run)
@@ -124,7 +124,7 @@ test('random operations on four stores that share one thread have the same resul
   )
 })
 
-// Room for eight blocks: the cache evicts all the time.
+// A cache of only eight blocks, which evicts constantly.
 const smallCache = { cacheBytes: 4096, tables: { blockBytes: 300, bloomBitsPerKey: 10, compression: 'lz4' } } as const
 
 const lsms: Subject[] = [
@@ -162,7 +162,7 @@ const lsms: Subject[] = [
 ]
 
 const never = { deadRatioMax: 2, totalDeadRatioMax: 2, deadRatioMin: 2, smallFiles: Infinity }
-// Not 0: a file without dead bytes would be merged again and again.
+// The ratios are above 0, or else a file without dead bytes would be merged forever.
 const always = { deadRatioMax: 0.01, totalDeadRatioMax: 0.01, deadRatioMin: 0.01, smallFiles: 2 }
 
 const bitcasks: Subject[] = [

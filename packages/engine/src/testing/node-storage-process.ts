@@ -1,7 +1,10 @@
 /**
- * `node node-storage-process.js lock <lock file> <auto|off>` takes a lock, prints `locked`, and keeps it until it is
- * killed. `… die <segment file> <auto|off>` kills itself right after a commit. `… sync <segment file> <auto|off>`
- * prints as JSON the result of each step around a sync that the test makes fail.
+ * Child process for the tests of the file system storage. Usage: `node node-storage-process.js <scenario> <file>
+ * <auto|off>`, where the last argument selects mmap.
+ *
+ * - `lock` locks the file, prints `locked`, and holds the lock until the process is killed.
+ * - `die` kills itself right after committing to a segment file.
+ * - `sync` prints, as JSON, the result of each step around an fsync that the test makes fail.
  */
 import type { CaskadeError } from '../errors.js'
 import { openNodeStorage } from '../io/node-storage.js'

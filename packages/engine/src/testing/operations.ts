@@ -116,7 +116,9 @@ const text = (value: Uint8Array) => Buffer.from(value).toString('latin1')
 export const plain = ({ key, value, sequence, expiresAt, tag, writtenAt, version }: Entry) =>
   [text(key), text(value), sequence, expiresAt, tag, writtenAt, version] as const
 
-/** `plain`, which then overwrites the entry's bytes: they are the caller's own copy. */
+/**
+ * Returns the fields as `plain` does, then overwrites the entry's bytes, to check that they are the caller's own copy.
+ */
 function consume(entry: Entry): unknown {
   const fields = plain(entry)
   entry.key.fill(0xdb)
@@ -125,8 +127,8 @@ function consume(entry: Entry): unknown {
 }
 
 /**
- * Performs an operation and returns its result, which must be the same for every store. Then it overwrites the keys, values and
- * bounds that it passed, so a store that keeps them differs from the model.
+ * Performs an operation and returns its result, which must be the same for every store. Afterwards it overwrites the
+ * keys, values and bounds that it passed in, so a store that retains them diverges from the model.
  */
 export async function perform(operation: Operation, run: StoreRun): Promise<unknown> {
   const lender = new Lender()
@@ -256,7 +258,7 @@ async function readEverythingAt(store: Store, snapshot: Snapshot): Promise<unkno
   }
 }
 
-/** The whole content of the store, read in every possible way. */
+/** Returns the store's entire content, as read by forward and reverse scans, `getMany` and `getEntry`. */
 export async function readEverything(store: Store): Promise<unknown> {
   const entries = [...store.scan()]
   const keys = entries.map((entry) => entry.key)

@@ -2,13 +2,13 @@ import type { SeededRandom } from './seeded-random.js'
 
 export const pageBytes = 4096
 
-/** A file of `PowerCutStorage`. It has the content that readers see, and the one that was synced. */
+/** A file of `PowerCutStorage`. It keeps both the content that readers see and the content as of the last sync. */
 export class PowerCutFile {
-  /** What readers see. A mapping of the file is this array. */
+  /** The content that readers see. A memory mapping of the file is this same array. */
   content: Uint8Array
-  /** Only the first bytes of a segment take disk space. */
+  /** Number of leading bytes that occupy disk space. Finite only for segments, which are allocated in steps. */
   allocated = Infinity
-  /** It has only zeros, and nobody writes to it. So its clones share its bytes. */
+  /** Whether the file contains only zeros and is never written, so that its clones can share its bytes. */
   isBlank = false
   #durable: Uint8Array
   #syncsBegun = 0
@@ -34,29 +34,29 @@ export class PowerCutFile {
     this.content = resized
   }
 
-  /** Begins a sync of the present content. It ends when the returned function is called. */
+  /** Begins a sync of the current content. Calling the returned function completes the sync. */
   beginSync(): () => void {
     const synced = this.content.slice()
     const begun = ++this.#syncsBegun
     return () => {
-      // A sync that began later has ended already, and has synced more.
+      // Do nothing if a later sync has already completed, because it covered newer content.
       if (begun < this.#lastSynced) return
       this.#lastSynced = begun
       this.#durable = synced
     }
   }
 
-  /** The file after the process has died: nothing is lost, and what was not synced is still not synced. */
+  /** Returns the file as it would be after a process crash: nothing is lost, and unsynced data is still unsynced. */
   processClone(): PowerCutFile {
     if (this.isBlank) return blankFile(this.content, this.#durable)
     return new PowerCutFile(this.content.slice(), this.#durable)
   }
 
-  /** The file after a power cut. Each page that was not synced is on disk with the probability `p`. */
+  /** Returns the file as it would be after a power loss. Each unsynced page survives with probability `p`. */
   powerCutClone(p: number, random: SeededRandom): PowerCutFile {
     const { content } = this
     const durable = this.#durable
-    // The new length may be on disk without the new pages, which are zeros then.
+    // The new file length may survive without the new pages, which then read as zeros.
     let length = random.chance(p) ? content.length : durable.length
     if (!this.isBlank && Buffer.compare(content, durable) === 0) return this.processClone()
     const pages = Math.ceil(Math.max(content.length, durable.length) / pageBytes)

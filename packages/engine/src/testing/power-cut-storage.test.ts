@@ -28,7 +28,7 @@ describe('after a crash', () => {
   test('of the process nothing is lost', () => {
     const clone = filled().processCrashClone()
     expect(pagesOf(clone, '/d/a')).toEqual(all)
-    // What was not synced before is still lost in a power cut.
+    // Data that was unsynced before the crash is still lost in a later power loss.
     expect(pagesOf(clone.crashClone(0, 1), '/d/a')).toEqual([1])
   })
 

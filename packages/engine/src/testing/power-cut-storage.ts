@@ -9,7 +9,7 @@ import { SeededRandom } from './seeded-random.js'
 
 type Entries = Map<string, PowerCutFile>
 
-/** A change of a directory. Until the directory is synced, a power cut may undo it. */
+/** A change to a directory. Until the directory is synced, a power loss may undo the change. */
 type DirectoryChange =
   | { type: 'enter'; name: string; file: PowerCutFile }
   | { type: 'remove'; name: string }
@@ -42,35 +42,38 @@ class Directory {
 }
 
 export interface PowerCutOptions {
-  /** Files are mapped: bytes stored in a segment are in its file at once, without `commit`. */
+  /**
+   * Whether files are memory-mapped, so that bytes stored in a segment reach its file immediately, without `commit`.
+   */
   mapped: boolean
-  /** Called after every call that has changed something. A crash test crashes here. */
+  /** Called after every operation that modifies the storage. Crash tests use it as their crash point. */
   onChange?: (operation: string, path: string) => void
-  /** Decides when a `syncLater` ends. Default: in the next microtask. */
+  /** Schedules the completion of `syncLater` and `readLater`. By default they complete in the next microtask. */
   later?: (run: () => void) => void
 }
 
-/** No two witnesses have the same id, also in different clones. */
+/** Counter for witness ids. It is global, so that ids are unique even across clones. */
 let witnessCount = 0
 
 /**
- * A storage in memory for crash tests, like Pebble's crashable memory file system. It knows what was synced. A clone is
- * the disk that the next process finds after a crash; the original can be used further.
+ * An in-memory `Storage` for crash tests, like Pebble's crashable in-memory file system. It tracks which pages and
+ * directory entries are synced. `processCrashClone` and `crashClone` return the disk that the next process would find
+ * after a crash or a power loss, and the original remains usable.
  */
 export class PowerCutStorage implements Storage {
   readonly mapped: boolean
-  /** Files opened and not yet closed. */
+  /** Number of files that are currently open. */
   openFiles = 0
-  /** With so many files open, no other can be opened. */
+  /** Maximum number of open files. Opening another one fails with `EMFILE`. */
   openFilesMax = Infinity
   /** Size of the disk. */
   totalBytes = Infinity
   onChange: (operation: string, path: string) => void
   later: (run: () => void) => void
   readonly #directories: Map<string, Directory>
-  /** The values of the witnesses, by id. */
+  /** The values of the witnesses (log end positions kept in shared memory), by id. */
   readonly #witnessed: Map<string, number>
-  /** Locked paths. 0: exclusively; otherwise the number of shared locks. */
+  /** The locked paths, each with its number of shared locks, or 0 for an exclusive lock. */
   readonly #locked = new Map<string, number>()
   readonly #identities = new WeakMap<PowerCutFile, string>()
   #identified = 0
@@ -88,7 +91,7 @@ export class PowerCutStorage implements Storage {
     this.#directories = directories
   }
 
-  /** The disk after the process has died now: all files have their present content. */
+  /** Returns the disk as it would be after a process crash: all files keep their current content. */
   processCrashClone(): PowerCutStorage {
     const clones = new Map<PowerCutFile, PowerCutFile>()
     const cloneOf = (file: PowerCutFile) => {
@@ -109,8 +112,9 @@ export class PowerCutStorage implements Storage {
   }
 
   /**
-   * The disk after a power cut now. Each page and each name that was not synced is there with the probability `p`.
-   * `isSameBoot`: only the file system fails, and the machine goes on.
+   * Returns the disk as it would be after a power loss. Each unsynced page and directory change survives with
+   * probability `p`. With `isSameBoot`, only the file system fails and the machine keeps running, so the witnesses in
+   * shared memory survive.
    */
   crashClone(p: number, seed: number, isSameBoot = false): PowerCutStorage {
     const random = new SeededRandom(seed)
@@ -130,7 +134,7 @@ export class PowerCutStorage implements Storage {
     return new PowerCutStorage({ mapped: this.mapped }, directories, isSameBoot ? this.#witnessed : [])
   }
 
-  /** The bytes of a file, for tests that damage them. */
+  /** Returns the file's bytes without copying, so that tests can corrupt them. */
   contentOf(path: string): Uint8Array {
     return this.#file('read', path).content
   }
@@ -144,7 +148,7 @@ export class PowerCutStorage implements Storage {
 
   makeDirectory(path: string): boolean {
     if (this.#directories.has(path)) return false
-    // Fails below a file and, as on Linux, in /proc.
+    // Fail if the parent is a file or, as on Linux, `/proc`.
     const parent = dirname(path)
     if (parent === '/proc' || this.#directories.get(dirname(parent))?.entries.has(basename(parent)))
       throw failure('create', path, 'ENOTDIR', 'not a directory')
@@ -169,7 +173,7 @@ export class PowerCutStorage implements Storage {
     return [...files].reduce((sum, { diskBytes }) => sum + diskBytes, 0)
   }
 
-  /** Throws if the disk has no room for so many more bytes. */
+  /** Throws `ENOSPC` unless the disk has `bytes` of free space. */
   checkSpace(operation: string, path: string, bytes: number): void {
     if (bytes > this.space().free) throw failure(operation, path, 'ENOSPC', 'no space left on device')
   }
@@ -204,7 +208,7 @@ export class PowerCutStorage implements Storage {
     return () => this.#timers.delete(run)
   }
 
-  /** Runs what waits for `everySecond`. */
+  /** Runs the callbacks registered with `everySecond` once. */
   passSecond(): void {
     for (const run of [...this.#timers]) run()
   }
@@ -303,7 +307,7 @@ export class PowerCutStorage implements Storage {
     const file = this.#createFile(path)
     file.allocated = allocated
     file.resize(capacity)
-    // It is larger than all other files of a small store together.
+    // Avoid copying the reserve file in clones, because it is larger than all other files of a small store together.
     file.isBlank = basename(path) === reserveName
     this.onChange('createSegment', path)
     return new PowerCutSegmentFile(this, path, file, this.mapped ? file.content : new Uint8Array(capacity), allocated)
@@ -439,7 +443,7 @@ class PowerCutReadFile extends OpenFile implements ReadFile {
 class PowerCutSegmentFile extends OpenFile implements SegmentFile {
   readonly capacity: number
   readonly #bytes: Uint8Array
-  /** 0: the file is opened for reading only. */
+  /** Number of bytes that have disk space allocated, or 0 if the file is open read-only. */
   allocated: number
 
   constructor(storage: PowerCutStorage, path: string, file: PowerCutFile, bytes: Uint8Array, allocated: number) {

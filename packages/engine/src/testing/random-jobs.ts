@@ -12,11 +12,17 @@ import { SeededRandom } from './seeded-random.js'
 
 const directory = '/store'
 const now = 1_800_000_000_000
-/** Around the sizes of a vector, of a varint, of a window, and of the longest match. */
+/**
+ * Key and value sizes at boundaries in the implementation: SIMD vectors, varints, the compression window and the
+ * longest match.
+ */
 const edges = [1, 7, 8, 14, 15, 16, 17, 31, 32, 127, 128, 270, 4096, 16_383, 16_384, keyBytesMax]
 const longValueSizes = [65_536, 70_000, 200_000, (1 << 20) - 1, 1 << 20, (2 << 20) + 1]
 
-/** Makes flushes, compactions and ingests with all that real stores have. The seed decides how much of each they get. */
+/**
+ * Generates random flush, compaction and ingest jobs with all features of real stores, such as deletions, expiry,
+ * snapshots and long values. The seed decides how frequent each feature is.
+ */
 export class RandomJobs {
   readonly random: SeededRandom
   readonly #storage: Storage
@@ -86,7 +92,7 @@ export class RandomJobs {
     }
   }
 
-  /** Writes a segment, and returns its flush. */
+  /** Writes a segment of random records, and returns the job that flushes it. */
   flush(writes: number = this.random.pick([1, 40, 1500, 6000])): FlushJob {
     const { random } = this
     const kinds = [random.below(4), random.below(4)]
@@ -145,7 +151,7 @@ export class RandomJobs {
     ]
   }
 
-  /** An ingest of all keys. */
+  /** Returns the job that builds an ingested table with all keys. */
   build(): BuildJob {
     const { random } = this
     const kinds = [random.below(4), random.below(4)]

@@ -12,7 +12,10 @@ import { PowerCutStorage } from './power-cut-storage.js'
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const texts = (store: Store) => [...store.scan()].map(({ key, value }) => `${Buffer.from(key)}=${Buffer.from(value)}`)
 
-/** The disk after a crash: tables, a segment to replay whose last record is incomplete, and an unlisted table. */
+/**
+ * Returns the disk after a crash, with tables, an unreplayed segment whose last record is torn, and a table that is not
+ * in the manifest.
+ */
 async function crashed({ open }: Backend, mapped: boolean): Promise<{ disk: PowerCutStorage; content: string[] }> {
   const disk = new PowerCutStorage({ mapped })
   const store = await open(disk, {}, () => {})
@@ -144,7 +147,7 @@ describe('in files', () => {
             code: 'CASKADE_IO',
             message: expect.stringMatching(/mounted read-only.*readOnly: true/),
           })
-          // The option is no help to a caller that must write, nor where there is no store.
+          // The error must not suggest `readOnly` to a caller that explicitly needs to write, or where no store exists.
           await expect(openStore(at, { store, readOnly: false })).rejects.toThrow(/another directory$/)
           await expect(openStore(directory, { store })).rejects.toThrow(/another directory$/)
         }

@@ -17,19 +17,19 @@ const contentOf = (log: RecordLog): Content =>
     Buffer.from(bytes.subarray(start, end)).toString(),
   ])
 
-/** What a caller knows of a log. */
+/** The workload's own record of what it has done to the log. */
 interface WorkloadState {
   /** Every record that was appended since the log was created. */
   appended: Content
   /** Number of records that were committed, or dropped. */
   committed: number
-  /** Numbers of records that there were when a commit began. */
+  /** The record count at the start of each commit: the only counts at which a recovered log may end. */
   commits: Set<number>
-  /** Records before this place are no longer needed. */
+  /** Records before this offset are no longer needed. */
   dropped: number
 }
 
-/** Records of different sizes in turns of different lengths, with syncs, drops and new opens between them. */
+/** Appends records of varying sizes in commits of varying lengths, with syncs, truncations and reopens in between. */
 async function runWorkload(
   state: WorkloadState,
   open: () => Promise<RecordLog>,
@@ -41,7 +41,8 @@ async function runWorkload(
   for (let turn = 0; turn < 60; turn++) {
     for (let i = random.below(8); i > 0; i--) {
       const text = `${state.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
-      // `end` is at most the place that `append` is about to return.
+      // Track the record before `append`, which may crash. `end` is a lower bound for the offset that `append` will
+      // return.
       state.appended.push([log.end, text])
       const position = log.append(Buffer.from(text), 0, text.length)
       state.appended[state.appended.length - 1] = [position, text]
@@ -54,7 +55,7 @@ async function runWorkload(
       state.dropped = state.appended[Math.floor(state.appended.length * 0.7)]![0]
       log.dropBefore(state.dropped)
     }
-    // Background work ends here and there.
+    // Occasionally let background work complete.
     if (turn % 5 === 4) await new Promise((resolve) => setImmediate(resolve))
     if (turn % 20 === 19) {
       await log.close()
@@ -68,16 +69,16 @@ async function runWorkload(
 interface Crash extends WorkloadState {
   disk: PowerCutStorage
   label: string
-  /** All records before it survive a power cut. */
+  /** Offset up to which the log was fsynced. Earlier records survive a power loss. */
   syncedEnd: number
-  /** Records before this place must have survived, if they were not dropped. */
+  /** Records before this offset must have survived, unless they were dropped. */
   kept: number
   isPowerCut: boolean
 }
 
 /**
- * What is left must be a run of whole commits without a hole, with all that had to survive. If any committed record is
- * missing, the log says so.
+ * Checks that the log holds a gapless sequence of complete commits, including all records that had to survive. If any
+ * committed record is missing, the log must report the loss.
  */
 async function expectNoHole(
   log: RecordLog,
@@ -150,7 +151,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
         const shown = contentOf(opened)
         if (lostUnsynced) losses++
         const place = opened.append(Buffer.from('next'), 0, 4)
-        // Also above the places of lost records: somebody may have noted them.
+        // New offsets must also exceed those of lost records, because a caller may have stored them.
         expect(place).toBeGreaterThan(appended.at(-1)?.[0] ?? 0)
         opened.commit()
         await opened.close()
@@ -163,7 +164,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
           const log = await openLog(second.disk)
           if (second.isPowerCut) await expectNoHole(log, second)
           else assert.deepEqual(contentOf(log), shown, second.label)
-          // No record has been committed since the loss.
+          // The loss must be reported again, because no record has been committed since.
           if (lostUnsynced) expect(log.lostUnsynced, second.label).toBe(true)
           await log.close()
         }
@@ -236,7 +237,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
   })
 })
 
-/** Not mapped: then every read and write is a storage call, and can fail. */
+/** These tests do not map files, so that every read and write is a storage call that can fail. */
 describe.each([
   ['EIO', false],
   ['EIO', true],
@@ -256,7 +257,7 @@ describe.each([
       const label = `call ${n}`
       const state: WorkloadState = { appended: [], committed: 0, commits: new Set(), dropped: 0 }
       let log: RecordLog | undefined
-      /** Returns whether it succeeded. The error must have a code. */
+      /** Runs an action, and returns whether it succeeded. Any error must be a `CaskadeError`. */
       const attempt = async (action: () => unknown) => {
         try {
           await action()
@@ -266,7 +267,7 @@ describe.each([
           return false
         }
       }
-      /** What was not committed may be there or not. */
+      /** Checks a reopened log: committed records must be present, and uncommitted ones may be. */
       const checkOpened = (opened: RecordLog) => {
         const found = contentOf(opened)
         expect(found, label).toEqual(state.appended.slice(0, found.length))
@@ -325,7 +326,7 @@ describe('a full disk', () => {
     for (let round = 0; round < 4; round++) {
       add(100)
       log.commit()
-      // No call gets disk space before the log has removed its reserve file.
+      // Fail every call that needs disk space until the log has removed its reserve file.
       storage.rule = ({ operation }) =>
         ['createSegment', 'allocate', 'create', 'append'].includes(operation) &&
         disk.list('/records').includes('RESERVE')

@@ -41,7 +41,10 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
       let log = await openLog(disk)
       let model: Model = []
       let committed = 0
-      /** Forgets what `dropBefore` has removed: whole segments without a record from `position` on. */
+      /**
+       * Calls `dropBefore`, and updates the model. The log removes only entire segments that have no record at or after
+       * `position`.
+       */
       const drop = (position: number) => {
         log.commit()
         log.dropBefore(position)
@@ -137,7 +140,7 @@ test.each([true, false])('damaged records are left out and reported, mapped %s',
     else disk = disk.processCrashClone()
     const path = `/records/${random.pick(disk.list('/records').filter((name) => name.endsWith('.log')))}`
     const content = disk.contentOf(path).slice()
-    // Behind the header.
+    // Corrupt bytes after the segment header.
     const start = 4096 + random.below(content.length - 4096)
     for (let at = start; at < Math.min(start + random.pick([1, 512, 4096]), content.length); at++) content[at]! ^= 0x5a
     disk.putFile(path, content)

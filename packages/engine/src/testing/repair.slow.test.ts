@@ -23,7 +23,10 @@ function repairOf(backend: Backend, disk: PowerCutStorage): Promise<RepairReport
   return repairDirectory(disk, '/store', { tables: lsmDefaults.tables, tableBytes: 16 << 10, salt: newSalt })
 }
 
-/** Opens the repaired store and returns its content. Each value must have been written once, and writes must work. */
+/**
+ * Opens the repaired store and returns its content. Checks that each value was really written at some time, and that
+ * writes work.
+ */
 async function contentAfter(
   { open }: Backend,
   disk: PowerCutStorage,
@@ -47,12 +50,12 @@ async function contentAfter(
   return found
 }
 
-/** Keys of the model whose newest value is lost. */
+/** Returns the keys whose newest value is lost. */
 const missed = (found: Map<string, string>, intact: IntactStore) =>
   [...intact.model].filter(([key, value]) => found.get(key) !== value).map(([key]) => key)
 
 const cases = backends.flatMap((backend) => [true, false].map((mapped) => ({ name: backend.name, backend, mapped })))
-/** Without the manifest or a hint, no record is lost. */
+/** Whether the file can be rebuilt without losing records: `CURRENT`, the manifest or a hint file. */
 const isDerived = (name: string) => /^(CURRENT|MANIFEST)|\.hint$/.test(name)
 
 describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
@@ -83,7 +86,7 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
           const lost = missed(await contentAfter(backend, disk, intact), intact)
           if (report.damage.length > 0) repaired++
           if (isDerived(name)) expect(lost).toEqual([])
-          // Here a block or a merged frame has fewer than 40 records, and a frame of the log has one.
+          // In this store, a block or a merged frame holds fewer than 40 records, and a log frame holds one.
           else if (/\.(sst|data)$/.test(name)) expect(lost.length).toBeLessThan(40)
           else expect(lost.length).toBeLessThanOrEqual(1)
           if (report.damage.length > 0 && !isDerived(name)) expect(report.lost).toEqual([`/store/lost/${name}`])
@@ -117,7 +120,8 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
             const report = await repair(disk)
             const lost = missed(await contentAfter(backend, disk, intact), intact)
             if (isDerived(name)) expect(lost).toEqual([])
-            // A power cut may leave a new segment without its first page: that is no damage, and the open reports it.
+            // A segment without its first page does not count as damage, because a power loss can cause that. The open
+            // reports it.
             const blank = name.endsWith('.log') && length !== undefined && length < 4096
             if (lost.length > 0 && !blank) expect(report.damage.length).toBeGreaterThan(0)
             expect(await repair(disk)).toMatchObject({ damage: [] })
@@ -167,7 +171,7 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
       await store.put(bytes(`key ${i}`), bytes(`value ${i} `.repeat(10)), stampOptions(stampFor(i)))
     }
     const left = disk.processCrashClone()
-    // One record in a file that maintenance wrote, and one in the log.
+    // Corrupt one record in a compacted file, and one in the log.
     for (const key of ['key 155', 'key 390']) {
       const found = left
         .list('/store')

@@ -1,18 +1,22 @@
 /**
- * How often a long test does its work: `all` rounds, or only `few` in `npm test` and in CI, which set `CASKADE_TEST_SHORT`.
+ * Returns the number of rounds for a long test: `all`, or only `few` in `npm test` and CI, which set
+ * `CASKADE_TEST_SHORT`.
  */
 export const rounds = (all: number, few: number): number => (process.env.CASKADE_TEST_SHORT === '1' ? few : all)
 
 const isCi = (): boolean => process.env.CASKADE_TEST_CI === '1'
 
-/** The cases of one test. `.ci/run` has only those at these places, where -1 is the last. */
+/**
+ * Returns the cases that a parameterized test should run: all of them, or in `.ci/run` only those at the indexes
+ * `inCi`, where -1 is the last.
+ */
 export function ciCases<Case>(all: readonly Case[], ...inCi: [number, ...number[]]): Case[] {
   if (inCi.some((index) => all.at(index) === undefined)) throw new RangeError(`${all.length} cases lack one of ${inCi}`)
   return isCi() ? inCi.map((index) => all.at(index)!) : [...all]
 }
 
 /**
- * False in `.ci/run`: the condition for declaring a test that it leaves out. Each argument names a test that has the rule
- * there, as `end/of/path.test.ts: words of its title`. test/tiers.test.ts checks them.
+ * Returns false in `.ci/run`. Use it as the condition for declaring a test that CI skips. Each argument names a test
+ * that covers the same rule in CI, as `end/of/path.test.ts: words of its title`. test/tiers.test.ts checks these names.
  */
 export const beyondCi = (..._coveringTests: [string, ...string[]]): boolean => !isCi()

@@ -6,7 +6,7 @@ export class SeededRandom {
     this.#state = seed >>> 0
   }
 
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = this.#state
@@ -15,12 +15,12 @@ export class SeededRandom {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000
   }
 
-  /** A whole number in [0, end). */
+  /** Returns an integer in [0, end). */
   below(end: number): number {
     return Math.floor(this.next() * end)
   }
 
-  /** A whole number in [from, to). */
+  /** Returns an integer in [from, to). */
   between(from: number, to: number): number {
     return from + this.below(to - from)
   }
@@ -33,13 +33,13 @@ export class SeededRandom {
     return choices[this.below(choices.length)]!
   }
 
-  /** A copy in random order. With a random comparison, `sort` would give other orders in other versions of Node. */
+  /** Returns a shuffled copy. It avoids `sort` with a random comparator, whose result differs between Node versions. */
   shuffled<T>(items: readonly T[]): T[] {
     const left = [...items]
     return items.map(() => left.splice(this.below(left.length), 1)[0]!)
   }
 
-  /** A second generator. Using it does not change the numbers of this one. */
+  /** Returns a new generator seeded from this one. Drawing from the new generator does not affect this one. */
   fork(): SeededRandom {
     return new SeededRandom(this.below(0x1_0000_0000))
   }

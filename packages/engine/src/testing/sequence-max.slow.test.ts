@@ -13,7 +13,7 @@ const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const workload = crashWorkload(90)
 const { states } = workloadStates(workload)
 
-/** The sequence after each number of steps. */
+/** Returns the store's sequence number after each number of workload steps. */
 async function sequencesOf(): Promise<number[]> {
   const store = await openInline(new PowerCutStorage({ mapped: true }), small)
   const sequences = [0]
@@ -25,7 +25,10 @@ async function sequencesOf(): Promise<number[]> {
   return sequences
 }
 
-/** The store takes writes with the next sequences, and a later open without `sequenceMax` has them, and nothing else. */
+/**
+ * Checks that the store accepts writes with consecutive sequence numbers, and that a later open without `sequenceMax`
+ * finds those writes and none of the dropped ones.
+ */
 async function expectToContinue(store: LsmStore, disk: PowerCutStorage, random: SeededRandom, label: string) {
   const state = storeState(store)
   const { sequence } = store.stats()
@@ -59,9 +62,12 @@ test.each([true, false])(
     const everyCall = rounds(3, 30)
     let calls = 0
     let started = 0
-    /** The journal has every step that was started. This is the sequence of the last one that it has on disk. */
+    /**
+     * Sequence number of the last step that the simulated journal has synced. The journal contains every step that was
+     * started.
+     */
     let journalSynced = 0
-    /** Of the last write that is on disk with all before it. */
+    /** Sequence number up to which the store has synced all writes. */
     let storeSynced = 0
     const crashes: { disk: PowerCutStorage; label: string; kept: number; from: number; to: number }[] = []
     const storage = new PowerCutStorage({
@@ -119,7 +125,7 @@ test.each([true, false])(
   },
 )
 
-/** Has the sequences 1 to 40 in several segments; 21 to 30 are a batch. */
+/** Writes the sequence numbers 1 to 40 across several segments. Numbers 21 to 30 form one batch. */
 async function writeForty(disk: InlineStoreDisk, options: Partial<LsmOptions>): Promise<LsmStore> {
   const store = await disk.open(options)
   const put = (i: number) => store.putSync(bytes(`key ${i}`), Buffer.alloc(1000))
@@ -161,7 +167,7 @@ test.each([
 test('a power cut right after the open does not bring dropped writes back', async () => {
   const dead = new InlineStoreDisk({ mapped: true })
   await writeForty(dead, { beforeFlush: never })
-  // The kernel has written every page, but the store has not asked for it.
+  // Simulate a kernel that has written back every page, although the store never synced.
   const disk = dead.storage.crashClone(1, 1)
   await openInline(disk, { sequenceMax: 5, beforeFlush: never })
   const later = await openInline(disk.crashClone(0, 1))

@@ -1,4 +1,5 @@
-// Increments a counter in a store, and ends as its arguments say.
+// Child process that increments a counter in a store, and then closes, exits, is killed or throws, as its third
+// argument says.
 import { openStore } from '../open.js'
 import type { StoreKind } from '../store.js'
 

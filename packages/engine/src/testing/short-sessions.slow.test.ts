@@ -18,7 +18,7 @@ import { SeededRandom } from './seeded-random.js'
 type Options = Partial<LsmOptions & BitcaskOptions>
 type Open = (storage: Storage, options?: Options, later?: (run: () => void) => void) => Promise<Store>
 
-// The default sizes divided by 128. The start delay never ends, unless a test gives its own `wakeLater`.
+// The default sizes divided by 128. The start delay never ends, unless a test supplies its own `wakeLater`.
 const memtableBytes = 512 << 10
 const lsmSizes = { memtableBytes, policy: policyFor(memtableBytes), tableBytes: 256 << 10, garbageBytesMin: 32 << 10 }
 const lsm: Open = (storage, options, later) =>
@@ -48,7 +48,7 @@ const settle = async (): Promise<void> => {
 const endings = ['close', 'natural exit', 'exit at once', 'kills during the open'] as const
 type Ending = (typeof endings)[number]
 
-/** A directory that one process after the other opens, and what it must contain. */
+/** A store directory that successive short-lived processes open, with a model of its expected content. */
 class Sessions {
   disk = new PowerCutStorage({ mapped: true })
   nowMs = 1_800_000_000_000
@@ -96,7 +96,7 @@ class Sessions {
     else if (ending === 'natural exit') await settle()
     this.mergedBytes += stat(store, 'lsm.bytesCompacted') + stat(store, 'bitcask.bytesMerged')
     if (ending !== 'close') this.disk = kill()
-    // A real directory also has the file LOCK.
+    // Add one for the `LOCK` file of a real directory.
     this.filesMax = Math.max(this.filesMax, this.disk.list(storeDirectory).length + 1)
     this.nowMs += 3_600_000
   }
@@ -128,7 +128,7 @@ class Sessions {
     )
   }
 
-  /** Without the reserve file, and the space that is allocated for later writes. */
+  /** Bytes on disk, excluding the reserve file and space preallocated for later writes. */
   get dataBytes(): number {
     const names = this.disk.list(storeDirectory).filter((name) => name !== reserveName)
     return names.reduce((sum, name) => {
@@ -180,7 +180,7 @@ async function expectBounded(open: Open, filled: number, ending: Ending, name: s
   expect(sessions.filesMax).toBeLessThanOrEqual(filesMax)
   await sessions.run('close', (store) => sessions.check(store))
   const liveBytes = sessions.live.reduce((sum, [, value]) => sum + value.length, 0)
-  // Up to six sessions have not been merged yet.
+  // Allow for the data of up to six sessions that has not been merged yet.
   const sessionBytes = /large|expiring|many/.test(name) ? 60_000 : 10_000
   expect(sessions.dataBytes).toBeLessThan(2.2 * liveBytes + 6 * sessionBytes)
 }
@@ -225,7 +225,7 @@ describe.each(both)('%s', (_, open) => {
     expect(sessions.dataBytes).toBeLessThan(60_000)
   })
 
-  /** The next open has to merge. All of it is synced. */
+  /** Returns a fully synced store with so much compaction debt that the next open has to merge. */
   async function withCompactionDebt(ending: Ending): Promise<Sessions> {
     const sessions = new Sessions(open)
     await sessions.fill(keys)
@@ -314,7 +314,7 @@ describe.each(both)('%s', (_, open) => {
     const sessions = new Sessions(open)
     await sessions.fill(keys)
     for (let n = 0; n < 40; n++) {
-      // Only the open and the close give jobs the time that they need.
+      // Let jobs run only during open and close.
       let isAwaited = true
       const store = await open(sessions.disk, { isServer: true }, (run) => setImmediate(() => isAwaited && run()))
       isAwaited = false
@@ -330,7 +330,7 @@ describe.each(both)('%s', (_, open) => {
 
   test('work that is not owed starts after the start delay, and not during close', async () => {
     const sessions = new Sessions(open)
-    // Level 0 gets four tables, and of the data files one is dead.
+    // These sessions leave four tables in level 0 or, in Bitcask, one data file with only dead records.
     for (const [from, to] of [
       [0, 100],
       [100, 200],
@@ -391,7 +391,7 @@ describe('lsm', () => {
       lsm(storage, { ...options, changesBytes: 64 << 10 }, later),
     )
     for (let n = 0; n < 60; n++) await sessions.run('exit at once', (store) => sessions.put(store, 'key', 10))
-    // Each takes 8 KiB. Up to four more wait for their flush.
+    // Each segment takes 8 KiB. Up to four more segments may be waiting for their flush.
     const segments = sessions.disk.list(storeDirectory).filter((name) => name.endsWith('.log'))
     expect(segments.length).toBeLessThanOrEqual(64 / 8 + 4)
   })
@@ -426,7 +426,10 @@ describe('lsm', () => {
     expect(sessions.filesMax).toBeLessThanOrEqual(20)
   })
 
-  /** A store whose next flush makes a merge within level 0 due. Its jobs wait while `held.isOn`. */
+  /**
+   * Returns a store whose next flush triggers a merge within level 0. `hold` pauses a job runner until the function
+   * that it returns is called.
+   */
   async function beforeMerge() {
     const sessions = new Sessions(lsm)
     await sessions.fill(keys)
@@ -472,7 +475,7 @@ describe('lsm', () => {
     const { sessions, store, hold, expectMerged } = await beforeMerge()
     const { background } = store as unknown as { background: { callBeforeFlush(): Promise<void> } }
     const release = hold('flusher')
-    // The last moment at which a write can come before the ingest.
+    // Write at the last moment at which a write is still ordered before the ingest.
     background.callBeforeFlush = async () => sessions.put(store, keyOf(1))
     await ingest(sessions, store, keyOf(5))
     await settle()

@@ -3,10 +3,10 @@ import { memtableBytesMaxFor, sizesFor } from '../lsm/compaction/growth-policy.j
 import type { PolicyTable } from '../lsm/compaction/policy-tables.js'
 
 const MiB = 2 ** 20
-/** Of a record with a 20-byte key and a 100-byte value of which half compresses. */
+/** Stored size at each stage of a record with a 20-byte key and a half-compressible 100-byte value. */
 const recordBytes = { log: 152, flushed: 122, compacted: 82 }
 
-/** It has records of `entries` keys, spread evenly over the keys from `from` to before `to`. */
+/** A simulated table with `entries` keys, spread evenly over the key range [`from`, `to`). */
 type Table = PolicyTable & { from: number; to: number }
 let number = 0
 
@@ -46,11 +46,11 @@ function merged(inputs: Table[], splitKeyBytes: readonly Uint8Array[] = []): Tab
   return from < at ? [...outputs, tableOf(from, at, entries, recordBytes.compacted)] : outputs
 }
 
-/** What writes to random keys cause by the real policy, once the levels have settled. */
+/** The steady-state cost of writes to random keys, simulated with the real compaction policy. */
 export interface SimulatedCompactions {
-  /** Records that compactions write for each write. */
+  /** Write amplification: the number of records that compactions write per user write. */
   rewrites: number
-  /** The most that all tables have between compactions, as a multiple of the last level. */
+  /** Space amplification: the peak size of all tables between compactions, as a multiple of the last level's size. */
   space: number
   largestJobBytes: number
 }

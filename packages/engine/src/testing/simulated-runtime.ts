@@ -1,7 +1,10 @@
 import type { Cancel, Runtime } from '../runtime.js'
 import { SeededRandom } from './seeded-random.js'
 
-/** Time that passes only in `advance`, `finish` and `work`. Timers of the same time run in the order in which they were set. */
+/**
+ * A `Runtime` with virtual time, which passes only in `advance`, `finish` and `work`. Timers that are due at the same
+ * time run in the order in which they were set.
+ */
 export class SimulatedRuntime implements Runtime {
   readonly #random = new SeededRandom(1)
   readonly #timers = new Set<{ readonly atMs: number; readonly task: () => void }>()
@@ -22,7 +25,7 @@ export class SimulatedRuntime implements Runtime {
     return () => void this.#timers.delete(timer)
   }
 
-  /** As a step that holds the event loop for so long. */
+  /** Simulates work that blocks the event loop for `ms`: time advances, but no timer runs. */
   work(ms: number): void {
     this.#nowMs += ms
   }

@@ -1,11 +1,11 @@
 import { PreadFile } from '../io/node-read-file.js'
 
 /**
- * While it exists, no table that is read with pread is in the page cache, and the disk answers only after `release`. It is
- * the disk of all stores of this thread.
+ * Simulates a cold, slow disk for all stores of this thread, until disposed. Every table read with pread misses the
+ * page cache, and asynchronous reads complete only after `release`.
  */
 export class SlowDisk implements Disposable {
-  /** Reads that would have blocked the thread until the disk answers. */
+  /** Number of synchronous reads, which would have blocked the thread on a real disk. */
   blockingReads = 0
   readonly #held: (() => void)[] = []
   #isReleased = false
@@ -27,12 +27,12 @@ export class SlowDisk implements Disposable {
     this.#restore = () => Object.assign(methods, { read, readNow, readLater })
   }
 
-  /** Reads that wait for `release`. */
+  /** Number of reads that are waiting for `release`. */
   get waitingReads(): number {
     return this.#held.length
   }
 
-  /** The disk answers all reads, until `hold`. */
+  /** Completes the waiting reads, and lets further reads complete until `hold` is called. */
   release(): void {
     this.#isReleased = true
     for (const resolve of this.#held.splice(0)) resolve()

@@ -22,7 +22,7 @@ function valueFrom(seed: number): Buffer {
   return Buffer.from(words.buffer)
 }
 
-/** ext4 has blocks of 1 KiB on a small volume: less than a memory page. */
+/** Functions that mount a small volume. At this size ext4 uses 1 KiB blocks, which are smaller than a memory page. */
 const volumes = {
   tmpfs: (directory: string) => run('mount', '-t', 'tmpfs', '-o', 'size=12m', 'tmpfs', directory),
   ext4: (directory: string) => {
@@ -71,7 +71,7 @@ describe.skipIf(!canMount()).each(cases)('%s on a small volume with %s', (kind, 
     expect.unreachable('the volume was never full')
   }
 
-  /** As another program that takes the last free block. */
+  /** Fills the volume to the last block, as another program might. Returns the path of the filler file. */
   function takeRest(): string {
     const path = join(directory, 'other')
     for (const bytes of [65_536, 1024]) {

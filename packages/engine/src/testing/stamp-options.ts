@@ -1,6 +1,6 @@
 import { versionMin } from '../bytes/hybrid-time.js'
 import type { WriteOptions } from '../store.js'
 
-/** The options of a write that give a record this stamp. */
+/** Returns the write options that give a record this stamp, which is either a write time or a version. */
 export const stampOptions = (stamp: number): WriteOptions =>
   stamp < versionMin ? { writtenAt: stamp } : { version: stamp }

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { CaskadeError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 
-/** The tests that every implementation of `Storage` must pass. They work in a temporary directory of the system. */
+/** Defines the tests that every `Storage` implementation must pass. They run in a temporary directory. */
 export function storageSuite(name: string, make: () => Storage): void {
   describe(`storage suite: ${name}`, () => {
     let storage: Storage

@@ -3,7 +3,7 @@ import { ciCases } from './rounds.js'
 import { bitcaskInTemporaryDirectory, lsmInTemporaryDirectory } from './store-locations.js'
 import { storeSuite } from './store-suite.js'
 
-// In CI, stores without mapped files run on the simulated disk.
+// CI skips `mmap: off` here, and tests unmapped files only on the simulated disk.
 for (const mmap of ciCases(['auto', 'off'] as const, 0)) {
   storeSuite(`LSM, mmap ${mmap}`, lsmInTemporaryDirectory({ mmap }))
   storeSuite(`Bitcask, mmap ${mmap}`, bitcaskInTemporaryDirectory({ mmap }))

@@ -9,7 +9,7 @@ import { openInline } from './inline-store.js'
 import type { StoreRun } from './operations.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 
-/** The store in memory that a subject is compared with. */
+/** Creates the reference model: an in-memory store with which a subject is compared. */
 export function modelRun({ deletesByKey }: Pick<Subject, 'deletesByKey'>): StoreRun {
   const memory = new MemoryStore({ clock: () => run.now })
   const run: StoreRun = {
@@ -37,12 +37,12 @@ function byKey(store: Store): Store {
   })
 }
 
-/** A store with certain options, which is compared with the model. */
+/** A store configuration under test, which is compared with the model. */
 export interface Subject {
   name: string
-  /** Default: true. */
+  /** Whether files are memory-mapped. Default: true. */
   mapped?: boolean
-  /** `deleteRange` deletes key by key, with a sequence for each. */
+  /** Whether `deleteRange` deletes key by key, using one sequence number for each key. */
   deletesByKey: boolean
   open(storage: PowerCutStorage, clock: () => number): Promise<Store>
 }

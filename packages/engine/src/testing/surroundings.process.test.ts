@@ -106,7 +106,7 @@ test.each(['a sync', 'a second'])('a record log notices a removed segment at %s'
   await log.close()
 })
 
-/** Runs a program in a process of its own, with `directory` and `openStore`. Returns its output. */
+/** Runs a program in a separate process, with `directory` and `openStore` in scope. Returns its output. */
 async function run(program: string, niceness = 0): Promise<string> {
   const file = join(parent, 'program.mjs')
   const index = JSON.stringify(new URL('../index.js', import.meta.url).href)
@@ -121,7 +121,7 @@ test('a store that is never closed keeps no program alive', async () => {
   )
 })
 
-// Without the privilege, the attempt would fail the flush. With it, the niceness of a thread shows it.
+// An attempt to lower the nice value fails without privileges. With privileges, it would show in a thread's nice value.
 test.runIf(process.platform === 'linux')('background threads do not lower the niceness of the process', async () => {
   const program = `
     import fs from 'node:fs'

@@ -5,7 +5,7 @@ import { bytes, collect, numbered, type SuiteStore, text } from './suite-store.j
 
 const rangeText = ({ gte, lt }: KeyRange) => `[${text(gte)}, ${text(lt) ?? ''})`
 
-/** A change as text: its sequence, what was written, and a dot at the end of a batch. */
+/** Formats a change as its sequence number, the write, and a dot if it ends a batch. */
 const describeChange = (change: Change) => {
   const what =
     change.type === 'put'
@@ -16,7 +16,7 @@ const describeChange = (change: Change) => {
   return `${change.sequence} ${what}${change.batchEnd ? '.' : ''}`
 }
 
-/** Open the store with `changesBytes` of some MiB. */
+/** Defines the tests of `changes`. The store must be opened with a `changesBytes` of a few MiB. */
 export function changesSuite(fixture: SuiteStore): void {
   const { put, remove, reopen } = fixture
   const changes = (since: number, limit?: number) =>
@@ -63,7 +63,8 @@ export function changesSuite(fixture: SuiteStore): void {
       await fixture.store.clear()
       if (ordered) expect(changes(5)).toEqual(['6 -[b, d).', '7 -[\0, ).'])
       else {
-        // A reader that has read all changes must get an error, not an empty result: it has to read the store again.
+        // After `clear`, even a caught-up reader must get an error instead of an empty result, because it has to rescan
+        // the store.
         const { sequence } = fixture.store.stats()
         for (const since of [5, sequence - 1])
           expect(() => changes(since)).toThrow(expect.objectContaining({ code: 'CASKADE_TOO_OLD' }))
@@ -145,7 +146,8 @@ export function changesSuite(fixture: SuiteStore): void {
         if (i % 10 === 9) await fixture.store.flush()
       }
       await fixture.store.flush()
-      // An unordered store keeps the changes of all files that were not merged yet, which may be more.
+      // Merge first, because an unordered store retains the changes of all unmerged files, which may exceed
+      // `changesBytes`.
       if (!fixture.store.capabilities.ordered) await fixture.store.compactRange()
       const error = (() => {
         try {

@@ -6,7 +6,7 @@ import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from
 export function deleteRangeSuite(fixture: SuiteStore): void {
   const { get, put, remove, reopen } = fixture
 
-  /** Where the records are: each function moves them there. */
+  /** The storage stages to test, each with a function that moves the records to that stage. */
   const stages: [string, () => Promise<void>][] = [
     ['in memory', async () => {}],
     ['in tables', () => fixture.store.flush()],

@@ -4,7 +4,7 @@ import { bytes, keysOf, type SuiteStore } from './suite-store.js'
 export function expirySuite(fixture: SuiteStore): void {
   const { get, put } = fixture
   describe('expiry', () => {
-    /** Where the records are: each function moves them there. */
+    /** The storage stages to test, each with a function that moves the records to that stage. */
     const stages = [
       ['in memory', async () => {}],
       ['in a table', () => fixture.store.flush()],

@@ -9,7 +9,7 @@ function* records(count: number, value: (i: number) => string, every = 1): Gener
 
 export function ingestSuite(fixture: SuiteStore): void {
   const { reopen } = fixture
-  /** Where the records are: each function moves them there. */
+  /** Returns functions that move the records through the storage stages: memory, tables, compacted and reopened. */
   const stages = () => [
     async () => {},
     () => fixture.store.flush(),

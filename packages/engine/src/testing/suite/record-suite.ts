@@ -31,7 +31,7 @@ export function recordSuite(fixture: SuiteStore): void {
 
     test('getMany returns values in the order of the keys, which may be absent or repeated', async () => {
       const { store } = fixture
-      // With one hash tag all keys are in one table of the keydir, and some have the same fingerprint.
+      // A shared hash tag puts all keys in one hash table of the keydir, where some of their fingerprints collide.
       const key = (i: number) => bytes(`{tag}${i}`)
       for (let i = 0; i < 20_000; i++) store.putSync(key(i), bytes(`value ${i}`))
       const snapshot = store.snapshot()
@@ -139,7 +139,7 @@ export function recordSuite(fixture: SuiteStore): void {
       const write = (i: number) => {
         const key = numbered(i)
         const writtenAt = times[i]!
-        // With and without an expiry, alone and in a batch.
+        // Alternate between a single put with an expiry and a batch without one.
         if (i % 2) fixture.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, fixture.now + 1000, 1, writtenAt)
         else fixture.store.writeSync([{ type: 'put', key, value: bytes('v'), writtenAt }])
       }
@@ -184,7 +184,7 @@ export function recordSuite(fixture: SuiteStore): void {
       ]
       const write = (i: number) => {
         const key = numbered(i)
-        // With and without an expiry, alone and in a batch.
+        // Alternate between a single put with an expiry and a batch without one.
         if (i % 2) fixture.store.putFrom(key, 0, key.length, bytes('v'), 0, 1, fixture.now + 1000, 1, stamps[i]!)
         else fixture.store.writeSync([{ type: 'put', key, value: bytes('v'), ...stampOptions(stamps[i]!) }])
       }
@@ -219,7 +219,7 @@ export function recordSuite(fixture: SuiteStore): void {
         expect(stamps.map((_, i) => versionOf(borrow(i)))).toEqual(versions)
         expect(stamps.map((_, i) => writtenAtOf(borrow(i)))).toEqual(times)
         expect(stamps.map((_, i) => borrow(i).writtenAt)).toEqual(times)
-        // An unordered store has another order.
+        // Compare as sets, because an unordered store returns the records in a different order.
         expect(new Set(Array.from(fixture.store.borrowRange({ reverse: true }), versionOf))).toEqual(new Set(versions))
       }
       expect(versionOf(fixture.store.borrow(bytes('absent'), 0, 6))).toBe(0)

@@ -6,7 +6,7 @@ import { bytes, collect, numbered, type SuiteStore, text, texts } from './suite-
 export function scanSuite(fixture: SuiteStore): void {
   const { put, remove } = fixture
   describe('scans', () => {
-    // The records are in tables at several levels and in the memtable. Some are overwritten, deleted or expired.
+    // Spreads records over the memtable and tables at several levels. Some are overwritten, deleted or expired.
     const fill = async () => {
       const model = new Map<string, string>()
       const random = new SeededRandom(7)
@@ -112,7 +112,7 @@ export function scanSuite(fixture: SuiteStore): void {
           }
         }
       }
-      // The first scan has yielded a record, the others have not.
+      // Start only the first scan before the writes.
       found[0]!.push(...texts([scans[0]!.next().value as Entry]))
       for (let i = 0; i < 60; i++) put(`a${i}`, 'changed')
       for (let i = 0; i < 60; i++) remove(`b${i}`)

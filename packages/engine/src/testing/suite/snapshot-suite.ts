@@ -4,7 +4,7 @@ import type { Snapshot } from '../../store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
-/** For stores that have the capability `snapshots`. */
+/** Defines the tests for stores that have the capability `snapshots`. */
 export function snapshotSuite(fixture: SuiteStore): void {
   const { put, remove, reopen } = fixture
 

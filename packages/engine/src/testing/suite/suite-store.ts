@@ -1,17 +1,17 @@
 import type { Entry, Store, StoreStats } from '../../store.js'
 
 /**
- * Where the store of a test lives between opens. Open it with small memtables (64 KiB), so that the tests also cover
- * flushes and compactions.
+ * The location of a test's store, which outlives each open. `open` should use small memtables (64 KiB), so that the
+ * tests also cover flushes and compactions.
  */
 export interface StoreLocation {
-  /** The records survive `close`. */
+  /** Whether the records survive `close`. */
   readonly persistent: boolean
   open(options: { clock: () => number }): Promise<Store>
   dispose(): void
 }
 
-/** The store of the running test, with its place and its clock. */
+/** The fixture of the store suite: the current test's store, its location and its manual clock. */
 export class SuiteStore {
   readonly #makeLocation: () => StoreLocation
   #location: StoreLocation | undefined
@@ -58,7 +58,7 @@ export class SuiteStore {
 export const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 export const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 export const numbered = (i: number) => bytes(`key ${String(i).padStart(6, '0')}`)
-/** Bytes on disk without the log that is kept for `changes`: that one grows with each write. */
+/** Returns the bytes on disk, excluding the log retained for `changes`, which grows with each write. */
 export const dataBytes = ({ diskBytes, details }: StoreStats) =>
   diskBytes - (details['lsm.kept.bytes'] ?? details['bitcask.keptDeadBytes'] ?? 0)
 export const texts = (entries: Iterable<Entry>) => [...entries].map(({ key, value }) => `${text(key)}=${text(value)}`)
