@@ -81,7 +81,7 @@ export function countLeaders(leaders: readonly MemberNumber[]): Map<MemberNumber
 }
 
 /**
- * Returns the one of `members` that leads the fewest partitions. Members in `wanted`, which will remain replicas, are
+ * Picks the member of `members` that leads the fewest partitions. Members in `wanted`, which will remain replicas, are
  * preferred.
  */
 export function leastLoaded(

@@ -376,7 +376,7 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
 }
 
 /**
- * Whether removing `replica` would block writes: it is caught up, and too few of the other replicas are to form a
+ * Whether removing `replica` would block writes, because it is caught up and the remaining replicas have no caught-up
  * majority.
  */
 function isNeeded(
@@ -431,8 +431,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
   const preferred = preferences.get(target)!.leaders
   const leads = (member: MemberNumber): boolean => Boolean(ledPartitions.get(member)?.length)
   if (!preferred.every(leads)) {
-    // Members that lead nothing get partitions first. They may be unable to lead for a long time, so if this leader has
-    // none for them, it balances among the other members only.
+    // Give partitions to the members that lead nothing first. If that yields no transfer, balance among the other
+    // members only, because an idle member may be unable to lead for a long time.
     const first = balanceByCount(layout, view, preferred).filter(({ leader }) => !leads(leader))
     return first.length > 0 ? first : balanceByCount(layout, view, preferred, leads)
   }

@@ -17,7 +17,8 @@ const [busyCommands, busyFractionMin] = [200, 1 / 40]
  */
 const peakSeconds = 60
 /**
- * The initial pace of a move is this factor times the fraction to which the latency target has shrunk, and at most 1.
+ * A move's initial pace is `startFactor` times the fraction of the latency target that applies at the current load, but
+ * at most 1.
  */
 const startFactor = 4
 /**

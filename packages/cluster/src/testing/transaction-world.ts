@@ -312,8 +312,8 @@ export class TransactionWorld implements ListCluster {
   }
 
   /**
-   * Isolates the partition's leader for a while, and reappoints it later. The writes that it accepts while isolated
-   * never commit.
+   * Isolates the partition's leader for a while, and reappoints it later. The writes that it accepts while isolated may
+   * be lost.
    */
   #isolateLeader(partition: number): void {
     const { leader } = this.#topology.rows[partition]!.at(-1)!

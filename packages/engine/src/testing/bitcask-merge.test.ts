@@ -144,7 +144,7 @@ test('a merge does not read the log, which another job may shorten at the same m
   store.putSync(bytes('later'), bytes('value'))
   await flushed
   await merged(store, 1)
-  // The only segment open comes from the job that finalizes the file with the second values.
+  // Only the job that finalizes the file with the second values has opened a segment.
   expect(opened).toHaveLength(1)
   await store.close()
 })

@@ -1,9 +1,9 @@
 /**
- * Child process for the tests of the file system storage. Usage: `node node-storage-process.js <scenario> <file>
- * <auto|off>`, where the last argument selects mmap.
+ * Child process for the tests of the file system storage. Its arguments are a scenario, a file path and the mmap
+ * setting (`auto` or `off`). The scenarios are:
  *
  * - `lock` locks the file, prints `locked`, and holds the lock until the process is killed.
- * - `die` kills itself right after committing to a segment file.
+ * - `die` kills the process right after a commit to a segment file.
  * - `sync` prints, as JSON, the result of each step around an fsync that the test makes fail.
  */
 import type { CaskadeError } from '../errors.js'

@@ -180,7 +180,7 @@ async function expectBounded(open: Open, filled: number, ending: Ending, name: s
   expect(sessions.filesMax).toBeLessThanOrEqual(filesMax)
   await sessions.run('close', (store) => sessions.check(store))
   const liveBytes = sessions.live.reduce((sum, [, value]) => sum + value.length, 0)
-  // Allow for the data of up to six sessions that has not been merged yet.
+  // Allow for up to six sessions whose data has not been merged yet.
   const sessionBytes = /large|expiring|many/.test(name) ? 60_000 : 10_000
   expect(sessions.dataBytes).toBeLessThan(2.2 * liveBytes + 6 * sessionBytes)
 }
