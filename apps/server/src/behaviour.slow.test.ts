@@ -8,14 +8,14 @@ import { bucketClient } from './testing/bucket-client.js'
 import { redisClient } from './testing/redis-client.js'
 import { temporaryDirectory } from './testing/test-node.js'
 
-// Every port behaves alike on every route. `refusal` lists the differences, and the docs name each of them.
+// Tests that every port behaves the same on every route. `refusal` lists the exceptions, each of which is documented.
 
 type Outcome = 'done' | 'condition failed' | 'wrong bucket' | 'invalid key' | 'disk full' | 'forbidden'
 
-/** For all keys of a request. Without a value, it is a deletion. */
+/** A write that is applied to all keys of a request. Without a value, it is a deletion. */
 interface Write {
   readonly value?: string
-  /** The value is the text of a JSON object. */
+  /** Whether `value` is the text of a JSON object. */
   readonly isJson?: boolean
   readonly ifAbsent?: boolean
   readonly ttlMs?: number
@@ -49,7 +49,7 @@ const ports: Record<string, Port> = {
     const pairs = keys.map((key) => `${key} ${write.value}`).join(' ')
     if (keys.length === 1) return outcomeOf(await last(commandFor(keys[0]!, write)))
     if (write.value === undefined) return outcomeOf(await last(`DEL ${keys.join(' ')}`))
-    // No command gives several keys an expiry.
+    // No Redis command sets several keys with an expiry, so send one command per key.
     if (write.ttlMs) return outcomeOf((await all(...keys.map((key) => commandFor(key, write)))).join(' '))
     return outcomeOf(await last(`${write.ifAbsent ? 'MSETNX' : 'MSET'} ${pairs}`))
   },
@@ -116,7 +116,7 @@ function newKey(prefix: string, partition: number): string {
   }
 }
 
-/** A node that leads partition 0, or one that does not. */
+/** Returns a function that finds a node that leads partition 0 or, if `leads` is false, one that does not. */
 const member = (leads: boolean) => () =>
   cluster.nodes.map(({ server }) => server).find((node) => node.partitions!.node.strong!.status(0)?.leads === leads)!
 
@@ -129,13 +129,16 @@ const routes = [
   { route: 'in a multi-master bucket with siblings', node: member(false), prefix: 'siblings:', partitions: [0] },
 ]
 
-/** A multi-master bucket has no leader, so it has no conditions, transactions or scripts. */
+/**
+ * Returns the expected rejection, if any. A multi-master bucket has no leader, so it rejects conditions, transactions
+ * and scripts.
+ */
 const refusal = (port: string, prefix: string, write: Write): Outcome | undefined =>
   prefix !== 'k' && (write.ifAbsent || port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
 
 const tooMuch = 'this-does-not-fit'
 
-/** Until the end of the test, the disks of all nodes have no room for a record with the value `tooMuch`. */
+/** Makes all nodes fail with a full disk when they write the value `tooMuch`, until the test ends. */
 async function fillDisks(): Promise<void> {
   function refuse(target: object, method: string, written: (...all: never[]) => Uint8Array): void {
     const methods = target as Record<string, (...all: never[]) => unknown>
@@ -149,7 +152,7 @@ async function fillDisks(): Promise<void> {
   const slice = (bytes: Uint8Array, start: number, end: number) => bytes.subarray(start, end)
   refuse(standalone.nodes[0]!.server.store, 'putFrom', (...all) => slice(all[3]!, all[4]!, all[5]!))
   for (const { server } of cluster.nodes) refuse(server.partitions!.node.replicaStore!, 'put', (...all) => all[2]!)
-  // The journals of all nodes have the class of this log.
+  // Open a record log only to get its prototype, which the journals of all nodes share.
   const log = await openRecordLog(await temporaryDirectory())
   await log.close()
   for (const method of ['append', 'extend']) refuse(Object.getPrototypeOf(log), method, slice)
@@ -161,7 +164,7 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
   return {
     keys,
     records,
-    /** Has the outcome, unless the route refuses it. */
+    /** Performs the write and expects `outcome`, or the route's rejection if there is one. */
     async write(write: Write, outcome: Outcome = 'done') {
       expect(await ports[port]!(node(), keys, write)).toBe(refusal(port, prefix, write) ?? outcome)
     },
@@ -186,7 +189,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
       await setBefore('old')
       await write({ value: 'new' })
       await expectValue(isRefused ? 'old' : 'new')
-      // HTTP does not read first: without a context, its value becomes a sibling.
+      // HTTP does not read before writing, so a put without a context adds a sibling.
       const siblings = port === 'HTTP' && prefix === 'siblings:' ? 2 : undefined
       expect((await records()).map(({ body }) => body.siblings?.length)).toEqual(keys.map(() => siblings))
     })
@@ -246,7 +249,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
   })
 })
 
-// The last with these nodes, because a leader whose disk refuses a write hands its partitions over.
+// These tests must be the last to use these nodes, because a leader with a full disk transfers its leadership.
 describe.each(routes)('a full disk $route', (route) => {
   const served = Object.keys(ports).filter((port) => refusal(port, route.prefix, {}) === undefined)
 

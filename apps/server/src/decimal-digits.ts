@@ -5,7 +5,7 @@ export function digitsOf(value: number): number {
   return digits
 }
 
-/** Writes a safe integer that is not negative, from `start` to `end`. */
+/** Writes a non-negative safe integer as decimal digits into `bytes`, from `start` to `end`. */
 export function writeDigits(bytes: Uint8Array, start: number, end: number, value: number): void {
   const high = end - start > 9 ? Math.floor(value / 1e9) : 0
   if (high !== 0) writeDigits(bytes, start, end - 9, high)

@@ -6,9 +6,9 @@ export type { Logger }
 
 export interface Log {
   readonly log: Logger
-  /** Opens the log file again by its name. To be called after a program such as logrotate renamed it. */
+  /** Reopens the log file by name. Call it after a program such as logrotate has renamed the file. */
   reopen(): void
-  /** Later lines are dropped. */
+  /** Closes the log file. Later lines are dropped. */
   close(): void
 }
 
@@ -23,9 +23,9 @@ export interface LogLine extends Record<string, unknown> {
 export interface LogOptions {
   level: string
   file?: string | undefined
-  /** Also hides the keys and values that errors and scripts quote. */
+  /** Whether to redact the keys and values that error messages and scripts put into log lines. */
   hidesData?: boolean
-  /** Gets each line from the level `info` on, also those that are not written. */
+  /** Called with each line of level `info` or higher, even if `level` keeps the line out of the log. */
   onLine?: (line: LogLine) => void
 }
 
@@ -33,13 +33,16 @@ const standardError = 2
 const hidden = '(hidden)'
 
 /**
- * Messages put keys and pieces of values in double quotes, and so does `JSON.parse`. What is quoted may have quotes itself, so
- * everything up to the last one goes. A command that the message recommends stays.
+ * Redacts quoted text, which is how our messages and `JSON.parse` errors include keys and values. Quoted data may
+ * itself contain quotes, so everything up to the last quote is redacted. A recommended `"caskade …"` command is kept.
  */
 const withoutQuoted = (text: string): string =>
   text.replace(/"caskade [\w -]+"|"[\s\S]*"/g, (quoted) => (/^"caskade [\w -]+"$/.test(quoted) ? quoted : hidden))
 
-/** For `JSON.parse` of a line that a node with encrypted files logs. `key` is a key of a record, and `text` is what a script has logged. */
+/**
+ * A `JSON.parse` reviver that redacts user data in the log lines of an encrypted node. The field `key` holds a record's
+ * key, and `text` holds a script's log output.
+ */
 export function hideData(name: string, value: unknown): unknown {
   if (typeof value !== 'string') return value
   return name === 'key' || name === 'text' ? hidden : withoutQuoted(value)
@@ -58,7 +61,7 @@ export function createLog({ level, file, hidesData = false, onLine }: LogOptions
   } catch (error) {
     throw new ConfigError(`cannot write the log file: ${error instanceof Error ? error.message : error}`)
   }
-  // The disk became full in the middle of a line. The next line then starts with a line feed.
+  // Set when a line was only partly written, as on a full disk. The next line then starts with a line feed.
   let endsMidLine = false
   const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
   const write = (json: string) => {
@@ -114,9 +117,9 @@ const repeatsMax = 10
 const repeatWindowMs = 60_000
 
 /**
- * For events that clients can cause, so that they cannot fill the disk with log lines: writes each message at most
- * `repeatsMax` times per minute and counts the others. There must be few different messages, so they must not include
- * text of clients.
+ * Returns a rate-limited logger for events that clients can trigger, so that clients cannot fill the disk. It writes
+ * each message at most `repeatsMax` times per minute, and counts the rest. It keeps state per distinct message, so
+ * messages must not include client-supplied text.
  */
 export function limitRepeats(log: Logger, now: () => number = () => performance.now()): WriteLine {
   const windows = new Map<string, { start: number; lines: number }>()
@@ -132,7 +135,7 @@ export function limitRepeats(log: Logger, now: () => number = () => performance.
   }
 }
 
-/** For the setting `log-level` if it is unset. On a terminal only warnings and errors are useful. */
+/** Returns the default for the `log-level` setting. On a terminal, only warnings and errors are useful. */
 export function defaultLogLevel(toFile: boolean, terminal: boolean): string {
   return !toFile && terminal ? 'warn' : 'info'
 }

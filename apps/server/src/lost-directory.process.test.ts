@@ -26,7 +26,7 @@ test.each(['lsm', 'bitcask'])(
 test.each(['LOCK', 'cluster/journal', 'cluster/node'])('a member ends when %s is removed', async (name) => {
   const directory = await temporaryDirectory()
   const node = await startServer(directory)
-  // With a bucket, a node is a cluster.
+  // Creating a bucket turns the node into a cluster member.
   expect(await node.caskade('bucket', 'put', 'b:', '--kind', 'multi-master')).toMatchObject({ code: 0, err: '' })
   rmSync(join(directory, name), { recursive: true })
   const { code, err } = await node.ended

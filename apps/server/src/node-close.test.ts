@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestCluster } from './test-cluster/index.js'
 
-/** Longer than a test may take: a hand-over that waits for its deadline fails the test. */
+/** These timeouts exceed the test timeout, so a leadership transfer that waits for its deadline fails the test. */
 const config = { drainMs: 600_000, requestTimeoutMs: 600_000 }
 
 async function threeNodes() {

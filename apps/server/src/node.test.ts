@@ -120,7 +120,7 @@ describe('a node', () => {
     expect((await fetch(`${url}/readyz`)).status).toBe(200)
     const socket = connect(node.http.port, '127.0.0.1')
     await new Promise((sent) => socket.write('GET /readyz HTTP/1.1\r\nhost: localhost\r\n', sent))
-    // The node has read these bytes when it answers on a later connection.
+    // Once the node responds on a later connection, it has also read the partial request above.
     await pollMetric(node.http.port, 'caskade_ready').toBe(1)
     const closed = node.close()
     socket.write('\r\n')

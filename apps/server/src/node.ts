@@ -42,51 +42,103 @@ import { StrangerFile } from './routing/stranger-file.js'
 import { NodeCertificate } from './tls/node-certificate.js'
 import { version } from './version.js'
 
-/** A member that starts again opens its ports after so long, also if it has not caught up. */
+/** Maximum time for which a restarted member delays opening its client ports while it catches up. */
 const catchUpMsMax = 2000
 
+/** A running Caskade server node, as returned by `startNode`. Call `close` to stop it and unlock its data directory. */
 export interface Node {
+  /** The node's effective configuration, with all defaults filled in. */
   readonly config: NodeConfig
+  /** The node's local store. In a cluster, it holds only this node's replicas of the strong partitions. */
   readonly store: Store
+  /** The node's pino logger, which writes JSON lines as configured by `logLevel` and `logFile`. */
   readonly log: Logger
-  /** With the real ports, also if the configured ones are 0. If the plain ports are closed, those with TLS. */
+  /**
+   * The address of the Redis listener, with the actual port even if port 0 was configured. If plaintext ports are
+   * disabled, this is the TLS port.
+   */
   readonly resp: { host: string; port: number }
+  /**
+   * The address of the HTTP listener, with the actual port even if port 0 was configured. If plaintext ports are
+   * disabled, this is the TLS port.
+   */
   readonly http: { host: string; port: number }
-  /** On the host of `resp`. */
+  /** The port for Redis clients in cluster mode, on the host `resp.host`. */
   readonly clusterClientPort: number
-  /** On the same hosts. Absent: it has no certificate. */
+  /** The TLS ports, on the hosts `resp.host` and `http.host`. `undefined` if TLS is not configured. */
   readonly tlsPorts: OpenedPorts | undefined
-  /** On the host of `resp`: those that are open. */
+  /** The open Redis Sentinel ports, on the host `resp.host`. Empty if none is configured. */
   readonly sentinelPorts: { readonly plain?: number; readonly tls?: number }
-  /** Where other nodes reach this one. Absent: they cannot. */
+  /**
+   * The address on which this node listens for other nodes. `undefined` if it has no peer port, and so cannot be part
+   * of a cluster.
+   */
   readonly peers: { host: string; port: number } | undefined
-  /** Of its cluster. Absent: this node can have no others. */
+  /**
+   * The node's interface to its cluster, which forwards commands to partition leaders. `undefined` if the node has no
+   * peer port.
+   */
   readonly partitions: Partitions | undefined
-  /** Why it serves no client, and what to do: it runs at the address of a member of a cluster. */
+  /**
+   * An explanation, with a remedy, if the node refuses all clients because a cluster expects a different member at its
+   * peer address. Normally `undefined`.
+   */
   readonly refusal: string | undefined
-  /** Resolves when the cluster has removed this node. Close it then. */
+  /** Resolves when this node has been removed from its cluster. Call `close` afterwards. */
   readonly removed: Promise<void>
-  /** Deletes the pages of all collections that have gone, now. The leaders also do it by themselves. */
+  /**
+   * Immediately garbage-collects the pages of all deleted collections (hashes, lists, sets, sorted sets and streams).
+   * This also happens automatically in the background.
+   */
   collectPages(): Promise<void>
-  /** Has other nodes lead its partitions, so that no request has to wait until they notice its end. The node serves on. */
+  /**
+   * Transfers leadership of this node's partitions to other nodes, so that stopping it causes no failover delay. The
+   * node keeps serving requests, but reports that it is not ready.
+   *
+   * Waits at most `config.drainMs` or twice `config.requestTimeoutMs`, whichever is less.
+   */
   handOver(): Promise<void>
-  /** Hands over, refuses new connections, waits for running requests for up to `drainMs`, then flushes and closes the store. */
+  /**
+   * Shuts down gracefully: transfers leadership, stops accepting connections, waits up to `config.drainMs` for running
+   * requests, then flushes and closes the store. Repeated calls return the same promise.
+   */
   close(): Promise<void>
-  /** As `close`, without the hand-over: for when all nodes of the cluster stop, so that none can take over. */
+  /**
+   * Shuts down like `close`, but without transferring leadership. Use it when stopping all nodes of a cluster, because
+   * none of them could take over.
+   */
   closeWithCluster(): Promise<void>
-  /** Ends the wait of `handOver`, and closes the connections that `close` waits for. */
+  /**
+   * Speeds up a shutdown: stops waiting for the leadership transfer, and immediately closes the connections that
+   * `close` is draining.
+   */
   hurry(): void
-  /** Ends the node without waiting for clients or other nodes. From the call on, no client gets an answer. */
+  /**
+   * Stops the node without waiting for clients or transferring leadership, and closes the store. Requests in flight get
+   * no response.
+   */
   halt(): Promise<void>
-  /** Opens the log file again by its name. To be called after the file was renamed. */
+  /** Reopens `config.logFile` by name. Call it after log rotation has renamed the file. */
   reopenLog(): void
-  /** Reads the files of `config.tls` again, for new connections. If they are of no use, it logs that and keeps the old ones. */
+  /**
+   * Reloads the certificate files of `config.tls`, for use by new connections. If the files are invalid, the node logs
+   * the problem and keeps its current certificate.
+   */
   reloadCertificate(): void
 }
 
 /**
- * Opens the store, then the Redis and HTTP ports. Throws `ConfigError` for an unsafe address, and errors of
- * `openStore`.
+ * Starts a Caskade server node in this process: opens its data directory, then its Redis and HTTP ports. Resolves once
+ * the ports accept connections. If the start fails, the directory and ports are released again.
+ *
+ * Omitted options have the defaults of `caskade server`, except that logging is off and no peer port is opened. Set
+ * `peerPort` to let the node be part of a cluster.
+ *
+ * @throws `ConfigError` if the options are invalid or unsafe, such as a non-loopback address without a password.
+ * @throws `CASKADE_LOCKED` if the data directory is in use, or another error of `openStore`, such as
+ * `CASKADE_CORRUPTION` or `CASKADE_WRONG_KEY`.
+ * @throws A system error such as `EADDRINUSE` if a port cannot be opened.
+ * @throws The abort reason of `options.signal`, if the signal aborts while the start is waiting.
  */
 export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node> {
   const config = resolveNodeConfig(options)
@@ -172,7 +224,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   })
   const listening: { server: RespServer | HttpPort | SentinelPort }[] = []
 
-  /** After the ports. */
+  /** Closes the background work and the store. Call it after the client ports are closed. */
   async function closeRest(): Promise<void> {
     health.close()
     certificate?.close()
@@ -185,7 +237,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
 
   async function halt(): Promise<void> {
     await startProbes.close()
-    // The second call closes the connections at once.
+    // Close each server twice, because the second call drops its connections immediately.
     await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
     await closeRest()
     closeLog()
@@ -295,7 +347,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     })
     listening.push({ server: http })
 
-    // Until then, clients get faster answers from the other nodes.
+    // Catch up before opening the ports. Until then, other nodes serve clients faster than this one could.
     await partitions?.catchUp(catchUpMsMax, () => startProbes.reportWaiting('it fetches the writes that it has missed'))
     await loadRestoredBuckets(router, directory, config, log)
     await flagsApplied
@@ -314,7 +366,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       listening.push({ server: sentinelPort })
       await sentinelPort.open(addresses, certificate, partitions)
     }
-    // Redis clients go to other nodes while their last commands can still be answered.
+    // When this node is being removed, disconnect Redis clients early, while their last commands can still be answered.
     void Promise.race([removedSoon, removed]).then(() =>
       Promise.all([resp.close(config.drainMs), sentinelPort?.close()]),
     )
@@ -383,7 +435,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       },
     }
   } catch (error) {
-    // So that the directory is not locked any more.
+    // Release the data directory's lock and any open ports.
     await halt()
     throw error
   }

@@ -1,11 +1,14 @@
-// Numbers for people. The admin page imports this file too, so it uses nothing of Node.
+// Formats numbers for display. The admin page also imports this file, so it must not use Node APIs.
 
 const rounded = (value: number) => String(Math.round(value))
 
-/** Not with `toLocaleString`, whose first call stops a node for some 20 ms. */
+/**
+ * Formats a count with thousands separators. It avoids `toLocaleString`, whose first call blocks the event loop for
+ * about 20 ms.
+ */
 export const countText = (value: number): string => rounded(value).replace(/\B(?=(\d{3})+$)/g, ',')
 
-/** `1 partition`, or `1,024 partitions`. */
+/** Formats a count with its noun, such as `1 partition` or `1,024 partitions`. */
 export const countOf = (value: number, noun: string): string => `${countText(value)} ${noun}${value === 1 ? '' : 's'}`
 
 export function bytesText(bytes: number): string {
@@ -29,10 +32,10 @@ export function durationText(ms: number): string {
   return seconds < 2 * 86_400 ? `${rounded(seconds / 3600)} h` : `${rounded(seconds / 86_400)} days`
 }
 
-/** The local time of day. */
+/** Formats a timestamp as the local time of day. */
 export const clockText = (ms: number): string => new Date(ms).toTimeString().slice(0, 8)
 
-/** What a history really keeps, and its limits. */
+/** Describes how much change history is currently retained, and the retention limits. */
 export const historyText = (history: Record<'keptMs' | 'keepMs' | 'bytes' | 'bytesMax', number>): string =>
   `keeps ${durationText(history.keptMs)} in ${bytesText(history.bytes)}; at most ${durationText(history.keepMs)} and ${bytesText(history.bytesMax)}`
 

@@ -11,12 +11,15 @@ export interface PortDeps {
   readonly resp: RespServer
   readonly http: HttpPort
   readonly certificate: NodeCertificate | undefined
-  /** Called before the HTTP ports are opened. */
+  /** Called before the HTTP ports are opened, to close the listeners that answer probes during startup. */
   freeHttpPorts(): Promise<void>
   readonly log: Logger
 }
 
-/** Opens the ports for clients. If the plain ones are closed, the result names those with TLS twice. */
+/**
+ * Opens the client ports and returns their numbers. If plaintext ports are disabled, the TLS ports are returned both at
+ * the top level and under `tls`.
+ */
 export async function openPorts(config: NodeConfig, deps: PortDeps): Promise<OpenedPorts & { tls?: OpenedPorts }> {
   const { resp, http, certificate, log } = deps
   const open = async (ports: PortNumbers, tls?: NodeCertificate): Promise<OpenedPorts> => {

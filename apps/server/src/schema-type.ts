@@ -24,7 +24,7 @@ const builders = {
 }
 
 /**
- * Builds the same JSON schemas as TypeBox, with its types. TypeBox itself has 700 modules, and a node would take half as
- * long again to start.
+ * A small replacement for TypeBox's `Type` that builds the same JSON schemas, with the same static types. Loading
+ * TypeBox's 700 modules would make a node's startup 50 % slower.
  */
 export const Type = builders as unknown as Pick<typeof TypeBox, keyof typeof builders>

@@ -3,7 +3,7 @@ import { clientOf, redis } from './testing/api-client.js'
 import { createTestCluster } from './testing/test-cluster.js'
 import { testNode } from './testing/test-node.js'
 
-// The short run of `npm test`. behaviour.slow.test.ts and the long tests of http/ have all cases.
+// The smoke test of `npm test`. behaviour.slow.test.ts and the slow tests in http/ cover all cases.
 
 async function threeNodes() {
   const cluster = await createTestCluster()
@@ -18,7 +18,7 @@ test.each([
 ] as const)('HTTP, Redis and transactions see the same records on %s', async (_, start) => {
   const nodes = await start()
   const [writer, reader] = [clientOf(nodes[0]!), clientOf(nodes.at(-1)!)]
-  // In both partitions of the cluster.
+  // These keys cover both partitions of the cluster.
   const keys = ['a', 'b', 'c', 'd']
   const values = () => Promise.all(keys.map(async (key) => (await reader.get(key)).body.value))
   const putAll = (value: number, version: number) =>

@@ -13,16 +13,22 @@ import {
 import { storageError } from '@caskade/engine/internal'
 import { type BucketBlocks, bucketFileOf, writeBucketFile } from './bucket-file.js'
 
-/* A backup, and what a restore makes of it: a checkpoint, with the file of the buckets if there are any. */
+/*
+ * Writes and removes backup directories. A backup, like a data directory restored from one, consists of a store
+ * checkpoint and, if there are buckets, the file `BUCKETS`.
+ */
 
-/** The file that a checkpoint has until it is complete: see docs/engine/durability.md. */
+/** Name of the marker file that a checkpoint contains until it is complete. See docs/engine/durability.md. */
 export const unfinishedMarker = 'UNFINISHED'
 
 const workDirectoryOf = (path: string) => join(path, 'copying')
-/** An empty store. Its lock tells other processes that this one is writing the directory. */
+/** Path of an empty store that serves only as a lock, showing other processes that the backup is being written. */
 const lockStoreOf = (path: string) => join(workDirectoryOf(path), 'lock')
 
-/** `path` is new, empty or unfinished. It is unfinished until it has everything, and after a failure nothing of it is left. */
+/**
+ * Writes a backup to `path`, which must be missing, empty or an unfinished backup. The directory is marked as
+ * unfinished until all files are in place. A failure removes the partial backup.
+ */
 export async function writeBackup(
   path: string,
   checkpoint: (path: string) => Promise<void>,
@@ -41,7 +47,7 @@ export async function writeBackup(
     await using _ = await openStore(lockStoreOf(path), { memtableBytes: 1 << 20 })
     await syncDirectory(path)
     await writeBucketFile(path, buckets, encryption)
-    // A checkpoint takes only an empty directory.
+    // A checkpoint requires an empty directory, so write it to a subdirectory and move its files up.
     const store = join(workDirectoryOf(path), 'store')
     await checkpoint(store)
     for (const name of await readdir(store)) await rename(join(store, name), join(path, name))
@@ -56,7 +62,10 @@ export async function writeBackup(
   await rm(workDirectoryOf(path), { recursive: true })
 }
 
-/** Throws `LockedError`, and removes nothing, if another process reads or writes it. Files of others stay. */
+/**
+ * Removes a backup, but leaves unrelated files in its directory. Throws `LockedError`, and removes nothing, if another
+ * process is reading or writing the backup.
+ */
 export async function destroyBackup(path: string): Promise<void> {
   await removeFiles(path)
   await rmdir(path).catch(() => {})
@@ -65,7 +74,7 @@ export async function destroyBackup(path: string): Promise<void> {
 async function removeFiles(path: string): Promise<void> {
   if (existsSync(lockStoreOf(path))) await destroyStore(lockStoreOf(path))
   await destroyStore(path).catch((error: unknown) => {
-    // Otherwise only the directory itself has stayed, as a mount point does.
+    // Ignore the error if the store's files are gone and only the directory remains, as a mount point does.
     if (error instanceof LockedError || ['CURRENT', unfinishedMarker].some((name) => existsSync(join(path, name))))
       throw error
   })

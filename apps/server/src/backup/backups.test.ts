@@ -106,7 +106,7 @@ test('keep removes the oldest dated backups, but none with a name of its own, no
   expect(await readdir(backups.directory)).toEqual([first, third, fourth, 'before-upgrade', 'unrelated'])
   await reader.close()
   expect(second).not.toBe(first)
-  // The clock went back.
+  // Set the clock back, so that the new backup has the oldest name.
   day = 1
   const old = await made(1)
   expect(await readdir(backups.directory)).toEqual([old, 'before-upgrade', 'unrelated'])
@@ -161,7 +161,7 @@ test('over HTTP', async () => {
     '{',
   ])
     expect((await post(body)).status, body).toBe(400)
-  // A web page can make a browser send these.
+  // A cross-site web page can make a browser send these content types, so they must be rejected.
   for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'application/octet-stream'])
     expect((await post('{}', { 'content-type': type })).status, type).toBe(415)
   const bare = await fetch(`${url}/api/v1/checkpoint`, { method: 'POST', headers: { authorization: 'Bearer secret' } })

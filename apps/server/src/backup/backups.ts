@@ -6,18 +6,25 @@ import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory
 import { type BucketBlocks, bucketBlocksIn } from './bucket-file.js'
 import { TargetState } from './target-state.js'
 
-/** Begins with a letter or a digit and has no slash, so it is never a path, a hidden file or a flag. */
+/** A backup name begins with a letter or digit and has no slash, so it is never a path, a hidden file or a flag. */
 const validNamePattern = /^[a-z0-9][a-z0-9._-]{0,99}$/i
-/** The names that `datedName` makes. They sort by time. */
+/** Matches the names that `datedName` generates. Such names sort chronologically. */
 const datedNamePattern = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d-\d{3}Z$/
-/** No colons: `scp` and `rsync` would take what is before one for a host. */
+/**
+ * Returns the default backup name, a timestamp. It has no colons, which `scp` and `rsync` would read as the end of a
+ * host name.
+ */
 const datedName = (ms: number) => new Date(ms).toISOString().replace(/[:.]/g, '-')
 
-/** When `signal` aborts, the backup rejects with its reason, and nothing of it is left. */
+/**
+ * Options for one backup. If `signal` aborts, the backup rejects with the signal's reason and its files are removed.
+ */
 export interface BackupRequest extends AbortOptions {
-  /** Default: the date. */
+  /** Name of the backup's directory. Defaults to a timestamp. */
   name?: string | undefined
-  /** Afterwards, remove the oldest backups with a dated name beyond so many. Default: they all stay. */
+  /**
+   * Number of timestamp-named backups to retain. Older ones are removed after this backup. By default all are retained.
+   */
   keep?: number | undefined
 }
 
@@ -30,24 +37,30 @@ export interface Backup {
 
 export interface BackupsOptions {
   store: Store
-  /** What makes the copy. Default: the store. */
+  /** The object that writes the checkpoint. Defaults to `store`. */
   source?: Pick<Store, 'checkpoint'> | undefined
   target?: TargetState
-  /** That of the store. */
+  /** The store's encryption options. */
   encryption?: EncryptionOptions | undefined
-  /** Default: beside the data directory, with `-backups` after its name. */
+  /** Parent directory of the backups. Defaults to the data directory's path followed by `-backups`. */
   directory?: string | undefined
-  /** Milliseconds since the epoch. */
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   clock: () => number
-  /** `undefined`: there are none. */
+  /** Returns the bucket settings and records to back up, or `undefined` if there are no buckets. */
   listBuckets?: (options: AbortOptions) => BucketBlocks | undefined
   onMade?: (backup: Backup) => void
 }
 
-/** Makes backups of a store, one at a time. Each is a checkpoint: an engine directory below `directory`. */
+/**
+ * Creates a node's backups and removes old ones. `BGSAVE`, `SAVE`, the HTTP checkpoint route and `caskade backup` call
+ * `make`.
+ *
+ * Each backup is a checkpoint in its own subdirectory of `directory`. Only one backup runs at a time, and a failed one
+ * leaves no files. Retention never removes a backup with a custom name, or one that another process has open.
+ */
 export class Backups {
   readonly directory: string
-  /** Of continuous backups, which a client makes. */
+  /** The reported state of the continuous backup, which a separate client process runs. */
   readonly target: TargetState
   readonly #store: Store
   readonly #source: Pick<Store, 'checkpoint'>
@@ -55,13 +68,13 @@ export class Backups {
   readonly #encryption: EncryptionOptions | undefined
   readonly #listBuckets: BackupsOptions['listBuckets']
   readonly #onMade: (backup: Backup) => void
-  /** When the running backup began, in milliseconds since the epoch. */
+  /** Start time of the running backup, in milliseconds since the Unix epoch, or `undefined` if none is running. */
   runningSince: number | undefined
-  /** When the latest backup was complete; before the first one, when the store was opened, as in Redis. */
+  /** Completion time of the latest backup. As in Redis, it is the startup time until the first backup. */
   completedAt: number
-  /** The store's writes when the latest complete backup began. */
+  /** The store's write count at the start of the latest successful backup. */
   #writesSaved: number
-  /** How long the latest one took; -1: there was none. */
+  /** Duration of the latest successful backup, or -1 if there has been none. */
   lastDurationMs = -1
   latestFailed = false
   completed = 0
@@ -93,12 +106,15 @@ export class Backups {
     return writes ?? sequence
   }
 
-  /** Since the latest complete backup began. */
+  /** Number of writes since the latest successful backup began. */
   get writesUnsaved(): number {
     return this.#writes - this.#writesSaved
   }
 
-  /** Rejects with a `RequestError`, or with what the store threw; then nothing of the backup is left. */
+  /**
+   * Creates a backup, then removes old ones beyond `request.keep`. Rejects with a `RequestError` or the store's error.
+   * A failed backup leaves no files, but the new backup stays if only the removal of old ones fails.
+   */
   async make(request: BackupRequest = {}): Promise<Backup> {
     const startedAt = this.#clock()
     const { name = datedName(startedAt), keep = Number.POSITIVE_INFINITY } = request
@@ -116,7 +132,8 @@ export class Backups {
     try {
       const path = join(this.directory, name)
       await this.#requireUnusedName(name, path)
-      // What a killed process left may take the space that this backup needs. If it cannot be removed, the call below tells.
+      // Remove unfinished backups of crashed processes first, to free disk space. Errors are ignored here, because the
+      // second `#removeOld` call reports them.
       await this.#removeOld(name, Number.POSITIVE_INFINITY).catch(() => {})
       await this.#checkpoint(path, startedAt, request)
       const removed = await this.#removeOld(name, keep).catch((error) => removalFailed(path, error))
@@ -131,7 +148,7 @@ export class Backups {
   async #checkpoint(path: string, startedAt: number, options: AbortOptions): Promise<void> {
     const writes = this.#writes
     try {
-      // A restored directory has a file of them until a node has loaded it.
+      // A restored data directory keeps its buckets in the `BUCKETS` file until a node has loaded that file.
       const buckets = this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
       await writeBackup(path, (to) => this.#source.checkpoint(to, options), buckets, this.#encryption)
     } catch (error) {
@@ -147,7 +164,7 @@ export class Backups {
 
   async #requireUnusedName(name: string, path: string): Promise<void> {
     const existing = await lstat(path).catch(ignoreMissing)
-    // An unfinished one is made anew.
+    // The name of an unfinished backup may be reused.
     if (existing === undefined || (existing.isDirectory() && (await readdir(path)).includes(unfinishedMarker))) return
     throw new RequestError(
       'CASKADE_BACKUP_EXISTS',
@@ -156,8 +173,8 @@ export class Backups {
   }
 
   /**
-   * Removes dated backups that are not whole, and the oldest of the others beyond `keep`. Returns the names of the latter.
-   * `currentName` stays, whatever the clock said when it was made.
+   * Removes incomplete timestamp-named backups, and the oldest complete ones beyond `keep`. Returns the names of the
+   * complete backups removed. `currentName` is never removed, even if a wrong clock makes it look old.
    */
   async #removeOld(currentName: string, keep: number): Promise<string[]> {
     const entries = (await readdir(this.directory, { withFileTypes: true }).catch(ignoreMissing)) ?? []
@@ -169,14 +186,14 @@ export class Backups {
     for (const name of names.sort().reverse()) {
       const path = join(this.directory, name)
       const files = await readdir(path)
-      // `destroyBackup` removes CURRENT first.
+      // `destroyBackup` removes CURRENT first, so a partly removed backup counts as incomplete.
       const isComplete = files.includes('CURRENT') && !files.includes(unfinishedMarker)
       if (isComplete && ++completeCount <= keep) continue
       try {
         await destroyBackup(path)
         if (isComplete) removed.push(name)
       } catch (error) {
-        // Somebody reads it, or another process is writing it. The next backup tries again.
+        // Skip a backup that another process is reading or writing. The next backup retries the removal.
         if (!(error instanceof LockedError)) throw error
       }
     }

@@ -22,7 +22,7 @@ async function filledCluster(nodes: number) {
   const operations = keys.map((key) => ({ key, value: key }))
   await client.ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
   for (const value of ['apple', { pears: 2 }]) await client.set('cart:1', value)
-  // The keys above have no expiry.
+  // Set the default TTL only now, so that the keys above have no expiry.
   await client.create('likes:', { ttlSeconds: 1000 })
   await client.set('likes:short', 1)
   return cluster
@@ -58,7 +58,7 @@ test('the backup of four nodes has all keys and buckets, and another node joins 
   const settings = { ...config, peerPort: 0, partitions: 8, drainMs: 0 }
   const first = await testNode({ ...settings, dataDir })
   expect(await stateOf(first.node)).toEqual(expected)
-  // One that joins writes no buckets over those of its cluster.
+  // A joining node must not load its `BUCKETS` file over the cluster's data.
   await bucketClient({ server: first.node }).del('likes:1')
   expected.records = expected.records.filter(({ key }) => key !== 'likes:1')
   const second = await testNode({ ...settings, dataDir: other, join: [`127.0.0.1:${first.node.peers!.port}`] })
@@ -117,7 +117,7 @@ test('buckets are loaded once, also after a start that could not or did not comp
   await started(async (node) => expect(await bucketClient({ server: node }).keys('')).toHaveLength(100), {})
   expect(await readdir(await backUp('--data-dir', dataDir))).toContain('BUCKETS')
   await started(async (node) => expect(await stateOf(node)).toEqual(expected))
-  // As after a crash before the file was removed.
+  // Put the file back, to simulate a crash between loading and removing it.
   await cp(join(path, 'BUCKETS'), join(dataDir, 'BUCKETS'))
   await started(async (node) => {
     expect(await stateOf(node)).toEqual(expected)
@@ -138,7 +138,7 @@ test('buckets that are cut or changed are not restored, and --keep removes them 
     expect(await caskade(['check', path])).toMatchObject({ code: 4, out: expect.stringContaining(file) })
     expect(await readdir(directory)).toEqual([])
   }
-  // What a restore that was killed has left.
+  // Simulate the leftovers of a killed restore.
   await mkdir(join(directory, 'copying/store'), { recursive: true })
   for (const name of ['UNFINISHED', 'BUCKETS']) await writeFile(join(directory, name), '')
   expect((await caskade([...restore, '--no-buckets'])).code).toBe(0)

@@ -14,9 +14,15 @@ import { type BucketBlocks, bucketBlocksIn, bucketFileOf } from './bucket-file.j
 import { bucketPage, bucketSettingsOf } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
-/* Buckets are not in the store of the records. So a backup lists them into a file, which the restored node loads. */
+/*
+ * Backs up and restores buckets. A checkpoint of the record store contains neither bucket settings nor multi-master
+ * records, so a backup lists them into a separate file, which the restored node loads at startup.
+ */
 
-/** Has every write that was acknowledged before. `undefined`: there is no bucket. */
+/**
+ * Returns the blocks of the `BUCKETS` file, or `undefined` if there are no buckets. The blocks include every write that
+ * was acknowledged before the call.
+ */
 export function listBuckets(router: Router, { signal }: AbortOptions): BucketBlocks | undefined {
   const buckets = bucketSettingsOf(router)
   async function* blocks(): BucketBlocks {
@@ -27,7 +33,10 @@ export function listBuckets(router: Router, { signal }: AbortOptions): BucketBlo
   return buckets.length === 0 ? undefined : blocks()
 }
 
-/** Reads one group of partitions for each node, all at once. */
+/**
+ * Yields the records of one multi-master bucket. The partitions are split into one group per live node, and the groups
+ * are read concurrently.
+ */
 async function* blocksOf(partitions: Partitions, prefix: Uint8Array, signal: AbortSignal | undefined): BucketBlocks {
   const count = partitions.hasBucketJobs ? Math.min(partitions.livingOthers.length + 1, partitions.count) : 1
   const all = [...Array(partitions.count).keys()]
@@ -48,8 +57,8 @@ async function* blocksOf(partitions: Partitions, prefix: Uint8Array, signal: Abo
 }
 
 /**
- * Creates the buckets of a restored directory, before the node serves clients. The file goes only when all is on disk, so after
- * a crash the next start does the same again.
+ * Recreates the buckets of a restored data directory, before the node serves clients. The `BUCKETS` file is deleted
+ * only after the loaded data is fsynced, so a crash makes the next start repeat the load.
  */
 export async function loadRestoredBuckets(
   router: Router,
@@ -65,7 +74,7 @@ export async function loadRestoredBuckets(
     log.warn({ event: 'buckets-not-restored', file: where }, `the buckets of the backup are missing: ${reason}`)
   if (node === undefined) return warn(file, 'a start with a free peer port loads them')
   if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
-    // A later start must not write them over newer values.
+    // Set the file aside, so that a later start cannot overwrite newer values with its records.
     await rename(file, `${file}.unused`)
     await syncDirectory(directory)
     return warn(`${file}.unused`, 'restore it again, and start this node alone at first')
@@ -99,7 +108,8 @@ async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: A
       continue
     }
     buckets = JSON.parse(Buffer.from(block).toString())
-    // Their expiry comes last: it would be given to the records that have none.
+    // Create the buckets without their default TTL, which would otherwise apply to restored records that have no
+    // expiry.
     for (const { prefix, ...settings } of buckets!) await put(prefix, { ...settings, ttlSeconds: 0 })
   }
   for (const { prefix, ...settings } of buckets ?? []) {

@@ -14,14 +14,18 @@ import {
 } from '@caskade/engine'
 
 /*
- * What a backup has besides its store: docs/operations/backup-formats.md#the-file-buckets
+ * The `BUCKETS` file, which a backup contains in addition to its store:
+ * docs/operations/backup-formats.md#the-file-buckets
  *
- *   blocks of: CRC-32 of the rest u32 | length u32 | content. The last one is empty.
+ *   blocks of: CRC-32 of the rest u32 | length u32 | content. The last block is empty.
  *
- * With encryption, the contents are those that `encryptBlocks` gives.
+ * With encryption, the block contents are the output of `encryptBlocks`.
  */
 
-/** The settings of the buckets as JSON, and then lists of the records of the multi-master ones. None is empty. */
+/**
+ * The contents of a `BUCKETS` file: one JSON block with the bucket settings, then blocks of multi-master records. No
+ * block is empty.
+ */
 export type BucketBlocks = AsyncIterable<Uint8Array>
 
 const headerBytes = 8
@@ -31,7 +35,7 @@ type OptionalEncryption = EncryptionOptions | undefined
 
 export const bucketFileOf = (directory: string): string => join(directory, fileName)
 
-/** Of a block with its header. */
+/** Computes the checksum of a block that includes its header. The checksum field itself is skipped. */
 const checksumOf = (block: Buffer) => crc32(block.subarray(4))
 
 export const writeBucketFile = (
@@ -53,7 +57,10 @@ async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
   await file.sync()
 }
 
-/** `undefined`: the directory has no such file. Reading throws a `CorruptionError` at a block that is cut or changed. */
+/**
+ * Returns the blocks of the directory's `BUCKETS` file, or `undefined` if there is no such file. Iterating throws a
+ * `CorruptionError` at a truncated or corrupt block.
+ */
 export const bucketBlocksIn = (directory: string, encryption?: OptionalEncryption): BucketBlocks | undefined =>
   existsSync(bucketFileOf(directory)) ? decryptedBlocks(bucketFileOf(directory), encryption) : undefined
 
@@ -77,7 +84,7 @@ async function* readBlocks(path: string): BucketBlocks {
   }
 }
 
-/** The first damage in the file, if the directory has one. */
+/** Verifies the directory's `BUCKETS` file, if there is one, and returns the first corruption found. */
 export async function bucketFileErrors(
   directory: string,
   encryption?: OptionalEncryption,
@@ -91,7 +98,7 @@ export async function bucketFileErrors(
   }
 }
 
-/** The keys of the file, and of one that a node has set aside. */
+/** Returns the encryption key ids of the directory's `BUCKETS` and `BUCKETS.unused` files, where these exist. */
 export async function bucketFileKeys(directory: string): Promise<FileKey[]> {
   const files: FileKey[] = []
   for (const path of [bucketFileOf(directory), `${bucketFileOf(directory)}.unused`].filter((each) => existsSync(each)))
@@ -102,7 +109,10 @@ export async function bucketFileKeys(directory: string): Promise<FileKey[]> {
   return files
 }
 
-/** Encrypts it with the first key. After a crash it is the old file or the new one. */
+/**
+ * Re-encrypts a bucket file with the first key of `encryption`. The replacement is atomic, so a crash leaves either the
+ * old or the new file.
+ */
 export async function rewriteBucketFile(file: FileKey, encryption: EncryptionOptions): Promise<FileKey> {
   const temporary = `${file.path}.tmp`
   const blocks = decryptedBlocks(file.path, file.keyId === undefined ? undefined : encryption)

@@ -8,13 +8,16 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
 
-/* Strong buckets. The same faults with multi-master ones: bucket-backup.slow.test.ts. */
+/* Tests backups of strong buckets. bucket-backup.slow.test.ts tests the same faults with multi-master buckets. */
 
 type Founder = Parameters<typeof foundTogether>[0][number]
 
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
 
-/** By default it has not finished its upgrade, so it has no history. More of those with one: test/backup. */
+/**
+ * Starts a cluster that by default has not finished its upgrade, and so has no history. test/backup has more tests with
+ * history.
+ */
 async function clusterOf(count: number, isUpgraded = false): Promise<TestNode[]> {
   const backups = await temporaryDirectory()
   const config = { peerPort: 0, partitions: 16, testCluster: { isFounder: true }, drainMs: 0 }
@@ -100,7 +103,7 @@ test('a backup switches off only a history that nobody else has asked for', asyn
   await history.set({ keepMs: temporaryKeepMs })
   expect(await isOnAfterBackup(), 'with any keepMs').toBe(true)
 
-  // A node of the release before counts its switch, and keeps the fields that it does not know.
+  // Simulate a node of an older release, which increments `switched` and preserves the fields that it does not know.
   await history.changeCatalog((catalog) => ({ ...catalog, switched: catalog.switched! + 1 }))
   expect(await isOnAfterBackup(), 'left by a backup of the release before').toBe(false)
 })

@@ -27,15 +27,24 @@ import { spaceProblem } from './copy-space-policy.js'
 import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
 
-/** So many bytes of the listing become tables at a time. */
+/** Approximate number of listed bytes that are ingested as tables in one batch. */
 const ingestBytes = 16 << 20
-/** A backup waits for commits whose times are up to so far ahead, as they are after a power cut. */
+/**
+ * Maximum time by which commit timestamps may be ahead of the clock, as they are after a power loss. A backup waits for
+ * the clock up to this limit, and fails beyond it.
+ */
 const clockLeadMsMax = 12_000
 const workSuffix = '.copying'
 
 const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
 
-/** Makes a store with the records of all strong partitions, as they were at one moment. */
+/**
+ * Writes a point-in-time checkpoint of all strong partitions of a cluster. `Backups` uses it in place of the local
+ * store, which may hold only some partitions.
+ *
+ * It lists the cluster's records into a temporary store and replays the change history on top, switching history on for
+ * the duration if necessary. A cluster whose protocol has no history is backed up from the local replicas instead.
+ */
 export class ClusterCheckpoint {
   readonly #router: Router
   readonly #partitions: Partitions
@@ -49,7 +58,7 @@ export class ClusterCheckpoint {
     partitions.requestHandlers.set('backup-needs-history', () => this.#needsHistory)
   }
 
-  /** As `Store.checkpoint`, which it is while this node has no others. */
+  /** Writes a checkpoint to `path`, like `Store.checkpoint`, to which it delegates if this is the only node. */
   async checkpoint(path: string, options: AbortOptions): Promise<void> {
     const { store, route } = this.#router
     if (route.epoch === undefined)
@@ -68,7 +77,7 @@ export class ClusterCheckpoint {
     await catchUpWithLeaders(this.#router, options)
     await this.#router.store.checkpoint(path, options)
     try {
-      // A partition may have moved away meanwhile.
+      // Check again, because a partition may have moved to another node during the checkpoint.
       checkHoldsAllPartitions(this.#router)
     } catch (error) {
       await destroyStore(path)
@@ -76,7 +85,10 @@ export class ClusterCheckpoint {
     }
   }
 
-  /** History stays on while any node makes a backup. */
+  /**
+   * Runs `copy` with history switched on. A temporary history is switched off afterwards, unless another node's backup
+   * still needs it.
+   */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
     const { env } = this.#router
     const set = async (isOn: boolean) => env.cluster!.history.set(isOn && {}, true).catch(asRequestError)
@@ -84,7 +96,7 @@ export class ClusterCheckpoint {
     try {
       await set(true)
       await copy().catch(async (error: unknown) => {
-        // Another node has ended its backup just before it heard of this one.
+        // Retry once: another node may have finished its backup and switched history off just as this backup began.
         if (codeOf(error) !== 'CASKADE_HISTORY_OFF' && codeOf(error) !== 'CASKADE_TOO_OLD') throw error
         await set(true)
         await copy()
@@ -92,7 +104,7 @@ export class ClusterCheckpoint {
     } finally {
       this.#needsHistory = false
       const isNeeded = async () => (await this.#partitions.callOthers({ about: 'backup-needs-history' })).includes(true)
-      // If this fails, the next backup switches it off.
+      // If switching history off fails, the next backup does it.
       if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})
     }
   }
@@ -117,14 +129,17 @@ export class ClusterCheckpoint {
   }
 
   /**
-   * A listing is not of one moment. But each of its pages has all changes that were read before it, and all later ones are
-   * applied after it. So the store is right at any time from the latest version that was listed.
+   * Fills `store` with a consistent copy of the cluster's records.
+   *
+   * A listing is not a snapshot, so it is interleaved with history replay: each page reflects all changes read before
+   * the page, and all later changes are applied after it. The copy is therefore consistent as of any time at or after
+   * the newest listed version.
    */
   async #fill(store: Store, { signal }: AbortOptions): Promise<void> {
     const { history } = this.#router
     const endOf = ({ id, end }: HistoryPage) => cursorOf(id, end)
     let since = endOf(await history.read({ signal }))
-    /** The last key that was listed. `undefined`: all were. */
+    /** The last listed key, or `undefined` once the listing is complete. */
     let after: Uint8Array | undefined = new Uint8Array()
     while (after !== undefined) {
       const records: Entry[] = []
@@ -150,7 +165,7 @@ export class ClusterCheckpoint {
       const { latest } = await history.read({ signal })
       for (let isCaughtUp = false; !isCaughtUp; ) {
         const page = await history.read({ since, limit: 10_000, signal })
-        // Before the end, later changes do no harm.
+        // Changes after `latest` are harmless during the listing, but the final replay must stop at `latest`.
         for (const change of page.changes)
           if (after !== undefined || change.time <= latest) applyChange(store, change, after)
         await store.backpressure()
@@ -161,7 +176,10 @@ export class ClusterCheckpoint {
     }
   }
 
-  /** A large cluster has more records than one disk takes, and a full disk would make this node refuse writes. */
+  /**
+   * Fails early if the copy is not expected to fit. A large cluster can hold more than one disk does, and a full disk
+   * would make this node reject writes.
+   */
   async #checkSpace(copy: Store, listedUpTo: Uint8Array): Promise<void> {
     const fraction = await listedFraction(this.#router.store, this.#router.runtime, listedUpTo)
     const { bavail, bsize } = await statfs(copy.directory)
@@ -169,7 +187,10 @@ export class ClusterCheckpoint {
     if (problem !== undefined) throw new CaskadeError('CASKADE_DISK_FULL', problem)
   }
 
-  /** The history has a commit only when the clocks have reached its time. */
+  /**
+   * Throws if `latest` is too far ahead of the clocks to wait for. The history shows a commit only once the clocks have
+   * reached its timestamp.
+   */
   #checkClock(latest: number, { end, isNewest }: HistoryPage): void {
     const clockMs = Math.min(this.#partitions.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
     if (wallMsOf(latest) - clockMs <= clockLeadMsMax) return
@@ -181,7 +202,10 @@ export class ClusterCheckpoint {
   }
 }
 
-/** `listedUpTo`: keys after it are left out, since the listing will have them. */
+/**
+ * Applies a history change to the copy. Puts and deletions of keys after `listedUpTo` are skipped, because the listing
+ * will reflect them.
+ */
 function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array | undefined): void {
   const { type, key, value, tag, expiresAt, version } = change
   if (type === 'reset')
@@ -193,7 +217,7 @@ function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array
   else store.deleteSync(key)
 }
 
-/** What a killed node has left. */
+/** Removes the temporary stores that crashed backups left in `directory`. */
 async function removeLeftovers(directory: string): Promise<void> {
   for (const name of await readdir(directory).catch(() => []))
     if (name.startsWith('.') && name.endsWith(workSuffix))

@@ -1,12 +1,19 @@
-/** A smaller copy says too little about its final size. */
+/** Minimum size of a partial copy from which its final size can be extrapolated. */
 const copiedBytesMin = 256 << 20
-/** The estimate may be too high by this factor, because the node's store also has overwritten and deleted records. */
+/**
+ * Factor by which the size estimate may be too high, because the node's store also holds overwritten and deleted
+ * records.
+ */
 const tolerance = 1.5
 
-/** Why a copy of a cluster cannot fit on its disk. It has `copiedBytes` for this `fraction` of the records. */
+/**
+ * Returns an error message if a copy of the cluster is not expected to fit on its disk, otherwise `undefined`. So far,
+ * the copy holds `fraction` of the records in `copiedBytes`.
+ */
 export function spaceProblem(copiedBytes: number, fraction: number, freeBytes: number): string | undefined {
   const neededBytes = copiedBytes / fraction - copiedBytes
-  // Keys may lie unevenly on the nodes, so the estimate counts only once the copy has taken half of the space.
+  // Keys may be distributed unevenly over the nodes, so trust the estimate only once the copy has used half of the
+  // space.
   if (copiedBytes < Math.max(copiedBytesMin, freeBytes) || fraction < 0.02 || neededBytes <= tolerance * freeBytes)
     return undefined
   const [needed, free] = [neededBytes, freeBytes].map((bytes) => `${((bytes + copiedBytes) / 1e9).toFixed(1)} GB`)

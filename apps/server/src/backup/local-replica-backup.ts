@@ -4,14 +4,17 @@ import { encodeReads } from '../keyspace/forwarded-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 
-/* A cluster of protocol 5 has no history. There a backup is the store of one member, which must have everything. */
+/*
+ * Backup fallback for protocol 5 clusters, which have no history. The backup is a checkpoint of one member's store, so
+ * that member must hold every partition.
+ */
 
 const pollMs = 10
 
 export const countPartitionsHeld = ({ rows }: Topology, member: number): number =>
   rows.filter((each) => each.every(({ owners }) => owners.includes(member))).length
 
-/** @throws RequestError unless this member owns every partition */
+/** Throws a `RequestError` unless this member is a replica of every partition. */
 export function checkHoldsAllPartitions({ partitions }: Router): void {
   const { topology, member } = partitions!.node
   const heldCount = countPartitionsHeld(topology!, member)
@@ -23,7 +26,10 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
     )
 }
 
-/** Resolves when the store of this member has every write that was acknowledged before. Rejects with a `RequestError`. */
+/**
+ * Waits until this member's store has every write that was acknowledged before the call. Rejects with a `RequestError`
+ * if the member is missing partitions or does not catch up in time.
+ */
 export async function catchUpWithLeaders(router: Router, { signal }: AbortOptions): Promise<void> {
   checkHoldsAllPartitions(router)
   const partitions = router.partitions!

@@ -12,7 +12,10 @@ import type { ListedRange, Partitions } from '../routing/partitions.js'
 import { rangeUnder } from '../routing/ranges/key-selection.js'
 import type { Router } from '../routing/router.js'
 
-/** The next records of all databases, with their stored keys and the pages of collections. Those of strong buckets ascend. */
+/**
+ * Returns the next page of records of all databases, under their stored keys and including collection pages. Records of
+ * strong buckets are in ascending key order.
+ */
 export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
   const range = {
     ...(after.length > 0 && { after }),
@@ -25,7 +28,7 @@ export async function rawPage(router: Router, after: Uint8Array, withMultiMaster
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
-/** As a backup has them. */
+/** Encodes entries in the backup record format, with one record per sibling for multi-master keys. */
 export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
   encodeRecords(
     entries.flatMap((entry) =>
@@ -35,14 +38,17 @@ export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
     ),
   )
 
-/** Its records are in the format of backups. */
+/** A page whose records are encoded in the backup record format. */
 export type DumpPage = Pick<ListedPage, 'records' | 'last'>
 
 const pageBytes = 512 << 10
 const bucketPageLimits = { detail: 'values', limit: 4096, bytesMax: 2 * pageBytes } as const
 const noBytes = new Uint8Array()
 
-/** The next records of some strong partitions. If this node leads them, no other one takes part. */
+/**
+ * Returns the next page of records of the selected strong partitions. If this node leads them all, no other node is
+ * involved.
+ */
 export async function partitionsPage(
   partitions: Partitions,
   after: Uint8Array,
@@ -66,7 +72,10 @@ export async function partitionsPage(
   return { records, last: page.last }
 }
 
-/** The next records of some partitions of a multi-master bucket. An `after` outside of the bucket means its start. */
+/**
+ * Returns the next page of records of the selected partitions of a multi-master bucket. If `after` is outside the
+ * bucket, the page starts at the bucket's beginning.
+ */
 export async function bucketPage(
   partitions: Partitions,
   after: Uint8Array,
@@ -101,7 +110,7 @@ function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
   return encodeRecords(records)
 }
 
-/** For a runner of version 0.3: the next keys of a multi-master bucket, as records without values. */
+/** Returns the next keys of a multi-master bucket, as records without values. Used by backup runners of release 0.3. */
 export async function bucketKeysPage(
   partitions: Partitions,
   after: Uint8Array,
@@ -116,7 +125,10 @@ export async function bucketKeysPage(
   }
 }
 
-/** The values of the keys that follow `after` in a list of `bucketKeysPage`, as many as fit into a page. */
+/**
+ * Given a key list from `bucketKeysPage`, reads the siblings of the keys that follow `after`, as many as fit into a
+ * page.
+ */
 export async function siblingsPage(partitions: Partitions, after: Uint8Array, list: Uint8Array): Promise<DumpPage> {
   const all = Array.from(decodeRecords(list), ({ key }) => key)
   const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)

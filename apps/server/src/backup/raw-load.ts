@@ -6,7 +6,7 @@ import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import { WriteSteps, writeOrSplit } from '../routing/write-steps.js'
 
-/** Well below the number of multi-master requests that a node keeps open. */
+/** Keys per write batch. This is well below a node's limit on multi-master requests in flight. */
 const keysPerBatch = 2048
 
 const noRequester: Requester = { session: undefined, context: undefined, setSession() {}, setContext() {} }
@@ -22,8 +22,8 @@ export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number
 })
 
 /**
- * Writes records with their stored keys. Puts of one key of a multi-master bucket that follow each other are its siblings, the
- * latest first. They replace all that it has, so that the same call can be repeated.
+ * Writes restored records under their stored keys. Consecutive puts of one multi-master key are its siblings, latest
+ * first. They replace the key's existing siblings, so the call is idempotent.
  */
 export async function loadRecords(router: Router, puts: readonly Operation[]): Promise<void> {
   if (puts.some(({ tag }) => isOfCollection(tag))) admitCollections(router)
@@ -40,7 +40,8 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
     }
   }
   const write = (batch: readonly Operation[]) => router.writePerPartition(batch, {}, noRequester, 'restore')
-  // A restore creates its indexes last, but the database may have some already.
+  // Indexes make the cost of a write unpredictable, so adapt the batch size. A restore creates its own indexes last,
+  // but the database may already have some.
   const isIndexed = (router.env.catalog?.indexes?.length ?? 0) > 0
   if (isIndexed) return new WriteSteps(router.runtime, keysPerBatch).run(operations, write)
   for (let at = 0; at < operations.length; at += keysPerBatch)

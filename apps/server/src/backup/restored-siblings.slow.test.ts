@@ -16,10 +16,13 @@ import { caskade } from '../testing/caskade-process.js'
 import { redisClient } from '../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'
 
-/* Copies of keys that only merges can produce: all replicas have each accepted `siblingsMax` values in isolation. */
+/*
+ * Tests backing up and restoring keys with more siblings than `siblingsMax`. Such keys arise only when replicas merge
+ * after each has accepted `siblingsMax` values in isolation.
+ */
 
 const replicas = rounds(5, 3)
-/** Together the replicas have more than 255. */
+/** A sibling limit at which all replicas together hold more than 255 siblings. */
 const manyMax = Math.ceil(256 / replicas)
 const config = { requestTimeoutMs: 60_000 }
 const longKey = 'many:'.padEnd(32_000, 'k')
@@ -70,7 +73,7 @@ beforeAll(async () => {
   )
   for (const node of source.nodes.slice(1)) source.partition(node)
   for (const { server, number } of source.nodes) {
-    // As JSON text, these control characters would exceed the longest line of an import.
+    // Escaped as JSON, these control characters would exceed an import's line length limit.
     const large = { key: 'large:1', value: Buffer.alloc(2 << 20, number).toString('base64'), encoding: 'base64-text' }
     const many = Array.from({ length: manyMax }, (_, i) => ({
       key: 'many:1',
@@ -113,7 +116,7 @@ test('a target is proven only if its buckets were restored and compared', async 
   const { restored } = await verifyBackup(target, { restore: true })
   expect(restored).toMatchObject({ records: 1, uncheckedBuckets: Object.keys(buckets) })
 
-  // This node acknowledges the records, but one of them is gone when they are compared.
+  // Simulate a scratch node that acknowledges all records, but loses one before the comparison.
   const startNode: typeof startScratchNode = async (...given) => {
     const node = await startScratchNode(...given)
     const client = node.database as Client

@@ -2,15 +2,18 @@ import { presentMembers, readStoredMember } from '@caskade/cluster'
 import type { EncryptionOptions } from '@caskade/engine'
 import { countPartitionsHeld } from './local-replica-backup.js'
 
-/** What a copy of the records of a stopped member lacks, as parts of a sentence. */
+/** Describes what a copy of a stopped member's records is missing, as clauses for a message to the user. */
 export interface MemberGaps {
   readonly missingKeys: readonly string[]
   readonly caveats: readonly string[]
 }
 
-/** `directory`: `cluster` in its data directory. */
+/**
+ * Determines what a copy of a stopped member's records would be missing. `directory` is the `cluster` subdirectory of
+ * the member's data directory.
+ */
 export async function examineMember(directory: string, encryption?: EncryptionOptions): Promise<MemberGaps> {
-  // Its records may be sound where its state is damaged.
+  // The member's records may be intact even if its cluster state is corrupt.
   const stored = await readStoredMember(directory, encryption).catch(() => undefined)
   if (stored === undefined) return { missingKeys: ['it cannot tell which partitions it has'], caveats: [] }
   const { topology, member } = stored

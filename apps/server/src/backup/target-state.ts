@@ -1,7 +1,9 @@
 import type { BackupState } from '@caskade/backup/node-side'
 import type { Partitions } from '../routing/partitions.js'
 
-/** Runners and nodes of the release before tell only the two times. */
+/**
+ * A status report of a continuous backup. Runners and nodes of older releases send only `restorableAt` and `provenAt`.
+ */
 export type TargetReport = Pick<BackupState, 'restorableAt' | 'provenAt'> & Partial<BackupState>
 
 const problemsMax = 10
@@ -10,7 +12,10 @@ const reasonLengthMax = 1000
 const reasonOf = (value: unknown): string => String(value).slice(0, reasonLengthMax)
 const isTime = (value: unknown): boolean => typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 
-/** What `caskade backup run` has reported to any node. It reports every few seconds, so a node keeps it only in memory. */
+/**
+ * Holds the latest status that `caskade backup run` has reported to any node. The runner reports every few seconds, so
+ * the status is kept only in memory.
+ */
 export class TargetState {
   reported: BackupState = { restorableAt: 0, provenAt: 0, problems: [], failures: 0 }
   readonly #partitions: Partitions | undefined
@@ -20,7 +25,7 @@ export class TargetState {
     partitions?.requestHandlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
   }
 
-  /** Throws a `RangeError` if a client has sent something else. */
+  /** Stores a client's report and forwards it to the other nodes. Throws a `RangeError` if the report is malformed. */
   async report(report: TargetReport): Promise<void> {
     const { restorableAt, provenAt, multiMasterAt = 0, problems = [], failures = 0, lastFailure } = report
     const isValid =

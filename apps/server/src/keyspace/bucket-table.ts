@@ -2,9 +2,9 @@ import type { Bucket, BucketPrefix, Topology } from '@caskade/cluster'
 import { RequestError } from './request-error.js'
 
 export interface KeyBucket extends BucketPrefix {
-  /** Of the prefix. */
+  /** The prefix as bytes. */
   readonly bytes: Buffer
-  /** `undefined`: the bucket is strong. */
+  /** The multi-master replication settings, or `undefined` for a strong bucket. */
   readonly replication: Bucket | undefined
 }
 
@@ -15,9 +15,12 @@ export interface MultiMasterBucket extends KeyBucket {
 export const isMultiMaster = (bucket: KeyBucket | undefined): bucket is MultiMasterBucket =>
   bucket?.replication !== undefined
 
-/** The buckets of one topology, by their prefixes. No prefix begins with another one. */
+/**
+ * Maps keys to the buckets of one topology, by binary search over the bucket prefixes. Prefixes never nest, so a key
+ * matches at most one bucket. The table is immutable: `Partitions` builds a new one for each topology.
+ */
 export class BucketTable {
-  /** In the order of their prefixes. */
+  /** All buckets, sorted by prefix. */
   readonly all: readonly KeyBucket[]
   readonly multiMaster: readonly MultiMasterBucket[]
 
@@ -36,7 +39,7 @@ export class BucketTable {
     return this.all.find((each) => each.prefix === prefix)
   }
 
-  /** `undefined`: the key is in the default bucket. */
+  /** Returns the key's bucket, or `undefined` for the default bucket. */
   of(key: Uint8Array, start = 0, end: number = key.length): KeyBucket | undefined {
     for (let low = 0, high = this.all.length; low < high; ) {
       const middle = (low + high) >> 1
@@ -48,14 +51,17 @@ export class BucketTable {
     return undefined
   }
 
-  /** `undefined`: the key is in a strong bucket. */
+  /** Returns the key's multi-master bucket, or `undefined` if the key is in a strong bucket. */
   multiMasterOf(key: Uint8Array, start = 0, end: number = key.length): MultiMasterBucket | undefined {
     const bucket = this.of(key, start, end)
     return isMultiMaster(bucket) ? bucket : undefined
   }
 }
 
-/** 0: the key has the prefix. Otherwise negative or positive, if it is before or after all keys that have it. */
+/**
+ * Returns 0 if the key has the prefix. Otherwise the result is negative if the key sorts before all keys with the
+ * prefix, and positive if it sorts after them.
+ */
 export function comparePrefix(key: Uint8Array, start: number, end: number, prefix: Uint8Array): number {
   for (let i = 0; i < prefix.length; i++) {
     const order = start + i < end ? key[start + i]! - prefix[i]! : -1
@@ -64,7 +70,7 @@ export function comparePrefix(key: Uint8Array, start: number, end: number, prefi
   return 0
 }
 
-/** Whether some key has both. */
+/** Whether a key can have both prefixes. */
 export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
 
 export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`

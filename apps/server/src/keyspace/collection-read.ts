@@ -10,7 +10,7 @@ import {
   type MemberPageRead,
 } from './forwarded-command-format.js'
 
-/** As `getEntry`, but the value of a collection is its description with the members. */
+/** Reads a record like `getEntry`, but returns a collection's description and members as its value. */
 export function readWithMembers(store: RecordView, key: Uint8Array): Entry | undefined {
   const entry = store.getEntry(key)
   if (entry === undefined || !isOfCollection(entry.tag)) return entry
@@ -21,13 +21,13 @@ export function readWithMembers(store: RecordView, key: Uint8Array): Entry | und
 export const encodeMembersRead = (key: Uint8Array): Uint8Array =>
   Buffer.concat([Uint8Array.of(commandKind.members), key])
 
-/** At a leader. The reply is as that to reads. */
+/** Runs a forwarded `members` command at the leader. The reply has the same format as the reply to `reads`. */
 export function runMembersRead(store: RecordView, command: Uint8Array): Uint8Array {
   const key = command.subarray(1)
   return replyOrFailure(() => encodeEntries([key], [readWithMembers(store, key)]))
 }
 
-/** `undefined`: the key holds no collection. */
+/** Reads a page of a collection's members. Returns `undefined` if the key holds no collection. */
 export function memberPageIn(
   store: Pick<RecordView, 'borrow'>,
   { key, cursor, limit }: MemberPageRead,
@@ -37,7 +37,7 @@ export function memberPageIn(
   return collection && readMemberPage(collection, cursor, limit)
 }
 
-/** At a leader. */
+/** Runs a forwarded `memberPage` command at the leader. */
 export const runMemberPageRead = (store: RecordView, command: Uint8Array): Uint8Array =>
   replyOrFailure(() => encodeMemberPage(memberPageIn(store, decodeMemberPageRead(command))))
 

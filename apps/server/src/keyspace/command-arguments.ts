@@ -3,12 +3,12 @@ import { sameSlices } from '@caskade/engine'
 const empty = Buffer.alloc(0)
 const retainedOffsetsMax = 1024
 
-/** Lower case of each ASCII byte. */
+/** Lookup table from each byte to its ASCII lower case. */
 export const lowerCase = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 65 && byte <= 90 ? byte + 32 : byte))
 
 /**
- * The arguments of one command, as offsets into the received bytes. Argument 0 is the command's name. The object is
- * reused for later commands: what is needed longer must be copied.
+ * The arguments of one Redis command, as offsets into the received bytes. Argument 0 is the command name. The object is
+ * reused for later commands, so copy any data that must outlive the command.
  */
 export class CommandArguments {
   bytes: Buffer = empty
@@ -28,22 +28,25 @@ export class CommandArguments {
     return this.offsets[2 * index + 1]! - this.offsets[2 * index]!
   }
 
-  /** A view, valid during the command. */
+  /** Returns an argument without copying it. The view is valid only while the command runs. */
   view(index: number): Buffer {
     return this.bytes.subarray(this.start(index), this.end(index))
   }
 
-  /** As latin1 text. */
+  /** Returns an argument as latin1 text. */
   text(index: number): string {
     return this.bytes.toString('latin1', this.start(index), this.end(index))
   }
 
-  /** All from this one on. */
+  /** Returns all arguments from index `from` on, as latin1 text. */
   texts(from: number): string[] {
     return Array.from({ length: this.count - from }, (_, i) => this.text(from + i))
   }
 
-  /** For error messages: as in Redis, it ends at the first NUL byte and is shortened. */
+  /**
+   * Returns an argument for use in an error message. As in Redis, the text is truncated at the first NUL byte and at
+   * `lengthMax`.
+   */
   printable(index: number, lengthMax = 1024): string {
     const start = this.start(index)
     const text = this.bytes.toString('latin1', start, Math.min(this.end(index), start + lengthMax))
@@ -51,7 +54,7 @@ export class CommandArguments {
     return zero < 0 ? text : text.slice(0, zero)
   }
 
-  /** Ignores case. `keyword` is lower-case ASCII. */
+  /** Whether an argument equals `keyword`, ignoring case. `keyword` must be lower-case ASCII. */
   is(index: number, keyword: string): boolean {
     const start = this.start(index)
     if (this.end(index) - start !== keyword.length) return false
@@ -78,7 +81,10 @@ export class CommandArguments {
     this.offsets = larger
   }
 
-  /** Lets go of the received bytes, which no limit counts any more. A command that is being parsed keeps its offsets. */
+  /**
+   * Drops the reference to the received bytes, which no longer count towards any memory limit. A partly parsed command
+   * keeps its offsets.
+   */
   release(isParsing: boolean): void {
     this.bytes = empty
     if (isParsing) return
@@ -86,12 +92,12 @@ export class CommandArguments {
     if (this.offsets.length > retainedOffsetsMax) this.offsets = new Int32Array(16)
   }
 
-  /** The bytes have moved towards the beginning by `distance`. */
+  /** Adjusts the offsets after the bytes have been moved `distance` bytes towards the start of the buffer. */
   shift(distance: number): void {
     for (let i = 2 * this.count - 1; i >= 0; i--) this.offsets[i]! -= distance
   }
 
-  /** A copy with its own bytes. */
+  /** Returns a deep copy that owns its bytes. */
   clone(): CommandArguments {
     let size = 0
     for (let i = 0; i < this.count; i++) size += this.length(i)

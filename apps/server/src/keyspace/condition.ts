@@ -1,7 +1,7 @@
 import type { FailedCondition } from './operations.js'
 import { RequestError } from './request-error.js'
 
-/** A condition on the version of a record, which is 0 if there is none. */
+/** A condition on a record's version. A missing record has version 0. */
 export type Condition =
   | { kind: 'equals'; versions: readonly number[] }
   | { kind: 'differs'; versions: readonly number[] }
@@ -33,7 +33,10 @@ function describe(condition: Condition): string {
   }
 }
 
-/** `failed`: all that failed, if `what` is one of several operations. */
+/**
+ * Throws `CASKADE_CONDITION_FAILED` unless all conditions hold for `version`. In a request with several operations,
+ * pass all of its failed conditions as `failed`.
+ */
 export function checkConditions(
   conditions: readonly Condition[],
   version: number,
@@ -52,15 +55,22 @@ export function checkConditions(
   }
 }
 
-/** JSON and bytes are two representations, so they need two tags (RFC 9110, section 8.8.1). Both read as the same number. */
+/**
+ * Formats a version as an ETag. JSON and raw bytes are different representations and need different tags (RFC 9110,
+ * section 8.8.1), so the raw tag has a leading zero. Both parse as the same version.
+ */
 export const entityTag = (version: number, isRaw = false): string => `"${isRaw ? 0 : ''}${version}"`
 
-/** Apache, Caddy, Jetty and others append the name of the coding when they compress. */
+/**
+ * Matches a version in an ETag, ignoring the suffix such as `-gzip` that Apache, Caddy, Jetty and others append when
+ * they compress.
+ */
 const versionTag = /^(0?[1-9]\d*)(?:(?:--?|[;+_])(?:gzip|br|zstd|deflate))*$/i
 
 /**
- * The versions in the entity tags of a header. Other tags match no record. Unlike in RFC 9110, a weak tag (`W/"17"`, from
- * proxies that compress) also counts for `If-Match`: it still names exactly one version of the record.
+ * Parses the versions from a header's entity tags. Tags that are not versions match no record. Unlike in RFC 9110, a
+ * weak tag (`W/"17"`, from compressing proxies) also counts for `If-Match`, because it still identifies exactly one
+ * version.
  */
 function versionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[] {
   const versions: number[] = []
@@ -78,7 +88,7 @@ function versionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[
   return versions
 }
 
-/** Without any version, `If-Match` would fail for ever. */
+/** Parses `If-Match`. A header without any valid version is rejected, because its condition could never hold. */
 function requiredVersions(ifMatch: string): number[] {
   const versions = versionsOf(ifMatch, 'If-Match')
   if (versions.length > 0) return versions
@@ -89,13 +99,19 @@ function requiredVersions(ifMatch: string): number[] {
   )
 }
 
-/** A star in quotes is a tag that no record has, so it would let a write replace what it was meant to keep. */
+/**
+ * Parses `If-None-Match`. A quoted `"*"` is rejected: it matches no record, so the write would overwrite the record
+ * that the client meant to protect.
+ */
 function excludedVersions(ifNoneMatch: string): number[] {
   if (ifNoneMatch.trim() !== '"*"') return versionsOf(ifNoneMatch, 'If-None-Match')
   throw new RequestError('CASKADE_BAD_REQUEST', 'If-None-Match takes the * without quotes')
 }
 
-/** For a read: whether `If-None-Match` names this version. A cache may send tags of any origin. */
+/**
+ * Whether a read's `If-None-Match` header matches this version. Foreign tags are tolerated, because a cache may send
+ * tags of any origin.
+ */
 export const isNotModified = (ifNoneMatch: string, version: number): boolean =>
   ifNoneMatch.trim() === '*' || versionsOf(ifNoneMatch, 'If-None-Match').includes(version)
 

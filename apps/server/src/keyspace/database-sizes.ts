@@ -24,11 +24,14 @@ import {
 
 export interface DatabaseSize {
   readonly keys: number
-  /** Those with an expiry. Absent: they were not counted, see `withExpiries`. */
+  /** Statistics of the keys that have an expiry. Absent if they were not counted: see `withExpiries`. */
   readonly expiring?: KeyCount
 }
 
-/** Clients and monitors ask for sizes regularly. That must not make the writer sort all that it writes. */
+/**
+ * Counts keys without making the store sort new writes as they arrive. Clients and monitors poll sizes regularly, which
+ * would otherwise keep that sorting switched on.
+ */
 function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
   const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
   yield* visitRecords(store, { ...range, keysOnly: true, sortsAhead: false }, ({ expiresAt }) => {
@@ -39,21 +42,24 @@ function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Requir
 }
 
 /**
- * About how many keys the store has, by database. Up to `countedMax` are counted exactly: in each database of an ordered
- * store, or in all of an unordered one.
+ * Estimates the number of keys in each database. Counts are exact up to `countedMax`, which applies per database in an
+ * ordered store, and to the total in an unordered store.
  */
 export function* databaseSizes(store: Store, countedMax = 1000): Steps<DatabaseSize[]> {
   const { keysEstimate } = store.stats()
   try {
     return yield* (store.capabilities.ordered ? countedSizes : sampledSizes)(store, keysEstimate, countedMax)
   } catch (error) {
-    // Clients send INFO when they connect, so it must work with a damaged table too.
+    // Fall back to the estimate: clients send INFO when they connect, so INFO must work despite a corrupt table.
     if (!(error instanceof CorruptionError)) throw error
     return [{ keys: keysEstimate }]
   }
 }
 
-/** About how many keys all databases have. The estimate of the store also counts the pages of collections. */
+/**
+ * Estimates the total number of keys in all databases. Unlike the store's own estimate, this one excludes collection
+ * pages.
+ */
 export function* estimatedKeys(store: Store): Steps<number> {
   if (store.isFormatRaised !== true || !(yield* mayHave(store, hiddenPrefix(hiddenSpace.owner))))
     return store.stats().keysEstimate
@@ -67,7 +73,10 @@ export function* withExpiries(store: Store, sizes: readonly DatabaseSize[]): Ste
   return sizes.map(({ keys, expiring }, database) => ({ keys, expiring: expiring ?? census?.[database] }))
 }
 
-/** About how many keys all databases have. Unlike `estimatedKeys` it never sorts a memtable, so it suits every scrape. */
+/**
+ * Estimates the total number of keys in all databases. Unlike `estimatedKeys`, it never sorts a memtable, so it is
+ * cheap enough for every metrics scrape.
+ */
 export function* sampledKeys(store: Store): Steps<number> {
   const census = yield* censusUnlessDamaged(store, 'all')
   return census === undefined ? store.stats().keysEstimate : Math.round(sum(census.map(({ keys }) => keys)))
@@ -82,7 +91,10 @@ function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[
   }
 }
 
-/** A look at one space does not sort a memtable that has none of its records. */
+/**
+ * Whether the store may have a key with this prefix. Probing one key space does not sort memtables that have no records
+ * in that space.
+ */
 function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
     return !store.capabilities.ordered || (yield* countWithoutSortingAhead(store, { prefix, limit: 1 })).keys > 0
@@ -92,7 +104,7 @@ function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
   }
 }
 
-/** Whether a database other than 0 may have keys. It sorts nothing if they are not used. */
+/** Whether a database other than 0 may have keys. No memtable is sorted if those databases are unused. */
 export function* mayHaveDatabases(store: Store): Steps<boolean> {
   for (const prefix of databasePrefixes.slice(1)) if (yield* mayHave(store, prefix)) return true
   return false
@@ -112,7 +124,8 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
   if (!counts.includes(limit)) return sizes
   counts.push((yield* countWithoutSortingAhead(store, { ...pageKeys, limit })).keys)
   yield* sortSteps(store)
-  // The large databases share the keys that were not counted with the pages of collections, by their bytes.
+  // Divide the uncounted keys among the large databases and the collection pages, in proportion to their sizes in
+  // bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0
     return Math.max(1, store.approximateSize(range) - (index === 0 ? store.approximateSize(databaseKeys) : 0))
@@ -123,7 +136,10 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
   )
 }
 
-/** The first keys in the order of their hashes are a random sample. */
+/**
+ * Estimates the database sizes of an unordered store. It lists keys in hash order, so the first keys are a random
+ * sample.
+ */
 function* sampledSizes(store: Store, keysEstimate: number, limit: number): Steps<DatabaseSize[]> {
   const { entries } = yield* listPage(store, { keysOnly: true, limit })
   const weight = entries.length < limit ? 1 : keysEstimate / limit

@@ -1,22 +1,27 @@
 import { LimitError } from '@caskade/engine'
 
-/** One command, script or transaction may hold back effects of so many bytes. */
+/** Maximum total size of the effects that one command, script or transaction may defer. */
 const heldBytesMax = 64 * 1024 * 1024
-/** Estimated memory of an effect besides its own bytes. */
+/** Estimated memory overhead per effect, in addition to its payload. */
 const effectBytes = 200
 
 export class TooManyEffectsError extends LimitError {}
 
 /**
- * What commands do besides writing, such as publishing a message. It cannot be taken back, so it waits while the command
- * may still be taken back, or run again.
+ * Defers the side effects of commands, such as publishing a message. An effect cannot be undone, so it must wait while
+ * its command may still be rolled back or run again.
+ *
+ * `Partitions` and `QuorumRun` call `hold` and `release` around a command body, and run the released effects once the
+ * writes have succeeded. Holds nest, and only the outermost `release` returns the effects.
  */
 export class Effects {
   readonly #held: (() => void)[] = []
   #bytes = 0
   #depth = 0
 
-  /** Runs it now, unless effects are held back. Throws if too many are. */
+  /**
+   * Runs the effect immediately, or defers it during a `hold`. Throws if the deferred effects exceed `heldBytesMax`.
+   */
   add(effect: () => void, bytes = 0): void {
     if (this.#depth === 0) {
       effect()
@@ -30,12 +35,15 @@ export class Effects {
     this.#held.push(effect)
   }
 
-  /** Holds effects back until `release`. */
+  /** Defers effects until the matching `release`. */
   hold(): void {
     this.#depth++
   }
 
-  /** Returns what runs the effects that were held back. `undefined`: there are none, or an outer `hold` keeps them. */
+  /**
+   * Ends a `hold`, and returns a function that runs the deferred effects. Returns `undefined` if there are none, or if
+   * an outer `hold` is still active.
+   */
   release(): (() => void) | undefined {
     if (--this.#depth > 0 || this.#bytes === 0) return undefined
     this.#bytes = 0
@@ -45,7 +53,7 @@ export class Effects {
     }
   }
 
-  /** The effects of `run` happen after it, and only if it does not throw. */
+  /** Calls `run`, and defers its effects until it returns. The effects are discarded if `run` throws. */
   atomic<T>(run: () => T): T {
     const { length } = this.#held
     const bytes = this.#bytes

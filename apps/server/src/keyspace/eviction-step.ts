@@ -3,7 +3,9 @@ import type { EvictionPolicy, EvictionSettings } from '@caskade/engine'
 import type { Victim } from '@caskade/engine/internal'
 import { commandKind } from './forwarded-command-format.js'
 
-/** For the leader of one partition. It does nothing if it has other settings. */
+/**
+ * A request to a partition's leader to evict keys. The leader ignores the request if its own eviction settings differ.
+ */
 export interface EvictionStep {
   readonly settings: EvictionSettings
   readonly victims: readonly Victim[]

@@ -26,7 +26,10 @@ import type { Condition } from './condition.js'
 import type { FailedCondition, OperationsOutcome, RecordOperation, WatchedKey } from './operations.js'
 import { RequestError } from './request-error.js'
 
-/* docs/server/internals.md#forwarded-command-format */
+/*
+ * Encodes and decodes the commands that a node forwards to a partition's leader, and their replies:
+ * docs/server/internals.md#forwarded-command-format
+ */
 
 /** The first byte of a command. */
 export const commandKind = {
@@ -47,7 +50,7 @@ export const commandKind = {
   memberPage: 24,
 } as const
 
-/** Added to the database of a script: its last argument is the name of its user. */
+/** Flag in the database byte of a forwarded script: the last argument is the name of the user who runs the script. */
 export const hasUserFlag = 0x80
 
 const headerBytes = 6
@@ -55,20 +58,28 @@ const lengthBytes = 4
 
 const shared = new ByteWriter()
 
-/** A new writer allocates an ArrayBuffer, which takes longer than a read. Call `take` before anything else is encoded. */
+/**
+ * Returns the shared writer, emptied. It is shared because allocating a new writer's ArrayBuffer takes longer than a
+ * read. Call `takeBytes` before encoding anything else.
+ */
 function sharedWriter(): ByteWriter {
   shared.clear()
   return shared
 }
 
-/** Returns a copy of what was written. The writer gives up its buffer if that has become large. */
+/**
+ * Returns a copy of the written bytes and clears the writer, which releases its buffer if the buffer has grown large.
+ */
 function takeBytes(writer: ByteWriter): Uint8Array {
   const bytes = writer.copy()
   writer.clear()
   return bytes
 }
 
-/** A Redis command whose reply is to be in this version of the protocol. `indexes`: only these arguments. */
+/**
+ * Encodes a Redis command whose reply must use RESP version `protocol`. If `indexes` is given, only those arguments are
+ * included.
+ */
 export function encodeRedisCommand(
   protocol: 2 | 3,
   database: number,
@@ -83,7 +94,10 @@ const encoded = { bytes: new Uint8Array() as Uint8Array, start: 0, end: 0 }
 const commandMemory = new OwnedMemory(120 << 10)
 const copier = new SliceCopier()
 
-/** As `encodeRedisCommand`, without a view of the bytes. Returns the same object each time. */
+/**
+ * Encodes like `encodeRedisCommand`, but returns offsets to avoid allocating a view. The returned object is reused by
+ * the next call.
+ */
 export function encodeArguments(
   kind: 2 | 3,
   database: number,
@@ -116,15 +130,18 @@ export function encodeArguments(
 export const isRedisCommand = ({ bytes, start, end }: EncodedCommand): boolean =>
   start < end && (bytes[start] === commandKind.redis2 || bytes[start] === commandKind.redis3)
 
-/** The bytes that were read last, and all of their memory. */
+/** Cache for `readRedisCommand`: the most recently decoded view, and a Buffer over its entire ArrayBuffer. */
 let source: Uint8Array | undefined
 let sourceOffset = 0
 let memory: ArrayBufferLike | undefined
 let memoryBuffer = Buffer.alloc(0) as Buffer
 
-/** Makes `args` the arguments of the command that begins at `at`, without a copy. Returns its database. */
+/**
+ * Points `args` at the arguments of the encoded command that begins at `at`, without copying them. Returns the
+ * command's database byte.
+ */
 export function readRedisCommand(bytes: Uint8Array, args: CommandArguments, at = 0): number {
-  // The commands of a message lie in the same memory, so they need only one Buffer, and can be prefetched together.
+  // The commands of one message share an ArrayBuffer, so they need only one Buffer and can be prefetched together.
   if (bytes !== source) {
     const { buffer } = bytes
     if (buffer !== memory) memoryBuffer = Buffer.from(buffer)
@@ -149,7 +166,7 @@ const readU32 = (bytes: Uint8Array, at: number): number =>
 
 // WATCH and EXEC
 
-/** Asks for the versions of these keys, which are as the store has them. */
+/** Encodes a request for the versions of these stored keys, which already include any database prefix. */
 export function encodeStoredVersionsRequest(keys: readonly Uint8Array[]): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.versions)
@@ -174,7 +191,10 @@ export function decodeVersions(reply: Uint8Array): number[] {
   return versions
 }
 
-/** Commands that run together if no watched key has changed. `watched`: the versions by key, as latin1. */
+/**
+ * Encodes commands that run atomically unless a watched key has changed. `watched` maps latin1 keys to their expected
+ * versions.
+ */
 export function encodeTransaction(watched: ReadonlyMap<string, number>, commands: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(commandKind.transaction)
@@ -189,7 +209,7 @@ export function encodeTransaction(watched: ReadonlyMap<string, number>, commands
 
 const groupWriter = new ByteWriter()
 
-/** As `encodeTransaction` without watched keys, for `count` commands from `first` on. */
+/** Encodes `count` commands, starting at index `first`, in the format of `encodeTransaction` without watched keys. */
 export function encodeCommands(
   protocol: 2 | 3,
   database: number,
@@ -223,7 +243,7 @@ export function decodeTransaction(command: Uint8Array): ForwardedTransaction {
   return { watched, commands }
 }
 
-/** The replies to the commands of a transaction. `undefined`: a watched key has changed. */
+/** Encodes the replies to a transaction's commands. Pass `undefined` if a watched key has changed. */
 export function encodeReplies(replies: readonly Uint8Array[] | undefined): Uint8Array {
   const writer = new ByteWriter()
   writer.u8(replyKind.done)
@@ -247,7 +267,10 @@ export interface LaneToken {
   readonly serial: number
 }
 
-/** Without a command, it asks what has become of the one with this token. */
+/**
+ * Wraps a command in its idempotency token. With an empty `command`, the request queries the outcome of the earlier
+ * command with this token.
+ */
 export function encodeLaneCommand({ lane, serial }: LaneToken, command: Uint8Array): Uint8Array {
   const head = new ByteWriter(64)
   head.u8(commandKind.inLane)
@@ -261,9 +284,9 @@ export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly com
   return { lane: reader.shortBytes(), serial: reader.varint(), command: reader.bytes(reader.remaining) }
 }
 
-// Changes of buckets
+// Bucket changes
 
-/** The reply is one byte: 1 if the leader has the topology of this epoch or a later one, else 0. */
+/** Encodes a fence command. The reply is one byte: 1 if the leader's topology has reached `epoch`, otherwise 0. */
 export function encodeFence(epoch: number): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.fence)
@@ -273,7 +296,7 @@ export function encodeFence(epoch: number): Uint8Array {
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
 
-// Deletions of a clear, and work on an index
+// Deletions for a clear, and index maintenance
 
 function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
   for (const key of keys) writer.shortBytes(key)
@@ -286,7 +309,7 @@ function readKeys(reader: ByteReader): Uint8Array[] {
   return keys
 }
 
-/** The reply is an empty list of versions. */
+/** Encodes the deletion of these keys. The reply is an empty list of versions. */
 export function encodeDeletions(keys: readonly Uint8Array[]): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.deletions)
@@ -299,7 +322,7 @@ export interface ForwardedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
   readonly index?: { readonly number: number } | undefined
 }
 
-/** It takes as many of the keys as fit into 1 MiB. The index is known by its number. */
+/** Encodes index work for the leading keys, up to about 1 MiB of them. The index is identified by its number. */
 export function encodeIndexWork({ action, index, keys }: ForwardedIndexWork): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.indexWork)
@@ -329,14 +352,14 @@ export function decodeIndexWorkDone(reply: Uint8Array): IndexWorkDone {
   return { count: reader.varint(), found: readKeys(reader) }
 }
 
-// Reads of records, and operations
+// Record reads and operations
 
 const operationTypes: readonly RecordOperation['type'][] = ['put', 'delete', 'get', 'check']
 const conditionKinds = ['equals', 'differs', 'exists'] as const
 const fingerprintBytes = 32
 const noFingerprint = new Uint8Array()
 
-/** Reads these records, as many as have up to `bytesMax` bytes. */
+/** Encodes a read of these keys. The reply stops before the record that would take its values over `bytesMax` bytes. */
 export function encodeReads(keys: readonly Uint8Array[], bytesMax: number): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.reads)
@@ -353,7 +376,9 @@ export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax
   return { keys, bytesMax }
 }
 
-/** `hasToken`: for a transaction with a token. The command has a fingerprint then. */
+/**
+ * Encodes a list of operations. Set `hasToken` for a transaction with an idempotency token, which adds a fingerprint.
+ */
 export function encodeOperations(operations: readonly RecordOperation[], hasToken = false): Uint8Array {
   const writer = sharedWriter()
   const fingerprint = hasToken ? new Uint8Array(fingerprintBytes) : noFingerprint
@@ -381,8 +406,8 @@ export function encodeOperations(operations: readonly RecordOperation[], hasToke
 }
 
 /**
- * A hash of the operations, or empty. The reply repeats it. So it tells whether a reply that was kept for a token belongs to
- * this command.
+ * Returns the fingerprint of an operations command or its reply: a hash of the operations, or empty without a token.
+ * Comparing the two shows whether the reply stored for a token belongs to this command.
  */
 export const fingerprintOf = (bytes: Uint8Array): Uint8Array =>
   bytes[1] === 0 ? noFingerprint : bytes.subarray(2, 2 + bytes[1]!)
@@ -409,19 +434,19 @@ export function decodeOperations(command: Uint8Array): RecordOperation[] {
   return operations
 }
 
-/** After the first byte. */
+/** Returns a reader positioned after the kind byte. */
 function readerOf(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader()
   reader.reset(bytes, 1)
   return reader
 }
 
-// Replies to them
+// Replies
 
-/** The first byte. */
+/** The first byte of a reply. */
 const replyKind = { done: 0, failed: 1 } as const
 
-/** The store of the leader has failed. */
+/** Encodes the reply for a command that failed at the leader, for example with a store error. */
 export function encodeFailure({ code, message }: { readonly code: string; readonly message: string }): Uint8Array {
   return Buffer.concat([Uint8Array.of(replyKind.failed), Buffer.from(JSON.stringify({ code, message }))])
 }
@@ -431,7 +456,7 @@ function successReader(reply: Uint8Array): ByteReader {
   return readerOf(reply)
 }
 
-/** Throws the error of the leader's store, if that is the reply. */
+/** Throws the leader's error if the reply reports a failure. */
 function throwIfFailed(reply: Uint8Array): void {
   if (reply[0] === replyKind.done) return
   const { code, message } = JSON.parse(Buffer.from(reply.subarray(1)).toString()) as CaskadeError
@@ -440,7 +465,7 @@ function throwIfFailed(reply: Uint8Array): void {
 
 const list = new WriteListBuilder()
 
-/** The reply to reads: a record that does not exist is as if it were deleted. */
+/** Encodes the reply to a `reads` command as a write list, in which a missing record appears as a deletion. */
 export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (Entry | undefined)[]): Uint8Array {
   list.clear()
   for (let index = 0; index < entries.length; index++) {
@@ -474,7 +499,7 @@ export function entryAt(cursor: WriteCursor): Entry {
   return { key, value, sequence: 0, expiresAt, tag, writtenAt: writtenAtOf(cursor), version: sharedVersionOf(cursor) }
 }
 
-/** The reply to operations. */
+/** Encodes the reply to an `operations` command. */
 export function encodeOutcome({ failed, version, records }: OperationsOutcome, fingerprint: Uint8Array): Uint8Array {
   const writer = sharedWriter()
   writer.u8(replyKind.done)
@@ -549,7 +574,7 @@ export function decodeMemberPageRead(command: Uint8Array): MemberPageRead {
   return { key: bytes.subarray(keyStart), cursor, limit: bytes.readUInt16LE(1) }
 }
 
-/** `undefined`: the key holds no collection. */
+/** Encodes the reply to a `memberPage` command. Pass `undefined` if the key holds no collection. */
 export const encodeMemberPage = (page: MemberPage | undefined): Uint8Array =>
   Buffer.concat([Uint8Array.of(replyKind.done), Buffer.from(JSON.stringify(page ?? null))])
 

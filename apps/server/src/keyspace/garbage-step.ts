@@ -11,7 +11,7 @@ export function encodeGarbageStep({ ownerKey, version, deleted }: GarbageStep): 
   return writer.copy()
 }
 
-/** At a leader. The reply is a list of one version. */
+/** Runs a forwarded step of the collection garbage collector at the leader. The reply is a list with one version. */
 export function runEncodedGarbageStep(store: CommandStore, command: Uint8Array): Uint8Array {
   const reader = new ByteReader()
   reader.reset(command, 1)

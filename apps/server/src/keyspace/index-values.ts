@@ -1,6 +1,9 @@
 import { RequestError } from './request-error.js'
 
-/** A value of a query, which both ports take as JSON. The query itself checks its type. */
+/**
+ * Parses a value of an index query, which both the HTTP and Redis ports accept as JSON. The query checks the value's
+ * type later.
+ */
 export function parseIndexValue<T>(name: string, json: Buffer): T {
   try {
     return JSON.parse(json.toString())

@@ -3,14 +3,14 @@ import { CaskadeError, type Catalog, recordKeyOf, workOnIndex } from '@caskade/e
 import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './forwarded-command-format.js'
 import { loadKeys } from './key-loading.js'
 
-/** At a leader: a step of building, checking or removing an index. */
+/** Runs one step of building, checking or dropping an index at the leader. */
 export function runIndexWork(store: PartitionStore, command: Uint8Array, catalog: Catalog | undefined): Uint8Array {
   const { action, number, keys } = decodeIndexWork(command)
   if (action === 'remove') return encodeIndexWorkDone(workOnIndex(store, { action, keys }))
   const index = catalog?.indexes?.find((each) => each.number === number)
   if (index === undefined)
     return encodeFailure({ code: 'CASKADE_UNAVAILABLE', message: 'a leader does not know this index: try again' })
-  // Then the command is postponed, and needs no reply.
+  // If keys must be loaded from disk, the command is postponed and this empty reply is ignored.
   if (loadKeys(store.loader, action === 'find-extra' ? keys.map(recordKeyOf) : keys) !== undefined)
     return new Uint8Array()
   try {

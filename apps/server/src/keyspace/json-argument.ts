@@ -1,4 +1,4 @@
-/** A value of a query as people type it, in JSON. A word that is no JSON is a string. */
+/** Converts an index query value typed by a user to JSON. Text that is not valid JSON becomes a JSON string. */
 export function asJson(argument: string): string {
   try {
     JSON.parse(argument)

@@ -2,14 +2,15 @@ import type { RecordLoader } from '@caskade/engine'
 import type { OperationReader } from './operations.js'
 
 /*
- * Before a request runs, the keys that it reads are loaded, so that the event loop never waits for the disk. These functions
- * return `undefined` if the request can run now. Otherwise it must ask again when the promise has resolved.
+ * Prefetches the keys that a request reads, so that the event loop does not block on the disk. These functions return
+ * `undefined` if the request can run now. Otherwise they return a promise, and must be called again once it has
+ * resolved.
  */
 
-/** A request waits for so many keys at most. Their blocks must all be in memory at the same time. */
+/** Maximum number of keys that are prefetched for one request. Their blocks must all be in memory at the same time. */
 export const loadedKeysMax = 1000
 
-/** Begins the loads of all keys, so that the disk works on them together. `load` is for the key with this index. */
+/** Starts the loads of all keys concurrently. `load` starts the load of the key with the given index. */
 export function loadEach(
   count: number,
   load: (index: number) => Promise<unknown> | undefined,
@@ -24,7 +25,7 @@ export function loadEach(
   return loads && Promise.all(loads)
 }
 
-/** For keys as the store has them. */
+/** Prefetches stored keys, which already include any database prefix. */
 export const loadKeys = (
   loader: RecordLoader | undefined,
   keys: readonly Uint8Array[],

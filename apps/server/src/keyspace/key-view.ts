@@ -11,20 +11,22 @@ import { type BucketTable, bucketChangingError } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
 export interface KeyAccess {
-  /** As stored, latin1. */
+  /** The stored key, as latin1. */
   readonly key: string
-  /** `miss`: a read has found no record. `create`: a put of a key that is known to have had none. */
+  /** `miss` is a read that found no record. `create` is a put of a key that is known not to have existed. */
   readonly kind: 'miss' | 'create' | 'put' | 'delete' | 'event'
-  /** One that a command has named, with its class. */
+  /**
+   * The class letter and name of a keyspace event that the command raised explicitly. Set only if `kind` is `event`.
+   */
   readonly event?: readonly [letter: string, name: string]
-  /** That the body has given the record. 0: none. */
+  /** The expiry time that the command gave the record, or 0 for none. */
   readonly expiresAt: number
 }
 
-/** What a body has done, for keyspace events. */
+/** Collects a command's key accesses, from which keyspace events are derived. */
 export interface KeyAccessRecorder {
   readonly accesses: KeyAccess[]
-  /** Tells `create` from `put`, which costs a read. */
+  /** Whether to read each key before a put, to distinguish `create` from `put`. */
   readonly readsBeforePut: boolean
 }
 
@@ -32,12 +34,15 @@ export interface WriteCounter {
   writtenBytes: number
 }
 
-/** Estimated memory of a write besides its key and value. */
+/** Estimated memory overhead per write, in addition to its key and value. */
 const writeBytes = 16
 
 /**
- * The store as the body of a request sees it, on every route. Each function below makes a view that does one thing more. A
- * view of a view is again one object over the store.
+ * Wraps the store for a command body, on every route. A view can add the database prefix to keys, apply a bucket's
+ * default TTL, count written bytes, and record accesses for keyspace events.
+ *
+ * `inDatabase`, `inBuckets`, `withWriteCounter` and `withRecorder` each return a new view with one of these features
+ * added. Views never nest: a view of a view copies its settings and wraps the underlying store directly.
  */
 class KeyView implements PartitionStore {
   readonly store: CommandStore
@@ -132,7 +137,7 @@ class KeyView implements PartitionStore {
     return this.store.atomic(apply)
   }
 
-  /** It takes keys as the store has them. */
+  /** The underlying store's loader. It expects stored keys, including the database prefix. */
   get loader(): RecordLoader | undefined {
     return this.store.loader
   }
@@ -141,7 +146,7 @@ class KeyView implements PartitionStore {
     return this.store.batches
   }
 
-  // Only at a leader.
+  // `nowMs`, `postpone` and `afterCommit` work only at a leader, where the underlying store is a `PartitionStore`.
 
   get nowMs(): number {
     return (this.store as PartitionStore).nowMs
@@ -157,7 +162,9 @@ class KeyView implements PartitionStore {
     store.afterCommit(effect)
   }
 
-  /** Returns the time to live that the bucket of the key gives its records, or 0. */
+  /**
+   * Returns the default TTL of the key's bucket in milliseconds, or 0 for none. Throws if the bucket is multi-master.
+   */
   #checkBucket(source: Uint8Array, start: number, end: number): number {
     const bucket = this.buckets?.of(source, start, end)
     if (bucket?.replication !== undefined) throw bucketChangingError(bucket)
@@ -172,22 +179,26 @@ class KeyView implements PartitionStore {
     try {
       return this.store.borrow(source, start, end) === undefined
     } catch {
-      // The record is damaged, or a transaction has not fetched it. Either must not keep the body from writing.
+      // The record is corrupt, or a transaction has not fetched it. Neither may prevent the write, so assume that the
+      // record exists.
       return false
     }
   }
 }
 
-/** The store of a view, or the store itself. */
+/** Returns the store underneath a view, or `store` itself if it is not a view. */
 export const baseStoreOf = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)
 
-/** Each view answers that the empty key has no record. A store would throw. */
+/**
+ * Wraps a store in a view, unless it is one already. A view reports the empty key as missing, whereas a store would
+ * throw.
+ */
 export const asView = (store: CommandStore): CommandStore => (store instanceof KeyView ? store : new KeyView(store))
 
-/** Which database the store shows. */
+/** Returns the database that a view selects, or 0 for a plain store. */
 export const databaseOf = (store: CommandStore): number => (store instanceof KeyView ? store.database : 0)
 
-/** Adds the prefix of a database to all keys. `store` may show any database. */
+/** Returns a view that prefixes all keys for `database`, replacing any database that `store` has selected. */
 export function inDatabase(store: CommandStore, database: number): CommandStore {
   if (database === databaseOf(store)) return store
   const view = new KeyView(store)
@@ -196,8 +207,8 @@ export function inDatabase(store: CommandStore, database: number): CommandStore 
 }
 
 /**
- * At a leader: gives records the expiry of their bucket. It refuses keys of multi-master buckets, which come from nodes that
- * do not know the bucket yet.
+ * Returns a leader's view that applies each bucket's default TTL. The view rejects multi-master keys, which only nodes
+ * with an outdated topology send to a leader.
  */
 export function inBuckets(store: PartitionStore, buckets: BucketTable | undefined): PartitionStore {
   if (buckets === undefined) return store
@@ -206,7 +217,10 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
   return view
 }
 
-/** For the pages of collections: their keys have no database and no bucket, and nobody hears of them. */
+/**
+ * Returns a view for collection pages, which have no database prefix, bucket or keyspace events. Only the write counter
+ * is kept.
+ */
 export function hiddenViewOf(store: CommandStore): CommandStore {
   if (!(store instanceof KeyView)) return store
   return store.counter === undefined ? store.store : withWriteCounter(store.store, store.counter)

@@ -10,9 +10,12 @@ import {
 } from '@caskade/engine'
 import type { ListRange } from '@caskade/engine/internal'
 
-/* Which keys clients may use and see. The store also has the keys of databases 1 to 15, and hidden records of transactions. */
+/*
+ * Defines which keys clients may use and see. Besides the keys of database 0, the store holds the prefixed keys of
+ * databases 1 to 15, and hidden transaction records.
+ */
 
-/** Keys as slices of bytes, so that a request needs no object for each. */
+/** A list of keys, exposed as byte slices so that a request needs no allocation per key. */
 export interface KeyList {
   readonly keyCount: number
   keyBytes(index: number): Uint8Array
@@ -20,14 +23,17 @@ export interface KeyList {
   keyEnd(index: number): number
 }
 
-/** As latin1, for maps and sets. */
+/** Returns a key as a latin1 string, for use in maps and sets. */
 export const keyName = (source: Uint8Array, start = 0, end: number = source.length): string =>
   Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
 
 const reservedKeys =
   'keys that begin with a zero byte, "caskade", a zero byte and "{" or "db" are kept for transactions and databases'
 
-/** Why a client cannot use this key. Without a database, it is a key as the store has it, such as an import writes. */
+/**
+ * Returns the reason why a client cannot use this key, or `undefined` if the key is valid. If `database` is
+ * `undefined`, the key is a stored key that may have a database prefix, as in an import.
+ */
 export function keyProblem(
   database: number | undefined,
   source: Uint8Array,
@@ -43,7 +49,7 @@ export function keyProblem(
   return isReserved ? reservedKeys : undefined
 }
 
-/** The key as the store has it. Throws a RangeError if it is too long then. */
+/** Returns the key with its database prefix. Throws a `LimitError` if the result is too long. */
 export function storedKey(database: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
   const prefix = databasePrefixes[database]!
   const length = prefix.length + end - start
@@ -59,23 +65,26 @@ export interface KeyRange {
   readonly lt: Uint8Array | undefined
 }
 
-/** All keys of database 0. */
+/** The key ranges that make up database 0. */
 export const visibleRanges: readonly KeyRange[] = [
   { gte: new Uint8Array(), lt: databaseKeys.gte },
   { gte: databaseKeys.lt, lt: hiddenKeys },
   { gte: prefixSuccessor(hiddenKeys)!, lt: undefined },
 ]
 
-/** After all keys of databases 1 to 15, and before the next one of database 0. */
+/** A key that sorts after all keys of databases 1 to 15, and before the next key of database 0. */
 const afterDatabases = Uint8Array.of(...databaseKeys.gte, 255)
 
-/** The keys that the clients of a database see. */
+/** Returns the listing range of the keys that a database's clients see. */
 export const keysOf = (database: number): ListRange => ({ purpose: 'listed', database, keysOnly: true })
 
-/** A key of the store as the clients of its database know it. */
+/** Converts a stored key to the key that the database's clients see. */
 export const withoutDatabasePrefix = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 ? key : key.subarray(databasePrefixes[database]!.length)
 
-/** Where a listing in key order goes on after this key. That of database 0 jumps over the other databases, and hidden keys. */
+/**
+ * Returns the cursor from which an ordered listing continues after `key`. A listing of database 0 skips the keys of
+ * other databases, and hidden keys.
+ */
 export const continuation = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 && (databaseOfKey(key) > 0 || isHiddenKey(key)) ? afterDatabases : key

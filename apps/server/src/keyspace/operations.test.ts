@@ -24,7 +24,7 @@ const put = (key: string, value: string, more: Partial<RecordOperation> = {}): R
 const remove = (key: string) => withoutValue('delete', bytes(key))
 const get = (key: string) => withoutValue('get', bytes(key))
 
-/** Those in a cluster are others. */
+/** Strips the exact versions from an outcome, because they differ between a cluster and a standalone store. */
 const withoutVersions = ({ failed, version, records }: OperationsOutcome) => ({
   failed: failed.map(({ operation, version }) => [operation, version === 0]),
   wrote: version !== 0,

@@ -19,27 +19,27 @@ import type { KeyList } from './keys.js'
 import { RequestError } from './request-error.js'
 
 export interface RecordOperation {
-  /** `check` has only conditions. */
+  /** A `check` only evaluates its conditions. */
   readonly type: 'put' | 'delete' | 'get' | 'check'
   readonly key: Uint8Array
-  /** This and the next three are for `put`. */
+  /** The value to write. Like `tag`, `expiresAt` and `ttlMs`, it is used only by `put`. */
   readonly value: Uint8Array
   readonly tag: number
-  /** Milliseconds since the epoch, or 0 for a record that does not expire. */
+  /** Expiry time in milliseconds since the Unix epoch, or 0 for none. */
   readonly expiresAt: number
-  /** The record expires so long after it is written. 0: see `expiresAt`. */
+  /** Time to live, counted from the write. If it is 0, `expiresAt` applies instead. */
   readonly ttlMs: number
-  /** All must hold. */
+  /** Conditions on the record's version, all of which must hold. */
   readonly conditions: readonly Condition[]
 }
 
-/** One operation of a request. Key and value may be views of its body. */
+/** One operation of a request. `key` and `value` may be views into the request body. */
 export interface Operation extends RecordOperation {
   readonly key: Buffer
   readonly value: Buffer
-  /** These two are for multi-master buckets. */
+  /** The causal context. Only for multi-master buckets. */
   readonly context?: Uint8Array
-  /** Written instead of `value`. */
+  /** Siblings to write instead of `value`. Only for multi-master buckets. */
   readonly siblings?: readonly Operation[]
 }
 
@@ -55,29 +55,35 @@ export const withoutValue = <Type extends 'delete' | 'get' | 'check', Key extend
 
 export const isWrite = ({ type }: RecordOperation): boolean => type === 'put' || type === 'delete'
 
-/** A condition of this operation does not hold for its record, which has this version. */
+/** A failed condition: the index of its operation, and the record's actual version. */
 export interface FailedCondition {
   readonly operation: number
   readonly version: number
 }
 
 export interface OperationsOutcome {
-  /** If there are any, nothing was written. */
+  /** The failed conditions. If there are any, nothing was written. */
   readonly failed: readonly FailedCondition[]
-  /** Of the last write. 0: there was nothing to do. */
+  /** Version of the last write, or 0 if nothing was written. */
   readonly version: number
-  /** For each `get`. */
+  /** The result of each `get`, in order. */
   readonly records: readonly (Entry | undefined)[]
 }
 
-/** All keys and values of operations that read, with what they read. The answer must fit into a message to another node. */
+/**
+ * Size limit for a transaction that reads, covering its keys, its values and the values read. The response must fit
+ * into one peer message.
+ */
 const transactionBytesMax = 11 * 1024 * 1024
 
-/** As `readVerified`, by plain reads: the records must go to a client and nowhere else. */
+/**
+ * Like `readVerified`, but may skip checksum reverification. The records must only be sent to a client, never stored
+ * again.
+ */
 export const readRecords: typeof readVerified = (store, keys, bytesMax) =>
   withPlainReads(true, () => readVerified(store, keys, bytesMax))
 
-/** The records of the first keys, in their order: as many as have up to `bytesMax` bytes. */
+/** Reads the keys in order, and stops before the record that would take the total value size over `bytesMax`. */
 function readVerified(
   store: RecordView,
   keys: readonly Uint8Array[],
@@ -95,22 +101,22 @@ function readVerified(
   return found
 }
 
-/** Operations by their index. Each format of requests has a reader with this interface. */
+/** Gives access to a request's operations by index. Each request format has its own implementation. */
 export interface OperationReader extends KeyList {
   typeOf(index: number): RecordOperation['type']
   hasCondition(index: number): boolean
   /** Whether the condition holds for a record with this version. */
   accepts(index: number, version: number): boolean
-  // The rest is for puts.
+  // The remaining methods apply only to puts.
   valueBytes(index: number): Uint8Array
   valueStart(index: number): number
   valueEnd(index: number): number
   tagOf(index: number): number
-  /** 0: never. `undefined`: the record keeps its expiry. */
+  /** Returns the expiry time of a put: 0 for none, or `undefined` to keep the record's current expiry. */
   expiryOf(index: number, now: number): number | undefined
 }
 
-/** Reads operations that are objects, as HTTP has them. */
+/** An `OperationReader` over an array of operation objects, as the HTTP API produces. */
 export class OperationList implements OperationReader {
   readonly keyCount: number
   readonly operations: readonly RecordOperation[]
@@ -166,11 +172,14 @@ export class OperationList implements OperationReader {
   }
 }
 
-/** 0: there is no record. */
+/** Returns the version of the key's record, or 0 if there is no record. */
 export const versionIn = (store: RecordView, key: Uint8Array, start = 0, end: number = key.length): number =>
   versionOf(store.borrow(key, start, end))
 
-/** For WATCH in the store of this node. Without a record, it is a negative number that changes with a put. */
+/**
+ * Returns the version that WATCH compares in the local store. For a missing key, this is a negative number that changes
+ * with each put.
+ */
 export const watchedVersionIn = (store: Store, key: Uint8Array): number => versionIn(store, key) || -store.putMark(key)
 
 export interface WatchedKey {
@@ -178,11 +187,11 @@ export interface WatchedKey {
   readonly version: number
 }
 
-/** `versionNow` must be of the kind that WATCH has noted. */
+/** Whether any watched key has changed. `versionNow` must compute versions in the same way as WATCH did. */
 export const hasChanged = (watched: readonly WatchedKey[], versionNow: (key: Uint8Array) => number): boolean =>
   watched.some(({ key, version }) => versionNow(key) !== version)
 
-/** `undefined`: all conditions hold. */
+/** Returns the operations whose conditions fail, or `undefined` if all conditions hold. */
 export function failedConditions(store: RecordView, reader: OperationReader): FailedCondition[] | undefined {
   let failed: FailedCondition[] | undefined
   for (let i = 0; i < reader.keyCount; i++) {
@@ -196,8 +205,8 @@ export function failedConditions(store: RecordView, reader: OperationReader): Fa
 }
 
 /**
- * Makes the puts and deletions in their order, and returns the version of the last; 0: there was nothing to do.
- * `skipsMissing`: the deletion of a missing record is no write.
+ * Applies the puts and deletions in order. Returns the version of the last write, or 0 if nothing was written. With
+ * `skipsMissing`, deleting a missing record writes nothing.
  */
 export function applyWrites(store: CommandStore, reader: OperationReader, now: number, skipsMissing: boolean): number {
   let version = 0
@@ -210,7 +219,8 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
       const expiresAt = reader.expiryOf(i, now) ?? store.borrow(key, start, end)?.expiresAt ?? 0
       const value = reader.valueBytes(i)
       const tag = reader.tagOf(i)
-      // A restore writes pages apart from their heads.
+      // A restore writes collection pages separately from their head records, so cached collection state may become
+      // stale.
       if (kindOf(tag) === 'page') store.batches?.invalidateAll()
       version = store.putFrom(key, start, end, value, reader.valueStart(i), reader.valueEnd(i), expiresAt, tag, now)
     } else if (type === 'delete' && (!skipsMissing || store.borrow(key, start, end) !== undefined))
@@ -220,8 +230,8 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
 }
 
 /**
- * Does all operations, or none if a condition does not hold. Conditions and reads are for the records as they were before;
- * writes are made in their order. `hasToken`: a deletion is a write even if there is no record.
+ * Runs all operations, or none if a condition fails. Conditions and reads see the state before the request, and writes
+ * are applied in order. With `hasToken`, a deletion is written even if the record is missing.
  */
 export function runOperations(
   store: CommandStore,
@@ -233,7 +243,8 @@ export function runOperations(
   const failed = failedConditions(store, list)
   if (failed !== undefined) return { failed, version: 0, records: [] }
   const records = readAll(store, operations)
-  // In a transaction, the records that are deleted may be in other partitions, which have not sent them.
+  // Only a single deletion checks for a missing record. In a transaction, deleted records may belong to other
+  // partitions, from which they were not fetched.
   const apply = () => applyWrites(store, list, now, operations.length === 1 && !hasToken)
   return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
 }
@@ -258,14 +269,17 @@ function readAll(store: RecordView, operations: readonly RecordOperation[]): (En
   )
 }
 
-/** Calls `run` with the store, or with a view of it that notes the writes for keyspace notifications. */
+/** Calls `run` with the store, or with a view of the store that records writes for keyspace notifications. */
 export type Observe = <T>(store: CommandStore, run: (store: CommandStore) => T) => T
 export const unobserved: Observe = (store, run) => run(store)
 
-/** Runs what a node has encoded, at the leader. */
+/**
+ * Runs a forwarded `reads`, `operations` or `deletions` command at the leader. Store and request errors become failure
+ * replies.
+ */
 export function runRecordCommand(store: PartitionStore, command: Uint8Array, observe = unobserved): Uint8Array {
   try {
-    // Then the command is postponed, and needs no reply.
+    // If keys must be loaded from disk, the command is postponed and this empty reply is ignored.
     if (store.loader !== undefined && loadEncoded(store.loader, command) !== undefined) return new Uint8Array()
     return observe(store, (view) => runEncoded(view, command, store.nowMs))
   } catch (error) {
@@ -282,7 +296,7 @@ function loadEncoded(loader: RecordLoader, command: Uint8Array): Promise<unknown
   return loadKeys(loader, indexed)
 }
 
-/** As `runRecordCommand`, but throws errors of the store. */
+/** Runs an encoded `reads`, `operations` or `deletions` command. Unlike `runRecordCommand`, it throws on errors. */
 export function runEncoded(store: CommandStore, command: Uint8Array, now: number): Uint8Array {
   if (command[0] === commandKind.reads) {
     const { keys, bytesMax } = decodeReads(command)

@@ -10,7 +10,8 @@ const hexValue = (code: number): number =>
         : -1
 
 /**
- * Decodes percent-encoded text to bytes, which need not be UTF-8. `plusIsSpace`: `+` is a space, as in query strings.
+ * Decodes percent-encoded text to bytes, which need not be UTF-8. With `plusIsSpace`, `+` is a space, as in query
+ * strings.
  */
 export function percentDecode(text: string, plusIsSpace = false): Buffer {
   // Node decodes URLs as latin1: one character is one byte.
@@ -33,7 +34,7 @@ export function percentDecode(text: string, plusIsSpace = false): Buffer {
   return length === text.length ? bytes : bytes.subarray(0, length)
 }
 
-/** For one component of a path or query. */
+/** Percent-encodes bytes for use in a URL path or query value. Slashes are left unescaped. */
 export function percentEncode(bytes: Uint8Array): string {
   let text = ''
   for (const byte of bytes) {
@@ -43,15 +44,17 @@ export function percentEncode(bytes: Uint8Array): string {
   return text
 }
 
-/** The paths that have a key, a prefix or a user's name behind them. */
+/** Matches the API paths that are followed by a key, a bucket prefix or a user name. */
 const keyPrefix = /^\/api\/v1\/(?:kv|explain|buckets|users)\//
-/** A path without a route. */
+/** A path that matches no route. */
 const noPath = '/-'
 
 /**
- * The router decodes paths as UTF-8 and splits them at `/`, but a key can be any bytes. So the key, which is everything
- * after `/api/v1/kv/` or `/api/v1/explain/`, is replaced by its base64url before routing. A path with invalid percent-encoding stays as it is
- * and has no route. `keyed`: requests with this method have a key in the path.
+ * Rewrites a URL before routing, replacing the key (everything after `keyPrefix`) with its base64url encoding. The HTTP
+ * router decodes paths as UTF-8 and splits them at `/`, but a key can be any bytes.
+ *
+ * A path with invalid percent-encoding is left unchanged, and matches no route. `keyed` says whether requests with this
+ * HTTP method have a key in the path.
  */
 export function encodePathKey(target: string, keyed = true): string {
   // Proxies send absolute URLs.
@@ -59,11 +62,12 @@ export function encodePathKey(target: string, keyed = true): string {
   const query = url.indexOf('?')
   const path = query === -1 ? url : url.slice(0, query)
   const search = query === -1 ? '' : url.slice(query)
-  // No other path needs percent-encoding. Decoded, it could pass for a route that needs no password.
+  // Only paths with a key may use percent-encoding. Any other encoded path could decode to a route that needs no
+  // password.
   const prefix = keyed ? keyPrefix.exec(path)?.[0] : undefined
   if (prefix === undefined) return path.includes('%') ? noPath : url
   if (/%(?![0-9a-f]{2})/i.test(path)) return url
-  // With the prefix `~` an empty key has a route, too.
+  // The `~` keeps the segment non-empty, so that an empty key also matches the route.
   return `${prefix}~${percentDecode(path.slice(prefix.length)).toString('base64url')}${search}`
 }
 
@@ -71,7 +75,10 @@ export function decodePathKey(segment: string): Buffer {
   return Buffer.from(segment.slice(1), 'base64url')
 }
 
-/** Query parameters. Values are bytes as latin1 text, for `Buffer.from(value, 'latin1')`: a prefix can be any bytes. */
+/**
+ * Parses a query string. Values are returned as latin1 text, for `Buffer.from(value, 'latin1')`, because a key prefix
+ * can be any bytes.
+ */
 export function parseQuery(text: string): Record<string, string> {
   const parsed: Record<string, string> = Object.create(null)
   for (const pair of text.split('&')) {

@@ -1,6 +1,9 @@
 import type { FailedCondition } from './operations.js'
 
-/** They are part of the API: a code never changes its meaning. Each port has a table from codes to its replies. */
+/**
+ * The error codes of failed requests. They are part of the API, so a code never changes its meaning. Each port maps
+ * them to its own replies.
+ */
 export type RequestErrorCode =
   | 'CASKADE_BAD_REQUEST'
   | 'CASKADE_INVALID_JSON'
@@ -47,13 +50,16 @@ export type RequestErrorCode =
   | 'CASKADE_CLOSED'
   | 'CASKADE_DISK_FULL'
 
-/** Why a request has failed, through any port. */
+/** A request failure with a code, independent of the port (Redis or HTTP) that received the request. */
 export class RequestError extends Error {
   override readonly name = 'RequestError'
   readonly code: RequestErrorCode
-  /** After a failed condition: the version of the record, or 0 if there is none. */
+  /**
+   * The record's actual version, or 0 if the record is missing. Set only if the condition of a single operation has
+   * failed.
+   */
   readonly version: number | undefined
-  /** The same for several operations. */
+  /** All failed conditions of a request with several operations. */
   readonly failed: readonly FailedCondition[] | undefined
 
   constructor(code: RequestErrorCode, message: string, version?: number, failed?: readonly FailedCondition[]) {

@@ -5,13 +5,13 @@ import { isAnyHost, type NodeConfig, peerAddress } from '../config/node-config.j
 
 export type OpenedPorts = Readonly<Record<keyof ClientPorts, number>>
 
-/** Where other nodes reach this one. Port 0: the one that it listens on. */
+/** Returns the address at which other nodes reach this node. Port 0 stands for whichever port the node listens on. */
 export function advertisedToPeers({ advertise, peerHost, peerPort = 0 }: NodeConfig): Address {
   if (advertise !== undefined) return peerAddress(advertise, 'advertise', peerPort)
   return { host: isAnyHost(peerHost) ? addressOfMachine(peerHost) : peerHost, port: peerPort }
 }
 
-/** The first one that other machines may reach. IPv4 goes first. */
+/** Returns this machine's first external IP address, preferring IPv4, or 127.0.0.1 if there is none. */
 function addressOfMachine(anyHost: string): string {
   const external = Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses)
@@ -20,8 +20,8 @@ function addressOfMachine(anyHost: string): string {
 }
 
 /**
- * Where clients reach this node. A listener on all addresses has the host at which other nodes reach it. If that is
- * loopback, all nodes are on this machine, and the host stays open until a client asks: see `asSeenAt`.
+ * Returns the addresses at which clients reach this node. A wildcard listener advertises the host that peers use. If
+ * that host is loopback, all nodes are on this machine, and the wildcard is kept for `asSeenAt` to resolve per client.
  */
 export function advertisedToClients(config: NodeConfig, ports: OpenedPorts & { tls?: OpenedPorts }): ClientAddresses {
   const peers = advertisedToPeers(config)
@@ -42,9 +42,12 @@ const eachPort = (of: (name: keyof ClientPorts) => string): ClientPorts => ({
 
 type AdvertiseSettings = Pick<NodeConfig, 'advertiseResp' | 'advertiseHttp' | 'advertiseClusterClient'>
 
-/** `suffix`: of the names of the settings. */
+/**
+ * Applies the `advertise-*` settings to the listener addresses. `suffix` is appended to setting names in error
+ * messages.
+ */
 function advertised(advertise: AdvertiseSettings, suffix: string, hosts: ClientPorts, ports: OpenedPorts): ClientPorts {
-  // If `advertise-resp` has a port, that may be the only one that clients can reach.
+  // Cluster clients default to `advertise-resp`, whose port may be the only one that clients can reach.
   const { advertiseResp, advertiseHttp, advertiseClusterClient = advertiseResp } = advertise
   const settings = {
     resp: ['advertise-resp', advertiseResp],
@@ -57,13 +60,16 @@ function advertised(advertise: AdvertiseSettings, suffix: string, hosts: ClientP
   })
 }
 
-/** The addresses for a client that has reached this machine at `localHost`. */
+/**
+ * Replaces the wildcard hosts in a node's addresses with `localHost`, the address at which a client reached this
+ * machine.
+ */
 export function asSeenAt(localHost: string, addresses: ClientAddresses): ClientAddresses {
   const seen = (ports: ClientPorts) => eachPort((name) => addressSeenAt(localHost, ports[name]))
   return { ...seen(addresses), ...(addresses.tls && { tls: seen(addresses.tls) }) }
 }
 
-/** The same for one address. */
+/** Replaces a wildcard host in one address with `localHost`, the address at which a client reached this machine. */
 export function addressSeenAt(localHost: string, address: string): string {
   const { host, port } = addressFrom(address)!
   return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : address

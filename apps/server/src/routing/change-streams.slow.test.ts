@@ -47,7 +47,7 @@ async function ask(url: string, query: string, headers = {}): Promise<IncomingMe
   return response.on('error', () => {})
 }
 
-/** The function gives the next lines, and fewer at the end. */
+/** Opens a change stream. The returned function reads the next `count` lines, or fewer if the stream ends. */
 async function follow(url: string, query: string, headers = {}) {
   const lines = createInterface(await ask(url, query, headers))
     .on('error', () => {})
@@ -206,7 +206,7 @@ test('a cursor of a directory stays valid while that becomes a cluster and loses
   let count = 50
   let isGrowing = true
   const writing = (async () => {
-    // A key is written again until that is acknowledged, so some may be there twice.
+    // Each key is retried until its write is acknowledged, so some keys may appear twice in the stream.
     while (isGrowing) if ((await redis.call('SET', `key${count}`, 'later')) === '+OK\r\n') count++
   })()
   await cluster.add()
@@ -216,7 +216,8 @@ test('a cursor of a directory stays valid while that becomes a cluster and loses
   await cluster.ready()
   isGrowing = false
   await writing
-  // Writes to different partitions within one millisecond have any order, and a new leader may begin ahead of the clock.
+  // Advance the clock so that `end` is the last change. Writes to different partitions in one millisecond are
+  // unordered, and a new leader's timestamps may be ahead of the clock.
   cluster.advance(10_000)
   expect(await redis.call('SET', 'end', 'end')).toBe('+OK\r\n')
 
@@ -272,6 +273,6 @@ test('another client is answered many times while 1,000 readers catch up, and al
   const all = Promise.all(readers.map((next) => next(count).finally(() => done++)))
   for (; done < readers.length; answered++) await redis.call('GET', 'key0')
   expect(new Set((await all).map((lines) => `${lines.length} ${lines.at(-1)}`)).size).toBe(1)
-  // Readers get about 1,000 changes in one turn of the event loop, and an answer takes two or three turns here.
+  // Readers get about 1,000 changes per event loop turn, and a GET takes two or three turns here.
   expect(answered).toBeGreaterThan(count / 10)
 })

@@ -1,6 +1,9 @@
 import type { ClientPorts } from '@caskade/cluster'
 
-/** The addresses of a node for a client with or without TLS. `undefined`: it has no such ports, or has not told them. */
+/**
+ * Selects a node's TLS or plaintext addresses. Returns `undefined` if the node has no such ports, or has not announced
+ * them.
+ */
 export function portsFor<Plain extends Partial<ClientPorts>>(
   node: Plain & { readonly tls?: ClientPorts | undefined },
   isTls: boolean,

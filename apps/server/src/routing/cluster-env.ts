@@ -21,11 +21,17 @@ import { workOnIndexIn } from './ranges/partition-writes.js'
 import { RangeJobs, type RangeProgress } from './ranges/range-jobs.js'
 import { ReplicationTracker, registerReplicationHandlers } from './replication-tracker.js'
 
-/** Of all partitions together, in one step of the background. */
+/** Default number of keys that a background task lists in one step, across all partitions. */
 const keysPerStep = 4000
 const syncMs = 30_000
 
-/** The ground of a cluster, at one member. Reads are listings, and steps are commands at the leaders. */
+/**
+ * Implements `DatabaseEnv` for a cluster member, so that engine features such as indexes, history and the collection
+ * garbage collector work across the cluster. `NodeEnv` delegates to it once the node is clustered.
+ *
+ * Reads become cluster-wide listings, write steps become commands at partition leaders, and bulk work runs as range
+ * jobs. The catalog is stored in the topology.
+ */
 export class ClusterEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
@@ -63,7 +69,7 @@ export class ClusterEnv implements DatabaseEnv {
     await this.history.sharedCatalog.change(edit)
   }
 
-  /** It is called with each topology. */
+  /** Registers a listener that is called with each new topology, even if the catalog has not changed. */
   onChange(listener: (catalog: Catalog | undefined) => void): void {
     this.#partitions.catalogListeners.push(listener)
   }
@@ -72,7 +78,10 @@ export class ClusterEnv implements DatabaseEnv {
     return this.#partitions.bucketChanges.fenceLeaders(this.#partitions.node.topology!.epoch)
   }
 
-  /** A node without a topology has no others yet, and they will get its catalog when they join. */
+  /**
+   * Propagates the catalog to the other nodes. This does nothing without a topology: nodes that join later get the
+   * catalog then.
+   */
   async spread(): Promise<void> {
     await this.#partitions.node.history?.sharedCatalog.spread()
   }
@@ -128,12 +137,17 @@ export class ClusterEnv implements DatabaseEnv {
     return decodeVersions(reply)[0]!
   }
 
-  /** By entries of the journals, so that all owners of a partition keep the same records. */
+  /**
+   * Deletes a range of index entries through the journals, so that all replicas of a partition keep the same records.
+   */
   async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void> {
     for await (const _ of this.jobs.run({ action: { name: 'unindex' }, ranges: [range] })) await round?.pause(0)
   }
 
-  /** The topology is on disk before it counts. So must be what it says has been done, at a majority of each partition. */
+  /**
+   * Waits until committed writes are fsynced on a majority of each partition's replicas. The topology is always
+   * durable, so work that it records as done must be durable first.
+   */
   async sync(): Promise<void> {
     const partitions = this.#partitions
     const tracker = new ReplicationTracker(partitions, Array(partitions.count).keys(), true)

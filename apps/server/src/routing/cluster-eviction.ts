@@ -24,18 +24,24 @@ import { WriteSteps } from './write-steps.js'
 
 export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
   readonly settings: EvictionSettings
-  /** Of the whole database, at the last count. */
+  /** Size of the entire database at the latest count, or `undefined` before the first count. */
   bytes: number | undefined
   onEvicted(key: Uint8Array): void
 }
 
-/** Asks how many bytes a store has taken since its start, and tells the last count. */
+/**
+ * Asks a member how many bytes its store has written since startup. `bytes` shares the latest database size with that
+ * member.
+ */
 interface WritesRequest {
   readonly about: 'eviction-writes'
   readonly bytes: number | undefined
 }
 
-/** The first one with its id begins a walk, and ends the earlier walk for that asker. */
+/**
+ * Starts or polls an eviction walk at a leader. The first request with a new `id` starts the walk, and aborts the
+ * earlier walk of the same requester (`asker`).
+ */
 interface RemoteWalkRequest {
   readonly about: 'eviction-walk'
   readonly asker: number
@@ -44,18 +50,24 @@ interface RemoteWalkRequest {
   readonly partitions: readonly number[]
 }
 
-/** Empty while the walk goes on. */
+/** The result of an eviction walk. Both fields are absent while the walk is running. */
 interface WalkResponse {
   census?: Census
   error?: string
 }
 
 const pollMsMax = 100
-/** The evictor goes on without a leader that has not answered for so long. */
+/** Time after which the evictor gives up on an unresponsive leader. */
 const silenceMsMax = 5000
 const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
 
-/** Eviction at one member. One of them runs the evictor, which has each leader walk its own keys. */
+/**
+ * Implements eviction across a cluster. `NodeEviction` creates one per member, but only one member runs the `Evictor`,
+ * which asks each leader to walk (scan) its own keys and polls for the results.
+ *
+ * Leaders delete victims through the journal, so all replicas evict the same keys. A leader whose eviction settings
+ * differ from the request's evicts nothing.
+ */
 export class ClusterEviction implements EvictionTarget {
   readonly #env: DatabaseEnv
   readonly #partitions: Partitions
@@ -63,7 +75,7 @@ export class ClusterEviction implements EvictionTarget {
   readonly #steps: WriteSteps
   readonly #writtenByMember = new Map<number, number>()
   #writtenBytes = 0
-  /** By asker. */
+  /** The latest eviction walk (key scan) that each member has requested from this node. */
   readonly #walks = new Map<number, { id: string; response: WalkResponse; controller: AbortController }>()
 
   constructor(env: DatabaseEnv, partitions: Partitions, node: EvictingNode) {
@@ -80,7 +92,10 @@ export class ClusterEviction implements EvictionTarget {
       })
   }
 
-  /** It leads the first partition that works. In a cut network two may run it: a cutoff evicts the same keys however often it is used. */
+  /**
+   * Whether this node runs the evictor, which is the job of the first available partition's leader. During a network
+   * partition, two nodes may run it. That is harmless, because applying a cutoff twice evicts the same keys.
+   */
   get runsEvictor(): boolean {
     const { count, node } = this.#partitions
     for (let partition = 0; partition < count; partition++)
@@ -88,7 +103,7 @@ export class ClusterEviction implements EvictionTarget {
     return false
   }
 
-  // For the evictor
+  // Methods that the evictor calls
 
   get hasOnlyLru(): boolean {
     return protocolOf(this.#partitions.node.topology!) < gates.evictionRankings.protocol
@@ -101,7 +116,7 @@ export class ClusterEviction implements EvictionTarget {
       const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
       const total = await this.#partitions.callMember<number>(member, request)
       if (total === undefined) return
-      // A member that starts again counts from 0, and what it took before that is not known.
+      // A restarted member counts from 0, and its writes before the restart are unknown, so assume `maxmemory` bytes.
       const added = total - (this.#writtenByMember.get(member) ?? 0)
       this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / replicaCount
       this.#writtenByMember.set(member, total)
@@ -135,19 +150,22 @@ export class ClusterEviction implements EvictionTarget {
     return results.flat()
   }
 
-  // At each leader
+  // Methods that run at each leader
 
   stopWalks(): void {
     for (const { controller } of this.#walks.values()) controller.abort()
   }
 
-  /** `undefined`: the two nodes have different settings. One of them will get the newer ones. */
+  /**
+   * Starts or polls a walk. Returns `undefined` if the requester's eviction settings differ, which lasts until both
+   * nodes have the newer settings.
+   */
   #handleWalkRequest(request: RemoteWalkRequest): WalkResponse | undefined {
     const earlier = this.#walks.get(request.asker)
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
     if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
-    // Until an upgrade is finished, every policy runs as LRU.
+    // Until an upgrade is finished, every policy runs as LRU, which needs read tracking.
     if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const response: WalkResponse = {}
     const controller = new AbortController()
@@ -161,9 +179,9 @@ export class ClusterEviction implements EvictionTarget {
 
   async #walkLocally({ order, partitions: requested }: RemoteWalkRequest, round: TaskRound): Promise<WalkResponse> {
     const partitions = this.#partitions
-    // The walk must not submit commands while the node handles a message.
+    // Yield first, because commands must not be submitted while the node is handling a peer message.
     await round.pause(0)
-    // The copy of a follower may be behind, and have keys that are gone.
+    // Walk only the partitions that this node leads. A follower's replica may lag, and still have deleted keys.
     const ledPartitions = new Set(requested.filter((partition) => this.#leads(partition)))
     let error = ledPartitions.size < requested.length ? 'some partitions are changing their leader' : undefined
     const partitionOf = (key: Uint8Array) => partitions.of(key, 0, key.length)
@@ -173,7 +191,7 @@ export class ClusterEviction implements EvictionTarget {
         decodeVersions((await partitions.execute(partition, encodeEvictionStep({ ...order, victims }), true)).reply)
       } catch (failure) {
         if ((failure as RequestError).code === 'CASKADE_TOO_LARGE') throw failure
-        // The other partitions go on.
+        // Skip this partition from now on, and continue with the others.
         ledPartitions.delete(partition)
         error = (failure as Error).message
       }
@@ -204,7 +222,7 @@ export class ClusterEviction implements EvictionTarget {
     const { settings, victims } = decodeEvictionStep(command)
     const done = encodeVersions([])
     if (!areSameSettings(settings, this.#node.settings)) return done
-    // The step runs again when its keys have come from the disk.
+    // If keys must be loaded from disk, the step is postponed and runs again later.
     if (
       store.loader &&
       loadKeys(

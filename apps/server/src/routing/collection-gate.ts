@@ -3,8 +3,9 @@ import { requireGate } from './protocol-gate.js'
 import type { Router } from './router.js'
 
 /**
- * Call it before a collection is created. Earlier releases would take a head for a value, and rename it without its pages. So
- * they must no longer open the store, or be part of the cluster.
+ * Must be called before a collection is created. Older releases would mistake a collection's head record for a plain
+ * value, and rename it without its pages. So this requires that the cluster has finished its upgrade, and raises the
+ * store's format to lock those releases out.
  */
 export function admitCollections({ store, partitions }: Pick<Router, 'store' | 'partitions'>): void {
   if (partitions?.isClustered === true)

@@ -3,15 +3,16 @@ import { clientOf } from '../testing/api-client.js'
 import { redisClient } from '../testing/redis-client.js'
 import { deployments } from '../testing/test-node.js'
 
-// Each condition of a request counts, wherever it stands. And what is said or sent twice has the effect of once, or of twice.
+// Tests that every condition of a request is enforced, wherever it is given, and that repeated options, keys and
+// requests take effect the right number of times.
 
-/** All lists of this length whose members are these. */
+/** Returns all lists of `length` elements drawn from `members`, with repetition. */
 const listsOf = <T>(members: readonly T[], length: number): T[][] =>
   length === 0 ? [[]] : listsOf(members, length - 1).flatMap((list) => members.map((member) => [...list, member]))
 
-/** In different partitions of a cluster. */
+/** In a cluster, these keys are in different partitions. */
 const keys = ['a', 'b', 'c']
-/** In the year 2200. */
+/** A timestamp in the year 2200. */
 const far = 7_258_118_400_000
 
 describe.each(deployments)('$where', ({ testNode }) => {
@@ -184,7 +185,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
       for (const [first, again] of [
         [byToken, byToken],
         [() => byLane(2, 0), () => byLane(2, 1)],
-        // The first copy may be the late one.
+        // The retry may arrive before the original request.
         [() => byLane(3, 1), () => byLane(3, 0)],
       ] as const) {
         const response = await first()

@@ -1,7 +1,13 @@
-/** Bucket k counts calls of 2^k to 2^(k + 1) microseconds; bucket 0 also shorter ones. */
+/**
+ * Number of latency histogram buckets. Bucket k counts calls of 2^k to 2^(k + 1) microseconds, and bucket 0 also counts
+ * shorter calls.
+ */
 const buckets = 32
 
-/** Figures by the number of the command. Flat arrays, because every command updates them. */
+/**
+ * Call counts, total durations and latency histograms, indexed by command number. They are flat typed arrays because
+ * they are updated on the hot path.
+ */
 export class CommandStatistics {
   calls: Float64Array
   microseconds: Float64Array
@@ -24,7 +30,7 @@ export class CommandStatistics {
     this.#histograms.fill(0)
   }
 
-  /** Adds the calls of each bucket to `sums`, and returns it. Empty buckets at the end are left out. */
+  /** Adds a command's histogram to `sums`, and returns `sums`. Trailing empty buckets are omitted. */
   addBuckets(command: number, sums: number[]): number[] {
     for (let bucket = 0, left = this.calls[command]!; left > 0; bucket++) {
       const calls = this.#histograms[command * buckets + bucket]!
@@ -34,7 +40,10 @@ export class CommandStatistics {
     return sums
   }
 
-  /** For each bucket with calls: its upper bound in microseconds, and the number of calls up to it. */
+  /**
+   * Returns a cumulative histogram: for each non-empty bucket, its upper bound in microseconds and the number of calls
+   * up to that bound.
+   */
   histogram(command: number): [bound: number, calls: number][] {
     const found: [number, number][] = []
     let total = 0

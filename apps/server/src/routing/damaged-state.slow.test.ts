@@ -7,7 +7,10 @@ import { copyDirectory } from '../test-cluster/directories.js'
 import { caskade } from '../testing/caskade-process.js'
 import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
-/** The first node has no `--join`. Its directory is as after `kill -9`, with a table and a log in its state. */
+/**
+ * Sets up a cluster whose first node, which has no `--join`, is down. That node's directory looks as after `kill -9`,
+ * with a table and a write-ahead log in its state store.
+ */
 async function withEndedFirst() {
   const nodes = await fixedNodes()
   let first = await nodes.start(0)
@@ -35,7 +38,9 @@ function change(directory: string, pattern: RegExp, how: (bytes: Buffer) => Buff
   for (const name of names) writeFileSync(join(directory, name), how(readFileSync(join(directory, name))))
 }
 
-/** In a log, that is in the first frame after its header page. */
+/**
+ * Returns the offset to corrupt: the middle of the file or, in a log, a byte of the first frame after the header page.
+ */
 const middleOf = (bytes: Buffer) => (bytes.length > 1 << 16 ? 4096 + 10 : bytes.length >> 1)
 const faults = {
   'a flipped bit': (bytes: Buffer) => bytes.fill(bytes[middleOf(bytes)]! ^ 4, middleOf(bytes), middleOf(bytes) + 1),

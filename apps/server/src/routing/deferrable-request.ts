@@ -1,15 +1,18 @@
 import type { Runtime } from '@caskade/engine/internal'
 
 /*
- * A node answers a question of another one in a single turn. If its store has much to sort first, it sorts a part with
- * `Store.prepareScan`, answers `null`, and is asked again.
+ * A node must answer a peer request within one event loop turn. If its store has many writes to sort before it can
+ * scan, it sorts some with `Store.prepareScan` and responds with `null`, and the requester retries.
  */
 
 export interface DeferrableRequest {
   readonly canWait?: boolean
 }
 
-/** After this time the node sorts the rest at once. In version 0.2, writes may come faster than it sorts. */
+/**
+ * Time after which the responder must finish sorting in one turn. In release 0.2, writes can arrive faster than
+ * incremental sorting handles them.
+ */
 const sortingMs = 15_000
 
 export async function whenSorted<T>(

@@ -69,7 +69,7 @@ describe.runIf(hasEtcd())('a cluster with etcd (needs etcd, etcdctl and openssl)
     await etcd.restore(snapshot)
     await eventually(() => expect(problemOf(running(cluster))).toContain(`missing: ${killed.number})`))
     expect(await run(running(cluster), 'INCR n')).toBe(':2')
-    // It knows only the topology of the snapshot.
+    // The restarted node knows only the topology in the etcd snapshot.
     await cluster.restart(killed)
     await hasKey('/restored/')
     expect(await (await failOver(cluster)).reply).toBe(':3')

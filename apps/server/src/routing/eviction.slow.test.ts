@@ -8,7 +8,7 @@ import { redisClient } from '../testing/redis-client.js'
 import { deployments, temporaryDirectory, testNode } from '../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../testing/user-clients.js'
 
-/** With its key, a record has 100 bytes. */
+/** A value that, together with its key, makes a 100-byte record. */
 const value = 'v'.repeat(96)
 const names = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => `${1000 + from + i}`)
 const sets = (from: number, to: number) => names(from, to).map((key) => `SET ${key} ${value}`)

@@ -5,7 +5,8 @@ import { createTestCluster, type TestClusterNode } from '../test-cluster/index.j
 import type { TestNodeConfig } from '../test-cluster/options.js'
 import { bucketClient } from '../testing/bucket-client.js'
 
-// A node confirms nothing before it is on its disk. Here the syncs of real nodes wait, and so must whoever needs those nodes.
+// Tests that a node acknowledges nothing before it is fsynced. The tests block the fsyncs of real nodes, and check that
+// requests that depend on those nodes block too.
 
 const pollOptions = { timeout: 60_000, interval: 10 }
 /** The directories of a member's three stores. */
@@ -17,7 +18,7 @@ async function start(nodes: number, config: TestNodeConfig) {
   return cluster
 }
 
-/** From now on, the syncs of this store of these nodes wait for `release`. */
+/** Blocks the fsyncs of one store on these nodes until `release` is called. */
 function holdSyncs(nodes: readonly TestClusterNode[], store: keyof typeof stores) {
   const directories = nodes.map((node) => join(dataDirectoryOf(node), stores[store]))
   const held: [directory: string, resume: () => void][] = []
@@ -37,13 +38,13 @@ function holdSyncs(nodes: readonly TestClusterNode[], store: keyof typeof stores
 
 const dataDirectoryOf = ({ server }: TestClusterNode): string => fs.realpathSync(server.config.dataDir)
 
-/** Resolves when whatever the nodes have sent to each other has arrived, and had its effects. */
+/** Runs several request round trips, so that the messages in flight between the nodes have been processed. */
 async function exchangeMessages(nodes: readonly TestClusterNode[]): Promise<void> {
   for (let round = 0; round < 5; round++)
     for (const node of nodes) await bucketClient(node).ask('GET', '/api/v1/cluster/moves')
 }
 
-/** The request gets no answer while the syncs wait, and succeeds afterwards. */
+/** Asserts that the request gets no response while the fsyncs are blocked, and succeeds once they are released. */
 async function waitsFor(
   disks: ReturnType<typeof holdSyncs>,
   nodes: readonly TestClusterNode[],
@@ -65,7 +66,7 @@ describe.runIf(process.platform === 'linux')('while syncs wait', () => {
     const followers = cluster.nodes.filter((node) => node !== leader)
     for (const slow of [followers, [leader, followers[0]!]])
       await waitsFor(holdSyncs(slow, 'journal'), cluster.nodes, bucketClient(leader).set('key', 'value'))
-    // One slow disk holds up nobody.
+    // A single slow follower does not delay writes.
     holdSyncs([followers[0]!], 'journal')
     expect((await bucketClient(leader).set('key', 'value')).status).toBe(200)
   })
@@ -113,7 +114,7 @@ describe.runIf(process.platform === 'linux')('while syncs wait', () => {
     const added = await cluster.add()
     await change({ drain: [added.number] })
     await moved()
-    // A new owner gets a snapshot if there are more than a few entries.
+    // Write enough entries that a new replica gets a snapshot instead of the journal.
     for (let i = 0; i < 80; i++) await client.set(`key${i}`, 'value')
     const disks = holdSyncs([added], 'records')
     await change({ add: [added.number], drain: [third.number] })

@@ -1,18 +1,24 @@
 import { keyName } from '../keyspace/keys.js'
 import type { Partitions } from './partitions.js'
 
-/** A leader tells a node of writes to a key for so long after the node has asked for it. */
+/** Time for which a leader keeps notifying a node of writes to a key, after the node has subscribed. */
 const subscriptionTtlMs = 3000
-/** The node asks again after so long. */
+/** Interval at which a node renews a subscription. */
 const renewMs = 900
-/** The node relies on a subscription for so long, which leaves a renewal time to arrive. */
+/**
+ * Time for which a node relies on a subscription. It is shorter than `subscriptionTtlMs`, so that a renewal has time to
+ * arrive.
+ */
 const trustedMs = 2000
 
 interface Subscription {
   readonly partition: number
   readonly leader: number
   readonly requestedAtMs: number
-  /** The prediction for a busy queue outlasts its subscription. */
+  /**
+   * When `hasData` was last set or the subscription renewed. This keeps the prediction for a busy queue after its
+   * subscription has expired.
+   */
   usedAtMs: number
   hasData: boolean
 }
@@ -20,23 +26,26 @@ interface Subscription {
 interface KeysMessage {
   readonly about: 'waits-for' | 'written'
   readonly node: number
-  /** As stored, in latin1. */
+  /** Stored keys, as latin1. */
   readonly keys: readonly string[]
 }
 
 /**
- * In a cluster: lets a node hear when a collection is written that its clients wait for. These are only hints. Whoever waits
- * also looks again from time to time, so a leader that forgets them, or dies, loses nothing.
+ * Notifies a cluster node when a collection on which its clients are blocked (as in `BLPOP`) is written at the leader.
+ * `LeaderPoller` subscribes, and this class implements both the subscriber's and the leader's side.
+ *
+ * Subscriptions expire unless renewed, and notifications are only hints. Blocked clients also poll periodically, so
+ * nothing is lost if a leader forgets a subscription or dies.
  */
 export class KeySubscriptions {
-  /** Called with a key of `subscribe`. */
+  /** Called when a subscribed key has been written. */
   onWritten: (key: string) => void = () => {}
   readonly #partitions: Partitions | undefined
-  /** At a leader, by key and node: until when. */
+  /** Leader side: the expiry time of each subscription, by key and subscribing node. */
   readonly #subscribers = new Map<string, Map<number, number>>()
-  /** At a leader, by node: the keys that were written in this turn. */
+  /** Leader side: the keys written in this turn, by the node to notify. */
   readonly #writtenKeys = new Map<number, Set<string>>()
-  /** At the node of the clients, by key. */
+  /** Subscriber side: this node's subscriptions, by key. */
   readonly #subscriptions = new Map<string, Subscription>()
   #willSweep = false
 
@@ -47,15 +56,17 @@ export class KeySubscriptions {
       .set('written', ({ keys }: KeysMessage) => this.#onNotification(keys))
   }
 
-  /** The node is alone, so it sees all writes itself. */
+  /** Whether the node is standalone, in which case it sees all writes itself and needs no subscriptions. */
   get isLocal(): boolean {
     return this.#partitions?.isClustered !== true
   }
 
   /**
-   * Subscribes to writes of the keys, or renews that if it is due. There is no need to wait for the leaders' answers: a command
-   * that is submitted afterwards follows on the same connection, so each write is either seen by it or notified. A lost connection,
-   * a full outbox or a new leader breaks this until the next renewal.
+   * Subscribes to writes of the keys, or renews the subscriptions that are due.
+   *
+   * The caller need not wait for the leaders' responses. A command submitted afterwards uses the same connection, so
+   * each write is either seen by that command or notified. A lost connection, a full outbox or a leader change breaks
+   * this guarantee until the next renewal.
    */
   subscribe(keys: readonly string[]): void {
     const partitions = this.#partitions!
@@ -87,13 +98,16 @@ export class KeySubscriptions {
     return subscription.leader === this.#leaderOf(subscription.partition)
   }
 
-  /** A prediction from the latest read, pop or notification of the key. `undefined`: there is none. */
+  /**
+   * Predicts whether the key has data, from its latest read, pop or notification. Returns `undefined` if there is no
+   * prediction.
+   */
   expectsData(key: string): boolean | undefined {
     if (this.#subscriptions.get(key)?.hasData === true) return true
     return this.isSubscribed(key) ? false : undefined
   }
 
-  /** Sets that prediction. It is kept only for keys that have had a subscription. */
+  /** Sets the prediction that `expectsData` returns. It is stored only for keys that have had a subscription. */
   expect(key: string, hasData: boolean): void {
     const subscription = this.#subscriptions.get(key)
     if (subscription === undefined) return

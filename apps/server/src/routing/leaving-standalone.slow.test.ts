@@ -6,7 +6,10 @@ import { fixedNodes } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
-/* When a second node joins, the first one has no topology until it has opened its journals. */
+/*
+ * Tests requests during the switch from standalone to cluster. When a second node joins, the first has no topology
+ * until it has opened its journals.
+ */
 
 const incr = "return(redis.call('incr',ARGV[1]))"
 const data = ['MSET a 1 b 2 c 3', 'RPUSH list a b c', 'HSET hash f 1']
@@ -40,7 +43,7 @@ async function nodeWithData(): Promise<Node> {
   return node
 }
 
-/** The node stops being alone, and gets its topology when the result is called. */
+/** Starts turning the node into a cluster, but withholds its topology until the returned function is called. */
 async function holdTopology({ store, partitions }: Node): Promise<() => void> {
   const sync = store.sync.bind(store)
   const release = await new Promise<() => void>((held) => {
@@ -55,7 +58,7 @@ async function beforeTopology(node: Node, commands: string[]): Promise<string[]>
   const redis = await redisClient(node)
   const release = await holdTopology(node)
   const replies = redis.all(...commands)
-  // The commands were sent before this connection was made.
+  // A reply on this later connection shows that the node has received the commands above.
   await (await redisClient(node)).all('PING')
   expect([node.partitions!.isClustered, node.partitions!.node.topology]).toEqual([true, undefined])
   release()
@@ -105,7 +108,7 @@ test('a member that starts with a full disk refuses what must reach all nodes', 
   expect(await redis.last('SENTINEL MASTERS')).toBe('*0')
   isFull = false
   await expect.poll(() => redis.last('PUBLISH channel hello')).toBe(':1')
-  // The others fetch a script that they have missed.
+  // Other nodes fetch a script whose SCRIPT LOAD they missed.
   const other = await redisClient(first)
   await expect.poll(() => other.last(`EVALSHA ${sha} 0`)).toBe(':7')
 })
@@ -115,7 +118,7 @@ test('the node that joins serves clients only when it can pass their messages on
   const first = await start(0)
   await first.partitions!.node.beginCluster()
   await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
-  // It has a topology before it has noted its start. That takes three attempts here.
+  // A joining node gets its topology before it records its start. Make that record fail twice, to prolong the gap.
   let failures = 2
   failToRecordStart(() => failures-- > 0)
   const redis = await redisClient(await start(1, { join: [peer(0)] }))

@@ -8,7 +8,10 @@ import { testNode } from '../testing/test-node.js'
 const workMax = 30_000
 const [expiredKeys, liveKeys] = [130_000, 32_000]
 
-/** Counts the records and the preparing steps of all scans, also those steps that a caller leaves to `next`. */
+/**
+ * Counts the records and sorting steps of all scans, in total and per turn. Sorting steps that run implicitly inside
+ * `next` are included.
+ */
 function countWork(store: Store): { all: number; mostInTurn: number } {
   const work = { all: 0, mostInTurn: 0 }
   let before = 0
@@ -42,7 +45,7 @@ function countWork(store: Store): { all: number; mostInTurn: number } {
   return work
 }
 
-/** Nothing is sorted yet, and many expired records come before the first live one. */
+/** Starts a node with an unsorted memtable, in which many expired records precede the first live record. */
 async function filledNode(deployment: string) {
   const { node, url } = await testNode({
     requestTimeoutMs: 60_000,

@@ -35,7 +35,7 @@ test('no node joins one that has a value of 40 MiB, until the key that the refus
   expect(await add()).toMatchObject({ code: 1, err: expect.stringMatching(refusal) })
   expect([first.partitions!.isClustered, third.partitions!.isClustered]).toEqual([false, false])
   expect((await get(first, 'video')).length).toBe(40 * MiB)
-  // With a bucket it is a cluster of one node.
+  // Creating a bucket turns the node into a single-node cluster, which must refuse the join too.
   expect((await caskade(['bucket', 'put', 'cart:', '--kind', 'strong', '--url', url(0)])).code).toBe(0)
   await expect(start(1, { join: [peer(0)] })).rejects.toThrow(refusal)
   expect(await run(first, 'DEL video')).toBe(':1')
@@ -61,14 +61,14 @@ test('a long value that is written after the search is found too, and the refuse
   await untilHealthy(await start(1, { join: [peer(0)] }), [1, 2])
 })
 
-/** Two nodes. The first has a record of 33 MiB. */
+/** Starts a two-node cluster whose first node has a 33 MiB record. */
 async function clusterWithLongRecord() {
   const { start, peer, run, dataDir } = await fixedNodes({ moveBytesPerSecond: 1024 * MiB })
   const logFile = `${dataDir(0)}.log`
   const first = await start(0, { logFile, logLevel: 'warn' })
   const { node } = first.partitions!
   const begin = node.beginCluster.bind(node)
-  // Past the search, as with a release that has none.
+  // Write the record after the check for long records, to simulate a release without that check.
   vi.spyOn(node, 'beginCluster').mockImplementationOnce(() => {
     first.store.putSync(Buffer.from('video'), Buffer.alloc(33 * MiB))
     return begin()

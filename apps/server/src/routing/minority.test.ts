@@ -2,7 +2,7 @@ import type { Topology } from '@caskade/cluster'
 import { expect, test } from 'vitest'
 import { isMinority } from './minority.js'
 
-// Each word has the owners of a partition.
+// In the first column, each word lists the replicas of one partition.
 test.each([
   ['123', '1', true],
   ['123', '23', false],

@@ -1,6 +1,6 @@
 import type { Topology } from '@caskade/cluster'
 
-/** Whether these nodes are too few for most partitions, whichever leaders they get. */
+/** Whether these nodes lack a replica majority in more than half of the partitions, regardless of who leads them. */
 export function isMinority({ rows }: Pick<Topology, 'rows'>, nodes: readonly number[]): boolean {
   const lost = rows.filter((each) => {
     const { owners } = each.at(-1)!

@@ -18,7 +18,9 @@ afterAll(() => cluster?.close())
 const connect = () => redisClient(cluster.node(1).server)
 const prefixes = ['lww:', 'siblings:']
 
-/** Returns a function that tells the events since its last call, each as `key event`. */
+/**
+ * Subscribes to keyspace events. The returned function returns the events since its previous call, each as `key event`.
+ */
 async function listen(classes: string): Promise<() => Promise<string[]>> {
   const [admin, subscriber] = [await connect(), await connect()]
   const notify = (each: string) => admin.raw.call('CONFIG', 'SET', 'notify-keyspace-events', each)
@@ -62,7 +64,7 @@ test.each(prefixes)('a pipeline orders Redis and CASKADE commands on a key of th
   const clientRead = ['CASKADE.READ', key, '', '']
   const steps = [
     [['SET', key, 'first'], /^\+OK$/],
-    // Five elements: the record has no siblings.
+    // A reply with five elements means that the record has no siblings.
     [clientRead, /^\*1 \*5 :\d+ :0 :\d first /],
     [write('1', 'second'), /^:[1-9]\d*$/],
     [['GET', key], /^second$/],

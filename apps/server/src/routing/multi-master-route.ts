@@ -27,7 +27,7 @@ import type { ClearQuorum } from './ranges/range-job-format.js'
 import type { RangeJob, RangeJobs } from './ranges/range-jobs.js'
 import type { KeyObserver, Requester } from './route.js'
 
-/** How many owners must take part. */
+/** The consistency level or explicit quorum sizes that a client has requested. */
 export interface Quorum {
   readonly consistency?: Level | 'strong'
   readonly r?: number
@@ -36,26 +36,26 @@ export interface Quorum {
 
 export interface WriteResult {
   readonly version: number
-  /** The rest is only of multi-master buckets. */
+  /** The write's timestamp. Like `context` and `siblings`, it is present only for multi-master buckets. */
   readonly timestamp?: number
   readonly context?: Uint8Array
-  /** All values that the key has now, if others than the written one stay. */
+  /** All current values of the key. Present only if siblings other than the written value remain. */
   readonly siblings?: readonly Entry[]
 }
 
-/** A put or deletion without conditions, which `checkedWrites` has made. */
+/** An unconditional put or deletion that `checkedWrites` has validated. */
 export interface QuorumWrite {
   readonly operation: Operation
   readonly context: Uint8Array | undefined
   readonly level: Level | undefined
   readonly w: number | undefined
-  /** A put without a context reads the key, and replaces the siblings that it finds. */
+  /** Whether a put without a context first reads the key, and replaces the siblings that it finds. */
   readonly readsFirst?: boolean
-  /** Written instead of the value of `operation`. */
+  /** A complete set of siblings to write instead of the value of `operation`. */
   readonly restoredRecord?: RestoredRecord
 }
 
-/** What a batch writes to one key. */
+/** The writes of one batch to one key, in order. */
 export interface KeyWrites {
   readonly bucket: MultiMasterBucket
   readonly key: Buffer
@@ -63,17 +63,24 @@ export interface KeyWrites {
 }
 
 /**
- * What a put of a batch does with the siblings of its key, unless it has a context:
+ * How a batch put without a context treats the key's existing siblings:
  *
  * - `add`: keeps them.
- * - `replace`: replaces those that a quorum read finds.
- * - `restore`: replaces those of the minter without a read, because only an earlier attempt can have written the key.
+ * - `replace`: replaces the siblings that a quorum read finds.
+ * - `restore`: replaces the minting replica's siblings without a read, because only an earlier attempt can have written
+ *   the key.
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
 const noValue = Buffer.alloc(0)
 
-/** In a multi-master bucket a body runs on this node, between a read and a write at a quorum of the owners. */
+/**
+ * Executes requests for keys of multi-master buckets. The command body runs on this node, between a quorum read and a
+ * quorum write (see `QuorumRun`). `Router` calls it for HTTP requests, and Redis commands use `prepare`.
+ *
+ * No leader orders the writes, so clients' conditions and transactions are rejected, and writes to several keys are not
+ * atomic. Counts and clears run as range jobs.
+ */
 export class MultiMasterRoute {
   readonly #partitions: Partitions
   readonly #observer: () => KeyObserver
@@ -86,7 +93,10 @@ export class MultiMasterRoute {
     this.#observer = observer
   }
 
-  /** Begin it with `startAfter`. The bytes of the keys must not change until it has ended. */
+  /**
+   * Creates the run for a request. Start it with `startAfter`. The bytes of the keys must not change until the run has
+   * ended.
+   */
   prepare(keys: KeyList, request: QuorumRequest): QuorumRun {
     const store = new FetchedStore(keys.keyCount > 1)
     for (let i = 0; i < keys.keyCount; i++) {
@@ -112,7 +122,10 @@ export class MultiMasterRoute {
     return entryOf(key, result)
   }
 
-  /** Reads the keys of a batch, except those without a bucket. Calls `onEntry` with the index of each key and its record. */
+  /**
+   * Reads a batch's multi-master keys concurrently, skipping keys whose entry in `buckets` is `undefined`. Calls
+   * `onEntry` with each key's index and record.
+   */
   readEach(
     keys: readonly Buffer[],
     buckets: readonly (MultiMasterBucket | undefined)[],
@@ -125,7 +138,8 @@ export class MultiMasterRoute {
       let pendingCount = 0
       buckets.forEach((bucket, index) => {
         if (bucket === undefined) return
-        // A batch has no context. A quorum has all that a session has written.
+        // A batch carries no context, so a session read becomes a quorum read, which sees everything that the session
+        // has written.
         const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, bucket)
         pendingCount++
         multiMaster.submitRead(bucket, keys[index]!, { level, r: quorum.r }, deadlineMs, (result) => {
@@ -145,7 +159,8 @@ export class MultiMasterRoute {
     requester: Requester,
   ): Promise<WriteResult> {
     const { type, key, conditions } = operation
-    // This is the only condition that needs no leader: it tells the client whether there was something to delete.
+    // A deletion may require that the key exists. This is the only condition that needs no leader, because it merely
+    // reports whether there was something to delete.
     const mustExist = type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
     const [write] = checkedWrites(mustExist ? { ...operation, conditions: [] } : operation, bucket, quorum)
     const result = await this.write(bucket, key, write!, mustExist)
@@ -157,7 +172,10 @@ export class MultiMasterRoute {
     return { version, timestamp, context, siblings }
   }
 
-  /** Writes all keys at once, and the writes of one key in their order. Waits for all keys, also if one has failed. */
+  /**
+   * Writes different keys concurrently, and the writes of each key in order. Waits for all keys before it throws the
+   * first error.
+   */
   async writeEach(all: readonly KeyWrites[]): Promise<void> {
     const inOrder = async ({ bucket, key, writes }: KeyWrites) => {
       for (const write of writes) await this.write(bucket, key, write)
@@ -166,7 +184,9 @@ export class MultiMasterRoute {
       if (result.status === 'rejected') throw result.reason
   }
 
-  /** The writes for an operation of a batch, in their order. Throws if the bucket cannot take them. */
+  /**
+   * Converts one batch operation to its quorum writes, in order. Throws if the bucket does not support the operation.
+   */
   batchWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
     const { resolution } = bucket.replication
     const { siblings } = original
@@ -178,7 +198,7 @@ export class MultiMasterRoute {
         value: withTag(tag, value),
         expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
       }))
-      // This put only causes the keyspace events.
+      // The siblings travel in `restoredRecord`. The empty put only triggers the keyspace events.
       const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
       const replaces = mode !== 'add' && write!.context === undefined
       return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]
@@ -193,11 +213,14 @@ export class MultiMasterRoute {
     return [{ ...first!, readsFirst: mode !== 'add' }, ...others]
   }
 
-  /** `mustExist`: the deletion of a missing key is no write. Its result is then that of the read. */
+  /**
+   * Performs one quorum write. With `mustExist`, deleting a missing key writes nothing, and returns the result of the
+   * read.
+   */
   write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
     const { operation, context, level, w, readsFirst, restoredRecord } = quorumWrite
     const isPut = operation.type === 'put'
-    // A deletion without a context would replace no sibling. So it deletes those that a read finds.
+    // A deletion without a context would remove no siblings, so read first and delete the siblings found.
     const readsBeforeDelete =
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
@@ -247,8 +270,10 @@ export class MultiMasterRoute {
   }
 
   /**
-   * A deletion for a clear. With the result of a listing it needs no read, and is conditional on that version, so that it cannot
-   * remove a later write however long it is delayed. `changed`: it has had no effect. Without a result it reads the key first.
+   * Deletes one listed key for a clear. If the listing supplied a result, the deletion needs no read and is conditional
+   * on the listed version, so even a delayed deletion cannot remove a later write. Otherwise the key is read first.
+   *
+   * Returns `changed` if the key has changed since the listing and nothing was deleted.
    */
   async deleteListed(
     bucket: MultiMasterBucket,
@@ -293,7 +318,10 @@ function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | un
   return consistency
 }
 
-/** One write, or one for each sibling of an exported record, the latest last. Throws if the bucket cannot take them. */
+/**
+ * Validates an operation and returns its writes: a single write, or one per sibling of an exported record, latest last.
+ * Throws if the bucket does not support the operation.
+ */
 export function checkedWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
   const { context, siblings } = original
   if (hasConditions(original) || siblings?.some(hasConditions)) throw needsStrongError('a condition', bucket)

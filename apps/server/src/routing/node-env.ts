@@ -4,7 +4,10 @@ import { RequestError, type RequestErrorCode } from '../keyspace/request-error.j
 import { ClusterEnv } from './cluster-env.js'
 import type { Partitions } from './partitions.js'
 
-/** These are the client's matter, and no failure of the node. */
+/**
+ * Engine error codes that are passed to the client as request errors, because they do not indicate a failure of the
+ * node.
+ */
 const requestCodes: ReadonlySet<string> = new Set<RequestErrorCode>([
   'CASKADE_BAD_CURSOR',
   'CASKADE_HISTORY_OFF',
@@ -18,7 +21,9 @@ const requestCodes: ReadonlySet<string> = new Set<RequestErrorCode>([
   'CASKADE_WRONG_STORE',
 ])
 
-/** Throws an error of a feature as the ports need it. */
+/**
+ * Rethrows an error from an engine feature such as indexes or history, converted to a `RequestError` where one applies.
+ */
 export function asRequestError(error: unknown): never {
   if (error instanceof CaskadeError && error.code === 'CASKADE_CLOSED')
     throw new RequestError('CASKADE_UNAVAILABLE', 'this node is stopping: ask another one')
@@ -28,12 +33,18 @@ export function asRequestError(error: unknown): never {
   throw isArgumentError ? new RequestError('CASKADE_BAD_REQUEST', error.message) : error
 }
 
-/** The ground of the store while the node is alone, then that of the cluster. It may switch between any two calls. */
+/**
+ * The `DatabaseEnv` of a server node, on which indexes, history, eviction and the collection garbage collector run.
+ * `Router` owns it.
+ *
+ * It delegates to the local store's environment while the node is standalone, and to `ClusterEnv` afterwards. The
+ * switch can happen between any two calls, so callers must not assume either mode.
+ */
 export class NodeEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
   readonly store: Store
-  /** Absent: this node can have no others. */
+  /** The cluster environment, or `undefined` if this node cannot be part of a cluster. */
   readonly cluster: ClusterEnv | undefined
   readonly #standalone: DatabaseEnv
   readonly #partitions: Partitions | undefined
@@ -51,7 +62,7 @@ export class NodeEnv implements DatabaseEnv {
     return this.#partitions?.isClustered === true ? this.cluster! : this.#standalone
   }
 
-  /** The first topology takes over the catalog of the store. */
+  /** The local store's catalog until the node has a topology. The first topology takes over that catalog. */
   get catalog(): Catalog | undefined {
     return (this.#partitions?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
   }
@@ -61,7 +72,7 @@ export class NodeEnv implements DatabaseEnv {
   }
 
   readonly onChange: DatabaseEnv['onChange'] = (listener) => {
-    // The store of a member has only a late copy of the catalog.
+    // Ignore the local store's catalog once the node is clustered, because it is then only a lagging copy.
     this.#standalone.onChange((catalog) => this.#current === this.#standalone && listener(catalog))
     this.cluster?.onChange(listener)
   }
@@ -79,7 +90,10 @@ export class NodeEnv implements DatabaseEnv {
   readonly work: DatabaseEnv['work'] = (work) => this.#retryAfterSwitch((env) => env.work(work))
   readonly remove: DatabaseEnv['remove'] = (range, round) => this.#retryAfterSwitch((env) => env.remove(range, round))
 
-  /** These take several turns, and the store refuses the rest when the cluster has taken it over. */
+  /**
+   * Runs a call that spans several turns. If the node becomes clustered meanwhile, the local store rejects the rest of
+   * the work, so the call is retried on the cluster.
+   */
   async #retryAfterSwitch<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
     const env = this.#current
     try {

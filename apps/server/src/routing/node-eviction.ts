@@ -22,7 +22,7 @@ import type { Partitions } from './partitions.js'
 import type { KeyObserver } from './route.js'
 
 export interface EvictionStats extends EvictionSettings {
-  /** Of live keys and values in the whole database, at the last count. */
+  /** Total size of the database's live keys and values at the latest count. */
   readonly bytes?: number | undefined
 }
 
@@ -35,11 +35,16 @@ export interface EvictionHooks {
   onPolicyWarning(message: string): void
 }
 
-/** The settings of eviction in the catalog, and the work that they switch on. */
+/**
+ * Owns a node's eviction settings, which are stored in the catalog, and starts or stops the evictors and read tracking
+ * when the settings change. `Router` owns it. `CONFIG SET` calls `set`, and startup calls `applyFlags`.
+ *
+ * There is one evictor for standalone mode and one for cluster mode, and at most one of them is active.
+ */
 export class NodeEviction implements EvictingNode {
   settings: EvictionSettings = noEviction
   bytes: number | undefined
-  /** By this node, since its start or the latest CONFIG RESETSTAT. */
+  /** Number of keys that this node has evicted since startup or the latest CONFIG RESETSTAT. */
   evictedKeys = 0
   readonly reads: RecentReads
   readonly onGarbage: () => void
@@ -48,7 +53,7 @@ export class NodeEviction implements EvictingNode {
   readonly #hooks: EvictionHooks
   readonly #cluster: ClusterEviction | undefined
   #evictors: Evictor[] = []
-  /** While flags wait to be stored. */
+  /** The task that stores the command-line flags in the catalog. `undefined` unless flags are waiting to be stored. */
   #storingFlags: TaskHandle | undefined
 
   constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
@@ -57,7 +62,7 @@ export class NodeEviction implements EvictingNode {
     this.#partitions = partitions
     this.#hooks = hooks
     this.onGarbage = hooks.onGarbage
-    // A read comes after all writes of its millisecond.
+    // In a cluster, timestamp a read with the next millisecond, so that it ranks after all writes of the current one.
     this.reads = new RecentReads(store, () =>
       this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
     )
@@ -70,7 +75,7 @@ export class NodeEviction implements EvictingNode {
     return this.#partitions?.isClustered === true
   }
 
-  /** `undefined`: there is no limit. */
+  /** The eviction settings and database size, or `undefined` if `maxmemory` is not set. */
   get stats(): EvictionStats | undefined {
     return this.settings.maxmemory === 0 ? undefined : { ...this.settings, bytes: this.bytes }
   }
@@ -80,15 +85,17 @@ export class NodeEviction implements EvictingNode {
     this.#hooks.observer().evicted?.(key, !this.#isClustered)
   }
 
-  /** Resolves when the result is on disk, and in force at all living nodes. */
+  /** Changes the eviction settings. Resolves once the change is durable and in effect on all live nodes. */
   set(change: Partial<EvictionSettings>): Promise<void> {
     this.#cancelStoringFlags()
     return this.#change((stored) => ({ ...stored, ...change })).catch(asRequestError)
   }
 
   /**
-   * Stores the flags of this node if they are new or switch eviction off. So a restart never undoes a CONFIG SET that has switched
-   * it off. A member must start also without the others, so it stores them in the background.
+   * Stores this node's eviction flags in the catalog, if they differ from the flags stored last or switch eviction off.
+   * A restart therefore never undoes a CONFIG SET that switched eviction off.
+   *
+   * A member stores the flags in the background, because it must be able to start while its peers are down.
    */
   async applyFlags(change: Partial<EvictionSettings>): Promise<void> {
     const flags = JSON.stringify(change)
@@ -100,11 +107,11 @@ export class NodeEviction implements EvictingNode {
     }
     const run = () => this.#change(edit).then(() => this.#cancelStoringFlags())
     const onError = (error: Error) => {
-      // At a start, the other members may not be there yet.
+      // Do not report unavailability, which is normal while the other members are still starting.
       if ((error as RequestError).code !== 'CASKADE_UNAVAILABLE') this.#hooks.onError(error)
     }
     this.#storingFlags = this.#env.tasks.add({ name: evictorName, run, onError })
-    // If it fails, the task tries again and reports the error.
+    // Ignore a failure here: the background task retries and reports the error.
     if (!this.#isClustered) await run().catch(() => {})
     this.#storingFlags?.wake()
   }
@@ -125,7 +132,8 @@ export class NodeEviction implements EvictingNode {
     const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
     if (!needsUpgrade) await env.catchUp()
     const stored = env.catalog?.eviction ?? noEviction
-    // Programs set the defaults to be sure, and that is no reason for a first catalog.
+    // Skip changes that have no effect. Applications often set the defaults explicitly, which should not create the
+    // first catalog.
     if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
       if (needsUpgrade)
         throw new RequestError(
@@ -155,12 +163,13 @@ export class NodeEviction implements EvictingNode {
       if (this.#isClustered) throw becomingMemberError()
     }
     const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
-    // The times of a directory and of a cluster cannot be compared, so each has its own evictor.
+    // A standalone store orders records by sequence number and a cluster by hybrid time, so each mode needs its own
+    // evictor.
     const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
     this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
     if (cluster === undefined) return
-    // The flags may raise the limit.
+    // Do not evict while flags are waiting to be stored, because they may raise the limit.
     const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
     this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
   }

@@ -12,14 +12,17 @@ import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
 export interface NodeHistoryStats extends HistorySettings {
-  /** The span that is really kept. */
+  /** The time span that the history currently covers. */
   readonly keptMs: number
-  /** At this node. */
+  /** Size of the history on this node. */
   readonly bytes: number
   readonly readers: number
 }
 
-/** The history, for all ports. */
+/**
+ * Gives the Redis and HTTP ports access to the change history, in standalone or cluster mode. It converts errors to
+ * `RequestError`, and rejects change streams of multi-master buckets.
+ */
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
   readonly #partitions: Partitions | undefined
@@ -29,7 +32,10 @@ export class NodeHistory implements StoreHistory {
     this.#partitions = partitions
   }
 
-  /** For metrics and the page. It asks no other node. `undefined`: history is off. */
+  /**
+   * Returns local statistics for metrics and the admin page, without querying other nodes. Returns `undefined` if
+   * history is off.
+   */
   stats(nowMs: number): NodeHistoryStats | undefined {
     const history = this.#env.catalog?.history
     if (!history?.since) return undefined

@@ -15,10 +15,13 @@ import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
-/** Each note of progress is a new topology. */
+/** Interval at which an index build saves its progress. It is long because each save creates a new topology. */
 const saveProgressEveryMs = 5000
 
-/** The indexes, for all ports. */
+/**
+ * Gives the Redis and HTTP ports access to secondary indexes, in standalone or cluster mode, and runs the cluster's
+ * index builder. It converts errors to `RequestError`, and rejects indexes over multi-master buckets.
+ */
 export class NodeIndexes implements StoreIndexes {
   readonly #partitions: Partitions | undefined
   readonly #indexes: StoreIndexes
@@ -27,7 +30,8 @@ export class NodeIndexes implements StoreIndexes {
     this.#partitions = partitions
     this.#indexes = partitions ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
     if (partitions === undefined) return
-    // While the node is alone, its store builds. Then the leader of the first partition has all leaders build.
+    // On a standalone node, the store builds its own indexes. In a cluster, the leader of partition 0 coordinates the
+    // build across all leaders.
     const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
     const builder = new IndexBuilder(env.cluster!, { isWanted, onError, noteEveryMs: saveProgressEveryMs })
     env.onChange(() => queueMicrotask(() => builder.wake()))

@@ -15,20 +15,20 @@ import { sharedSecretProblem } from './user-catalog.js'
 
 export interface OpenRecords {
   readonly store: Store
-  /** Absent: this node can have no others. */
+  /** `undefined` if this node cannot be part of a cluster. */
   readonly partitions: Partitions | undefined
   closeStore(): Promise<void>
 }
 
 export interface StartupDeps {
   readonly stranger: StrangerMark
-  /** The source of `config.clock`. */
+  /** The clock from which `config.clock` derives its time. */
   readonly clusterClock: ClusterClock
-  /** See `RunningNodeSink.waits`. */
+  /** Reports why the start is waiting. See `RunningNodeSink.waits`. */
   waits(reason: string): void
 }
 
-/** Opens the store of a node, and the port for other nodes. */
+/** Opens a node's store and, if the node can be part of a cluster, its peer port. */
 export async function openRecords(
   config: NodeConfig,
   directory: string,
@@ -36,7 +36,8 @@ export async function openRecords(
   deps: StartupDeps,
 ): Promise<OpenRecords> {
   let member: RunningNode | undefined
-  // The other nodes count on what a member has stored, so it ends. A node alone still serves reads.
+  // If store files disappear, a member exits, because its peers rely on what it has stored. A standalone node keeps
+  // serving reads.
   const onFilesLost = ({ name, details }: StoreEvent) => {
     if (name !== 'files-lost') return
     config.runtime.soon(() => {
@@ -75,7 +76,7 @@ export async function openRecords(
     throw new ConfigError(
       'a bitcask store cannot be encrypted: use --store lsm, after "caskade convert" if it has records',
     )
-  // All at once, so that a wrong key changes no file.
+  // Check the encryption key of all three directories first, so that a wrong key modifies no file.
   for (const each of [directory, join(clusterDirectory, 'node'), join(clusterDirectory, 'journal')])
     checkEncryption(each, config.encryption)
   if (config.store === 'bitcask' && hasOthers)
@@ -84,7 +85,8 @@ export async function openRecords(
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
     member = partitions.node
-    // After a power cut the store keeps only what the journals have, so its own syncs are not enough.
+    // Fsync the journals on the interval too. After a power loss, the store keeps only what the journals have, so its
+    // own fsyncs are not enough.
     const syncJournals = () => partitions.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
@@ -95,7 +97,7 @@ export async function openRecords(
     }
     return { store: partitions.node.records, partitions, closeStore }
   } catch (error) {
-    // The data directory cannot be used in this cluster.
+    // A `RangeError` means that the data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
     if (hasOthers || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     log.warn({ event: 'peer-port-taken', port: config.peerPort }, 'other nodes cannot join this one')
@@ -104,11 +106,17 @@ export async function openRecords(
   }
 }
 
-/** A starting member holds the time of its store back on purpose. That is no sign of a wrong clock. */
+/**
+ * Whether a `clock-behind` event is spurious: a starting member deliberately holds its store's clock back until it
+ * knows the cluster time.
+ */
 const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
   name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
 
-/** For both stores of a node: that of the strong partitions, and that of its state and the multi-master buckets. */
+/**
+ * Returns the options shared by a node's two stores: one for strong partitions, and one for cluster state and
+ * multi-master buckets.
+ */
 function commonOptions(config: NodeConfig): OpenOptions {
   return {
     durability: config.durability,
@@ -126,7 +134,10 @@ function commonOptions(config: NodeConfig): OpenOptions {
   }
 }
 
-/** Otherwise it is a second node on its machine that has the default port by chance, and the port belongs to the first. */
+/**
+ * Whether the peer port is really meant for this node. A node with a custom Redis port but the default peer address is
+ * probably the second on its machine, and the peer port belongs to the first.
+ */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   const defaults = resolveNodeConfig({})
   return (
@@ -136,7 +147,10 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   )
 }
 
-/** The port may be held by the member that ran here, while it ends. The calls of its cluster must then reach this node. */
+/**
+ * Listens on a peer port that was in use at startup, as soon as the port is free. The previous holder may be a member
+ * that is shutting down. Its cluster must be able to reach this node, so that this node learns that it is a stranger.
+ */
 function watchingPeerPort(
   opened: OpenRecords,
   config: NodeConfig,
@@ -165,7 +179,7 @@ function watchingPeerPort(
   }
 }
 
-/** Events of the cluster that an operator should act on. */
+/** Cluster events that are logged as warnings, because an operator should act on them. */
 const warningEvents = [
   'called-by-other-cluster',
   'cluster-not-begun',
@@ -257,7 +271,7 @@ async function openPartitions(
         if (!hasTopology) warnOfIgnoredReplicas(config, topology, log)
         hasTopology = true
         partitions.adopt(topology)
-        // The first topology comes before the node is open.
+        // `partitions.node` is still unset for the first topology, which arrives while the node opens.
         if (isAboutToLeave(topology, partitions.node?.member)) partitions.departure.emit('soon')
       },
       event: (name, details) => peerLog(warningEvents.includes(name) ? 'warn' : 'info', details, name),

@@ -1,7 +1,10 @@
 import type { CommandOutcome } from '@caskade/cluster'
 import { RequestError } from '../keyspace/request-error.js'
 
-/** Released clients know this error by its first five words. */
+/**
+ * The error message for a command that exceeds the cluster's size limits. Released clients recognise it by its first
+ * five words, so those must not change.
+ */
 export const tooLongMessage =
   'in a cluster, a command may write at most 12 MiB of keys and values, and use about 1 GiB of collections, so nothing was written: split it'
 
@@ -18,13 +21,15 @@ const errorsByOutcome = {
   refused: ['CASKADE_DISK_FULL', "the disk of the partition's leader is full: nothing was written there"],
 } as const
 
-/** The reverse of `partitionError`. Any other error leaves open what was written. */
+/**
+ * Maps an error back to a command outcome, as the inverse of `partitionError`. Any other error counts as `uncertain`.
+ */
 export const outcomeOf = (error: unknown): Exclude<CommandOutcome, 'ok'> =>
   (Object.keys(errorsByOutcome) as (keyof typeof errorsByOutcome)[]).find(
     (outcome) => errorsByOutcome[outcome][0] === (error as RequestError).code,
   ) ?? 'uncertain'
 
-/** A command for a partition has no reply. */
+/** Returns the client's error for a partition command that ended without a reply. */
 export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestError {
   const [code, message] = errorsByOutcome[outcome]
   return new RequestError(code, message)
@@ -33,7 +38,10 @@ export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestE
 export const becomingMemberError = (): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
 
-/** Throws the error of a clear that has begun. It must not say that nothing was done. */
+/**
+ * Rethrows the error of a clear that has already begun. Unavailability becomes `CASKADE_UNCERTAIN`, because some keys
+ * may have been deleted.
+ */
 export function throwPartialClear(error: RequestError): never {
   if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
   const message =

@@ -45,44 +45,46 @@ import type { KeyObserver } from './route.js'
 
 export interface LeaderResponse {
   readonly reply: Uint8Array
-  /** The client has seen the partition up to this version. */
+  /** The partition version that the command observed, for the client's session token. */
   readonly version: number
 }
 
 export interface ListedRange extends Partial<PageRange> {
-  /** Absent: all databases. */
+  /** The database to list. Defaults to all databases. */
   readonly database?: number | undefined
-  /** Absent: `listed`. */
+  /** Selects which record kinds to include. Defaults to `listed`. */
   readonly purpose?: RecordPurpose
 }
 
-/** What the Redis commands do for the requests of all ports and for other nodes. They are built above the router. */
+/** Callbacks into the Redis command layer, which is built on top of the router and so is injected through `serve`. */
 export interface CommandServices {
   /** Runs Redis commands at a leader. */
   readonly run: RunCommand
-  /** The same for a single one. */
+  /** Fast path of `run` for a single forwarded Redis command. */
   readonly runInPlace: RunInPlace
-  /** Announces the keys of the Redis commands in a message to the store. */
+  /** Prefetches the keys of all Redis commands in a peer message. */
   readonly prefetch: PrefetchCommands
   readonly largeRunner: LargeRunner
   readonly compilePattern: CompilePattern
   readonly observer: KeyObserver
-  /** Takes a batch of messages that were published at another node, and answers it. */
+  /** Delivers a batch of pub/sub messages from another node, and returns the encoded receiver counts. */
   readonly deliver: (batch: Uint8Array) => Uint8Array
 }
 
-/** Other nodes have so long to answer a question. */
+/** Default timeout for a request to a peer. */
 const peerTimeoutMs = 1000
 /**
- * Operations in a transaction, and in a batch whose keys are in several partitions of a cluster. If another transaction has
- * locked one of the keys, the partitions are asked one after another. With 1,000 keys this can take 20 seconds.
+ * Maximum number of operations in a transaction, or in a batch that spans partitions. If another transaction has locked
+ * one of the keys, the partitions are locked one after another, which can take 20 seconds for 1,000 keys.
  */
 export const transactionKeysMax = 100
 
 const noBytes = new Uint8Array()
 const fullRange: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
 
-/** The promise for what `submit` submits. It may fail with a `RequestError`. */
+/**
+ * Adapts a callback-based submission to a promise, which rejects with a `RequestError` if the command gets no reply.
+ */
 export const responseTo = (submit: (asker: Asker) => void): Promise<LeaderResponse> =>
   new Promise((resolve, reject) => {
     submit({
@@ -91,47 +93,64 @@ export const responseTo = (submit: (asker: Asker) => void): Promise<LeaderRespon
     })
   })
 
-/** The partitions of a cluster: runs each command at the leader of its keys. */
+/**
+ * The server's interface to its cluster. It wraps the `RunningNode`, and is created by `openRecords` for any node with
+ * a peer port, even while that node is standalone (see `isClustered`).
+ *
+ * Routes and Redis connections call it to send commands to partition leaders, run transactions and listings, and query
+ * peers. In the other direction, the `RunningNode` calls it to execute commands at this leader and to answer peer
+ * requests. It also owns the bucket table and computes request timeouts. A command's side effects run only after its
+ * commit.
+ */
 export class Partitions {
-  /** Set it before the node gets commands. */
+  /** The cluster node. Must be set before the node receives commands. */
   node!: RunningNode
-  /** What other nodes may ask, by the field `about` of the question: what gives the answer. */
+  /** Handlers for peer requests, keyed by the request's `about` field. A handler returns the response. */
   readonly requestHandlers = new Map<string, (request: never) => unknown>()
   #services: CommandServices | undefined
-  /** Transactions also fetch the records that they only overwrite. */
+  /** Whether transactions also fetch the records that they only overwrite, as the keyspace event `new` requires. */
   fetchesAllKeys = false
-  /** Those of a command wait until its writes are committed. */
+  /** Defers each command's side effects until its writes are committed. */
   readonly effects = new Effects()
-  /** `soon`: this node is being removed, and leads nothing any more. */
+  /**
+   * Reports this node's removal from the cluster. `soon` fires when the node is leaving and leads no partition any
+   * more.
+   */
   readonly departure = new EventEmitter<{ soon: []; removed: [] }>()
-  /** `undefined`: all keys are in the default bucket. */
+  /** The buckets of the current topology, or `undefined` if all keys are in the default bucket. */
   buckets: BucketTable | undefined
   readonly multiMaster: MultiMaster = new MultiMaster(this)
   readonly listing: BucketListing = new BucketListing(this)
   readonly bucketKeys: BucketKeys = new BucketKeys(this)
   readonly bucketPages: BucketPages = new BucketPages(this)
   readonly bucketChanges: BucketChanges = new BucketChanges(this)
-  /** Milliseconds since the epoch. */
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   readonly clock: () => number
   readonly runtime: Runtime
   readonly count: number
   readonly lanes: ReplyLanes
-  /** While a connection submits commands: for how long they have waited since their arrival. */
+  /**
+   * How long the commands being submitted have waited since their arrival. A Redis connection sets it only while it
+   * submits commands.
+   */
   waitedMs: number | undefined
-  /** While a connection submits commands: an overdue one before them has got more time, and still no answer. */
+  /**
+   * Set by a Redis connection while it submits commands, if an earlier overdue command has timed out despite its grace
+   * period.
+   */
   hasTimedOutAgain = false
   readonly requestTimeoutMs: number
-  /** Called with the catalog of each new topology, before the node has it. */
+  /** Called with the catalog of each new topology, before `node.topology` is updated. */
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
-  /** Called when this node, which has been alone, begins to join others. */
+  /** Called when this standalone node begins to join a cluster. */
   onJoining: (() => void) | undefined
-  /** What the command sees that `runLocally` is running. */
+  /** The store of the command that `runLocally` or `runInPlace` is executing, otherwise `undefined`. */
   runningStore: PartitionStore | undefined
   runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
   runLeased!: RunCommand
   isClosed = false
 
-  /** A command without an answer after `timeoutMs` gets an error. */
+  /** `count` is the number of partitions. A command fails if it has no reply after `timeoutMs`. */
   constructor(count: number, timeoutMs: number, clock: () => number, runtime: Runtime = realRuntime) {
     this.clock = clock
     this.runtime = runtime
@@ -140,49 +159,64 @@ export class Partitions {
     this.requestTimeoutMs = timeoutMs
   }
 
-  /** Call it before the node gets commands. Until then, it answers no question of another node. */
+  /**
+   * Installs the Redis command layer. Call it before the node receives commands. Until then, peer requests get empty
+   * responses.
+   */
   serve(services: CommandServices): void {
     this.#services = services
   }
 
-  /** Waits until a member that starts again has the writes that it has missed. `onWait` is not called for a node alone. */
+  /**
+   * Waits up to `timeoutMs` for a restarted member to fetch the writes that it missed. `onWait` is not called on a
+   * standalone node.
+   */
   catchUp(timeoutMs: number, onWait: () => void): Promise<void> {
     if (this.isClustered) onWait()
     return this.node.catchUp(timeoutMs)
   }
 
-  /** Has other nodes lead the partitions of this one. `undefined`: there are no others. */
+  /** Transfers leadership of this node's partitions to other nodes. Returns `undefined` on a standalone node. */
   transferLeadership(timeoutMs: number, signal: AbortSignal): Promise<void> | undefined {
     return this.isClustered ? this.node.handOver(timeoutMs, signal) : undefined
   }
 
-  /** For how long a request that is read now may have waited already: at most half of its time. */
+  /**
+   * Estimates how long a request that is read now has waited because of an event loop stall. Capped at half the request
+   * timeout.
+   */
   queuedMs(nowMs: number): number {
     return Math.floor(Math.min(this.node.heldUpMs(nowMs), this.requestTimeoutMs / 2))
   }
 
-  /** So much time a command gets at least, so that the end of a long pipeline runs too. */
+  /** The grace period that even an overdue command gets, so that the tail of a long pipeline still runs. */
   get timeoutMsMin(): number {
     return this.requestTimeoutMs / 20
   }
 
-  /** For a command that is submitted now. */
+  /**
+   * The timeout for a command that is submitted now: the request timeout minus the time already waited, but at least
+   * `timeoutMsMin`.
+   */
   get timeoutMs(): number {
     const waitedMs = this.waitedMs ?? this.queuedMs(this.runtime.nowMs())
     return Math.max(this.requestTimeoutMs - waitedMs, this.timeoutMsMin)
   }
 
-  /** The time of the command that is submitted now is over. */
+  /** Whether the command being submitted has already waited for the entire request timeout. */
   get isOverdue(): boolean {
     return (this.waitedMs ?? 0) >= this.requestTimeoutMs
   }
 
-  /** Whether a command would wait in vain for this partition. If it is overdue, it is refused at once. */
+  /**
+   * Whether waiting for this partition is probably futile. Overdue commands for such a partition are rejected
+   * immediately.
+   */
   isDown(partition: number): boolean {
     return this.hasTimedOutAgain || this.node.strong?.works(partition) !== true
   }
 
-  /** For the node: it has a new topology. */
+  /** Called by the cluster node with each new topology. */
   adopt(topology: Topology): void {
     this.buckets = topology.prefixes && new BucketTable(topology)
     this.bucketChanges.onTopology()
@@ -195,23 +229,26 @@ export class Partitions {
     return this.node.close()
   }
 
-  /** False while this node is alone: then its store has all records, and commands use it directly. */
+  /**
+   * Whether this node is a cluster member. A standalone node has all records in its own store, which commands use
+   * directly.
+   */
   get isClustered(): boolean {
     return !this.node.isAlone
   }
 
-  /** Whether all nodes know commands in a lane. */
+  /** Whether all nodes support commands in idempotency lanes (see `ReplyLanes`). */
   get hasLanes(): boolean {
     const { topology } = this.node
     return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
-  /** Whether all nodes run subtasks of range jobs, and filter listings. */
+  /** Whether all nodes support range job subtasks and filtered listings. */
   get hasRangeJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
   }
 
-  /** Whether all nodes scan and compare their multi-master records, and run subtasks over them. */
+  /** Whether all nodes support scans, comparisons and range job subtasks over multi-master records. */
   get hasBucketJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.bucketJobs.protocol
   }
@@ -228,7 +265,10 @@ export class Partitions {
     this.node.submit(asker, replySlot, partition, command, writes, this.#timeoutMsFor(partition))
   }
 
-  /** See `StrongPartitions.pass`. */
+  /**
+   * Like `submit`, but avoids allocations. The command's bytes must not change until it is answered. See
+   * `StrongPartitions.pass`.
+   */
   forward(asker: Asker, replySlot: number, partition: number, command: EncodedCommand, writes: boolean): void {
     this.node.pass(asker, replySlot, partition, command, writes, this.#timeoutMsFor(partition))
   }
@@ -237,7 +277,10 @@ export class Partitions {
     return this.isOverdue && this.isDown(partition) ? 0 : this.timeoutMs
   }
 
-  /** See `StrongPartitions.beginHere`. `now` must be read after the command has arrived. */
+  /**
+   * Begins a command directly on this leader and returns its store, or `undefined` if the command must be submitted
+   * instead. `now` must be read after the command has arrived. See `StrongPartitions.beginHere`.
+   */
   beginHere(partition: number, now: Now): PartitionStore | undefined {
     const partitionStore = this.isOverdue ? undefined : this.node.strong?.beginHere(partition, now)
     return partitionStore && this.#enterCommand(partitionStore)
@@ -248,26 +291,30 @@ export class Partitions {
     return inBuckets(partitionStore, this.buckets)
   }
 
-  /** Call it when the command has run, also if it has thrown. */
+  /**
+   * Schedules a command's deferred side effects to run after its commit. Call it after the command has run, even if it
+   * threw.
+   */
   leaveCommand(store: PartitionStore): void {
     const effect = this.effects.release()
     if (effect !== undefined) store.afterCommit(effect)
   }
 
-  /** See `StrongPartitions.endHere`. */
+  /** Finishes a command that was begun with `beginHere`. See `StrongPartitions.endHere`. */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean): HereOutcome {
     return this.node.endHere(asker, replySlot, command, writes, this.timeoutMs)
   }
 
-  /** As `submit`, with a promise. It may fail with a `RequestError`. */
+  /** Like `submit`, but returns a promise, which rejects with a `RequestError` if the command gets no reply. */
   execute(partition: number, command: Uint8Array, writes: boolean): Promise<LeaderResponse> {
     return responseTo((asker) => this.submit(asker, 0, partition, command, writes))
   }
 
   /**
-   * Submits one command to each of these partitions, and calls `onReply` with each reply. `onReply` must not submit commands. The
-   * promise settles when all are answered, so that after a failure none of them is still waiting to run. An uncertain outcome
-   * has precedence over other errors, which would claim that nothing was written.
+   * Submits one command per partition, and calls `onReply` with each reply. `onReply` must not submit commands.
+   *
+   * The promise settles only when all commands have ended, so that none is still waiting to run after a failure. An
+   * uncertain outcome takes precedence over other errors, which would imply that nothing was written.
    */
   executeEach(
     commands: ReadonlyMap<number, Uint8Array>,
@@ -298,19 +345,22 @@ export class Partitions {
     })
   }
 
-  /** As `submit`, for a command over keys of any partitions. Nobody sees a part of what it writes. */
+  /** Submits a command whose keys may span partitions, as an atomic distributed transaction. */
   submitTransaction(transaction: Omit<Transaction, 'deadlineMs'>): void {
     const keys = this.fetchesAllKeys ? transaction.keys.map(({ key }) => ({ key, isRead: true })) : transaction.keys
     const isRefused = this.isOverdue && keys.some(({ key }) => this.isDown(this.of(key, 0, key.length)))
     this.node.transact({ ...transaction, keys }, isRefused ? 0 : this.timeoutMs)
   }
 
-  /** The same with a promise, as `execute`. */
+  /**
+   * Like `submitTransaction`, but returns a promise, which rejects with a `RequestError` if the transaction gets no
+   * reply.
+   */
   transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>): Promise<LeaderResponse> {
     return responseTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }))
   }
 
-  /** Question and answer are sent as JSON. `undefined`: there is no answer. */
+  /** Sends a JSON request to a peer, and returns its parsed response, or `undefined` if the peer gives none in time. */
   async callNode<Result>(
     node: number,
     request: { readonly about: string },
@@ -320,7 +370,7 @@ export class Partitions {
     return response === undefined || response.length === 0 ? undefined : JSON.parse(Buffer.from(response).toString())
   }
 
-  /** As `callNode`, also for this node itself. */
+  /** Like `callNode`, but calls the handler directly if `member` is this node. */
   async callMember<Result>(
     member: number,
     request: { readonly about: string },
@@ -336,24 +386,30 @@ export class Partitions {
     return this.node.strong?.livingOthers ?? []
   }
 
-  /** There are other members, but this node does not talk to them yet. With a full disk, that can last. */
+  /**
+   * Whether the cluster has other members with which this node does not communicate yet. With a full disk, this state
+   * can persist.
+   */
   get isStartingMember(): boolean {
     return this.node.strong === undefined && (this.node.topology?.members.length ?? 0) > 1
   }
 
-  /** This node reaches too few others to serve most keys. */
+  /** Whether this node reaches too few peers to serve most keys. */
   get isCutOff(): boolean {
     return this.isStartingMember || this.isInMinority
   }
 
-  /** As `isCutOff`, but not during the moment in which a node becomes a member, which its clients can wait out. */
+  /**
+   * Whether this node is on the minority side of a network partition. Unlike `isCutOff`, it is false while a node is
+   * still becoming a member, which is a short delay that clients can wait out.
+   */
   get isInMinority(): boolean {
     const { topology, strong, member } = this.node
     if (topology === undefined || strong === undefined) return false
     return strong.dead.length > 0 && isMinority(topology, [member, ...strong.livingOthers])
   }
 
-  /** The answers of all other living nodes that give one. */
+  /** Sends a request to all live peers, and returns the responses that arrive in time. */
   async callOthers<Result>(request: { readonly about: string }, timeoutMs = peerTimeoutMs): Promise<Result[]> {
     const responses = await Promise.all(
       this.livingOthers.map((node) => this.callNode<Result>(node, request, timeoutMs)),
@@ -361,7 +417,10 @@ export class Partitions {
     return responses.filter((response) => response !== undefined)
   }
 
-  /** For reads of the own copy. `undefined`: they have met damage, and another owner must answer. */
+  /**
+   * Runs a read of the local replica. Returns `undefined` if the read hit corruption that is being healed, in which
+   * case another replica must answer.
+   */
   unlessDamaged<T>(read: () => T): T | undefined {
     try {
       return read()
@@ -371,7 +430,10 @@ export class Partitions {
     }
   }
 
-  /** The next records of the whole cluster: see `BucketListing` for their order. There may be none, although others follow. */
+  /**
+   * Returns the next page of records from all buckets of the cluster, in the order described at `BucketListing`. A page
+   * may be empty even if more pages follow.
+   */
   async page(range: ListedRange): Promise<EntryPage> {
     if (range.partitions?.size === 0) return { entries: [], last: undefined }
     const strong = () => this.#strongPage(range)
@@ -388,7 +450,10 @@ export class Partitions {
     return { entries: entries.filter((entry) => isListedIn(selection, entry)), last }
   }
 
-  /** Only of strong buckets, and without an object for each record. A page of database 0 may also have records of others. */
+  /**
+   * Returns the next page of strong records in encoded form, without allocating per record. A page for database 0 may
+   * also contain records of other databases.
+   */
   async list({ database, filter, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
       {
@@ -403,12 +468,15 @@ export class Partitions {
     return database === undefined ? page : { ...page, last: page.last && continuation(database, page.last) }
   }
 
-  /** How far this node is with the copies that it makes for others. */
+  /** Progress of the snapshots that this node is sending to new replicas. */
   get copying(): Copying {
     return this.node.strong?.copying(this.node.records.stats().keysEstimate) ?? { copied: {}, sentBytes: 0 }
   }
 
-  /** How many nodes besides the leader surely have each write that was answered: a majority of its owners has it. */
+  /**
+   * Number of followers that are guaranteed to have every acknowledged write: a majority minus the leader, in the
+   * partition with the fewest replicas.
+   */
   get guaranteedFollowers(): number {
     const { topology } = this.node
     if (!this.isClustered || topology === undefined) return 0
@@ -418,7 +486,7 @@ export class Partitions {
     return followers
   }
 
-  /** For the node: runs a command that this or another node has submitted. */
+  /** Called by the cluster node to execute a command at this leader, whichever node submitted it. */
   readonly runLocally = (partitionStore: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
     if (command[0] === commandKind.fence) {
       writeNothing(partitionStore)
@@ -447,7 +515,10 @@ export class Partitions {
     }
   }
 
-  /** For the node: the same for a single Redis command of another node. */
+  /**
+   * Called by the cluster node as a fast path for a single forwarded Redis command. Returns `undefined` if `runLocally`
+   * must execute the command instead.
+   */
   readonly runInPlace: RunInPlace = (partitionStore, command, partition) => {
     if (!isRedisCommand(command)) return undefined
     const store = this.#enterCommand(partitionStore)
@@ -460,19 +531,22 @@ export class Partitions {
     }
   }
 
-  /** For the node. */
+  /** Lets the cluster node run large commands on a worker thread. */
   readonly largeRunner: LargeRunner = {
     keysOf: (command) => this.#services?.largeRunner.keysOf(command),
     begin: (job, notify) => this.#services!.largeRunner.begin(job, notify),
   }
 
-  /** For the node. */
+  /** Called by the cluster node to prefetch the keys of the commands in a peer message. */
   readonly prefetch: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
 
-  /** For the node. */
+  /** Called by the cluster node to compile the key pattern of a filtered listing. */
   readonly compilePattern: CompilePattern = (pattern) => this.#services?.compilePattern(pattern)
 
-  /** For the node: answers a question of another one. Nodes of a later release may ask for more, and get an empty answer. */
+  /**
+   * Called by the cluster node to answer a peer request. An unknown request, as from a later release, gets an empty
+   * response.
+   */
   readonly handlePeerRequest = (bytes: Uint8Array): Uint8Array => {
     if (this.#services === undefined) return noBytes
     if (bytes[0] === batchVersion) return this.#services.deliver(bytes)

@@ -3,7 +3,10 @@ import { RequestError } from '../keyspace/request-error.js'
 import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 
-/** Throws unless the cluster has reached the protocol of the gate. `features`: a plural, for the message. */
+/**
+ * Throws unless the cluster has reached the gate's protocol version. `features` is a plural noun phrase for the error
+ * message.
+ */
 export function requireGate({ node }: Partitions, { protocol }: { readonly protocol: number }, features: string): void {
   if (node.topology === undefined) throw becomingMemberError()
   if (protocolOf(node.topology) < protocol)

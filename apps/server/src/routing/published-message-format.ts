@@ -1,15 +1,17 @@
 import { ByteReader, ByteWriter } from '@caskade/cluster'
 
-/* docs/server/internals.md#published-message-format */
+/*
+ * Encodes the batches in which pub/sub messages are relayed to peers: docs/server/internals.md#published-message-format
+ */
 
 export interface PublishedMessage {
-  /** Of SPUBLISH. Its channels have nothing to do with others of the same name. */
+  /** Whether the message comes from SPUBLISH, whose channels are a separate namespace. */
   readonly isSharded: boolean
   readonly channel: Uint8Array
   readonly payload: Uint8Array
 }
 
-/** The first byte of a batch. Other questions between nodes are JSON objects. */
+/** The first byte of a batch. It distinguishes batches from other peer requests, which are JSON objects. */
 export const batchVersion = 1
 
 export const messageBytes = ({ channel, payload }: PublishedMessage): number => 9 + channel.length + payload.length
@@ -26,7 +28,10 @@ export function writeMessage(batch: ByteWriter, { isSharded, channel, payload }:
   batch.longBytes(payload)
 }
 
-/** `deliver` gets each message of the batch, and returns the number of its receivers. */
+/**
+ * Calls `deliver` for each message of the batch, and returns the encoded response. `deliver` returns the message's
+ * number of receivers.
+ */
 export function deliverBatch(batch: Uint8Array, deliver: (message: PublishedMessage) => number): Uint8Array {
   const reader = new ByteReader()
   const response = new ByteWriter(64)
@@ -44,5 +49,5 @@ export function readReceivers(response: Uint8Array): number[] {
   return receivers
 }
 
-/** The longest message, or list of names, that is sent to another node. It must fit into one frame. */
+/** Maximum size of a message, or of a list of names, that is sent to a peer. It must fit into one frame. */
 export const relayedBytesMax = 12 * 1024 * 1024

@@ -5,12 +5,12 @@ import type { TestNodeConfig } from '../test-cluster/options.js'
 import { bucketClient } from '../testing/bucket-client.js'
 import { redisClient } from '../testing/redis-client.js'
 
-// A record has a type, an expiry, a version and a time besides its value. None of them may be lost on any way between nodes.
+// Tests that a record's type, expiry, version and timestamp survive every path between nodes.
 
 const pollOptions = { timeout: 60_000, interval: 50 }
-/** In the year 2200. */
+/** A timestamp in the year 2200. */
 const expiresAt = 7_258_118_400_000
-/** Without its type, each would be read as another string. */
+/** Values that would be read back differently if their type tag were lost. */
 const kinds = [{ value: { list: [1] } }, { value: 'dGV4dA==', encoding: 'base64' }]
 const fresh = { version: expect.any(Number), timestamp: expect.any(Number) }
 
@@ -20,7 +20,7 @@ interface Item {
   readonly expiresAt: number
 }
 
-/** Each has an expiry of its own. There are enough to reach all partitions. */
+/** Returns records with distinct expiry times. The default count is enough to cover all partitions. */
 const recordsOf = (prefix: string, count = 12) =>
   Array.from({ length: count }, (_, i) => ({ key: `${prefix}${i + 10}`, ...kinds[i % 2]!, expiresAt: expiresAt + i }))
 
@@ -39,7 +39,7 @@ const getEach = (node: TestClusterNode, records: readonly { key: string }[], que
   Promise.all(records.map(async ({ key }) => (await bucketClient(node).get(key + query)).body))
 
 describe('in strong partitions', () => {
-  /** What the store of the node has. */
+  /** Returns the visible records in a node's local store. */
   const localReplicas = ({ server }: TestClusterNode) =>
     Array.from(server.store.scan())
       .filter(({ tag }) => tag !== valueTag.hidden)
@@ -58,7 +58,7 @@ describe('in strong partitions', () => {
     const operations = JSON.stringify({ operations: split })
     expect((await bucketClient(third).ask('POST', '/api/v1/kv/batch/write?atomic=false', operations)).status).toBe(200)
     expect((await bucketClient(third).transact(transacted, 'token')).status).toBe(200)
-    // These read a record in one partition, and write it in another one.
+    // COPY and RENAME read a record in one partition, and write it to another.
     const sources = recordsOf('source')
     await putEach(second, sources)
     await putEach(
@@ -123,7 +123,7 @@ describe('in strong partitions', () => {
 
   test('a new node gets them in snapshots, and a node that was away in entries', async () => {
     const cluster = await start(2)
-    // A new owner gets a snapshot if there are more than a few entries.
+    // Write enough entries that a new replica gets a snapshot instead of the journal.
     const early = recordsOf('early', 120)
     await putEach(cluster.node(1), early)
     const before = await getEach(cluster.node(1), early)
@@ -144,7 +144,7 @@ describe('in strong partitions', () => {
 })
 
 describe('in a multi-master bucket', () => {
-  /** The records that the node has itself, as HTTP tells their attributes. */
+  /** Reads the records from a node's local replica, with their attributes as the HTTP API reports them. */
   function localReplicas({ server }: TestClusterNode, records: readonly { key: string }[]) {
     const { buckets, bucketKeys, clock } = server.partitions!
     return records.map(({ key }) => {

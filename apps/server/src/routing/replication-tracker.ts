@@ -1,15 +1,18 @@
 import { byPartition } from '@caskade/cluster/internal'
 import type { Partitions } from './partitions.js'
 
-/** Asks a leader which other owners have the entries of partitions up to a number. 0: all that are committed now. */
+/**
+ * Asks a leader which followers have each partition's entries up to the given index. Index 0 means the current commit
+ * index.
+ */
 interface ReplicasRequest {
   readonly entries: readonly (readonly [partition: number, number: number])[]
 }
 
-/** For each partition. `null`: the node does not lead it. */
+/** One result per requested partition, or `null` where the node is not the leader. */
 type ReplicasResponse = ({ number: number; followers: number[] } | null)[]
 
-/** Asks a node to sync its journals up to a ticket. Absent: all that they have now. */
+/** Asks a node to fsync its journals up to the LSN `ticket`, which defaults to their current end. */
 interface SyncRequest {
   readonly ticket?: number
 }
@@ -19,7 +22,7 @@ interface SyncResponse {
   readonly isSynced: boolean
 }
 
-/** From now on this node answers both questions. */
+/** Registers the handlers for the peer requests that `ReplicationTracker` sends. */
 export function registerReplicationHandlers({ node, requestHandlers }: Partitions): void {
   requestHandlers
     .set(
@@ -30,40 +33,51 @@ export function registerReplicationHandlers({ node, requestHandlers }: Partition
     .set('sync', ({ ticket: lsn }: SyncRequest) => node.strong?.syncJournals(lsn))
 }
 
-/** What is known of the writes to a partition. */
+/** The known replication state of one partition's tracked writes. */
 interface PartitionProgress {
-  /** They are in the entries up to this one. 0: not known yet. */
+  /** The journal index that covers the tracked writes, or 0 until the leader has reported it. */
   number: number
   leader: number
-  /** The nodes that have them, the leader included. */
+  /** The nodes that have the tracked writes, including the leader. */
   readonly holders: Set<number>
 }
 
 const syncPollMs = 2
 
-/** Finds out which nodes have the writes that were answered in some partitions. */
+/**
+ * Determines which nodes have the acknowledged writes of some partitions, by polling their leaders. `WAIT`, `WAITAOF`
+ * and `ClusterEnv.sync` create a tracker and call `update` until `counts` is high enough.
+ *
+ * The leader's first response fixes the commit index to wait for, so later writes do not prolong the wait.
+ */
 export class ReplicationTracker {
   readonly #partitions: Partitions
   readonly #onDisk: boolean
   readonly #progress = new Map<number, PartitionProgress>()
-  /** Set it when nobody waits for the counts any more. */
+  /** Set this to stop polling once the counts are no longer needed. */
   isEnded = false
 
-  /** `onDisk`: a node counts only when it has synced them. It is asked to. */
+  /**
+   * `written` lists the partitions to track. With `onDisk`, a node counts only once it has fsynced the writes, which
+   * the tracker requests.
+   */
   constructor(partitions: Partitions, written: Iterable<number>, onDisk: boolean) {
     this.#partitions = partitions
     this.#onDisk = onDisk
     for (const partition of written) this.#progress.set(partition, { number: 0, leader: 0, holders: new Set() })
   }
 
-  /** 1 if the leaders of all partitions have them, and how many other nodes have them in every partition. */
+  /**
+   * The replication counts of the tracked writes. `leaders` is 1 if every partition's leader has the writes, otherwise
+   * 0. `others` is the lowest number of followers that have them in any partition.
+   */
   get counts(): [leaders: number, others: number] {
     const all = [...this.#progress.values()]
     const others = all.map(({ leader, holders }) => holders.size - Number(holders.has(leader)))
     return [Number(all.every(({ leader, holders }) => holders.has(leader))), Math.min(...others)]
   }
 
-  /** All owners have them, so the counts cannot rise. */
+  /** Whether all replicas have the writes, so that the counts cannot rise further. */
   get areComplete(): boolean {
     return [...this.#progress.keys()].every((partition) => this.isComplete(partition))
   }
@@ -78,7 +92,7 @@ export class ReplicationTracker {
     return this.#partitions.node.topology?.rows[partition]?.at(-1)
   }
 
-  /** Asks the leaders once. */
+  /** Polls the leader of each incomplete partition once. */
   async update(): Promise<void> {
     const incomplete = [...this.#progress.keys()].filter((partition) => !this.isComplete(partition))
     const byLeader = byPartition(incomplete, (partition) => this.#configOf(partition)?.leader ?? 0)
@@ -103,7 +117,10 @@ export class ReplicationTracker {
     )
   }
 
-  /** Whether the node has synced all that it had before. */
+  /**
+   * Asks a node to fsync its journals, and waits for the fsync. Returns false if the node does not respond or the
+   * tracker has ended.
+   */
   async #sync(node: number): Promise<boolean> {
     let response = await this.#call<SyncResponse>(node, 'sync', {})
     while (response?.isSynced === false && !this.isEnded) {

@@ -4,26 +4,31 @@ import { valueTag, viewOf } from '@caskade/engine'
 import { decodeLaneCommand, type LaneToken } from '../keyspace/forwarded-command-format.js'
 
 /*
- * docs/server/internals.md#commands-in-a-lane
+ * Idempotency lanes: docs/server/internals.md#commands-in-a-lane
  *
- * Lets a node find out what has become of a command whose leader has died. A lane has one command at a time, and the next one has
- * a higher serial. So one hidden record for each lane is enough: the latest serial, and what is known of its command.
+ * A lane lets a node learn the outcome of a command whose leader has died. It carries one command at a time, each with
+ * a higher serial than the last. One hidden record per lane therefore suffices, holding the latest serial and that
+ * command's outcome.
  */
 
-/** The first byte of the answer to a question about a lane. After `done` follows the reply. */
+/** The first byte of the response to an outcome query. `done` is followed by the command's reply. */
 export const laneState = { notRun: 0, done: 1, unknown: 2 } as const
 
-/** A longer reply is not kept, because it goes to the disks of all owners. */
+/** Maximum size of a reply that is stored in the lane's record, which every replica writes to disk. */
 const storedReplyBytesMax = 64 << 10
-/** Free lanes of a partition. */
+/** Maximum number of free lanes that are pooled per partition. */
 const freeMax = 1024
 const serialBytes = 8
 const tooLateReply = Buffer.from('-ERR its node has given up this command\r\n')
 
+/**
+ * Allocates idempotency lanes for the scripts that this node submits, and runs lane commands when this node is the
+ * leader. A command runs only if its serial is higher than the one in its lane's record.
+ */
 export class ReplyLanes {
   readonly #name = randomBytes(12).toString('base64url')
   readonly #keyOf: ReturnType<typeof tokenKeys>
-  /** By partition. */
+  /** The pool of free lanes, indexed by partition. */
   readonly #free: Uint8Array[][] = []
   #lanes = 0
   #serial = 0
@@ -37,13 +42,16 @@ export class ReplyLanes {
     return { lane, serial: ++this.#serial }
   }
 
-  /** Nobody will ask for this command any more. */
+  /** Returns a lane to the pool. Call it only when its command's outcome will not be queried again. */
   release(partition: number, { lane }: LaneToken): void {
     this.#free[partition] ??= []
     if (this.#free[partition].length < freeMax) this.#free[partition].push(lane)
   }
 
-  /** At the leader: runs a command in its lane, or answers the question about it. */
+  /**
+   * At the leader, runs a command and stores its outcome in the lane's record. If the command is empty, returns the
+   * outcome of that serial instead.
+   */
   run(
     store: PartitionStore,
     bytes: Uint8Array,
@@ -72,7 +80,7 @@ export class ReplyLanes {
     if (latestSerial > serial) return Uint8Array.of(laneState.unknown)
     if (latestSerial === serial)
       return Uint8Array.from(latest!.bytes.subarray(latest!.valueStart + serialBytes, latest!.valueEnd))
-    // From now on the command does nothing if it still arrives.
+    // Record the serial as not run, so that the command is rejected if it arrives late.
     saveState(laneState.notRun)
     return Uint8Array.of(laneState.notRun)
   }

@@ -3,12 +3,16 @@ import { type KeyList, keyProblem } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Request } from './request.js'
 
-/** Why the keys of a request cannot be used. */
+/**
+ * Validates a request's keys and their buckets. Returns the error for the client, or `undefined` if the request may
+ * run.
+ */
 export function refusalOf(request: Request, buckets: BucketTable | undefined): RequestError | undefined {
   const byBucket = buckets && bucketProblem(buckets, request)
   if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
   const { keyCount } = request
-  // A single key that moves to another database may be missing. The view checks its length when it is written.
+  // A single key that moves to another database may not exist, so its length in the target database is checked only
+  // when `KeyView` writes it.
   const database = (keyCount > 1 && request.targetDatabase) || request.database
   for (let i = 0; i < keyCount; i++) {
     const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
@@ -25,7 +29,7 @@ export const bucketAt = (buckets: BucketTable, keys: KeyList, index: number): Mu
     ? undefined
     : buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
 
-/** Only database 0 has buckets. */
+/** Returns the reason why a request cannot use its multi-master keys, if there is one. Only database 0 has buckets. */
 function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
   if (request.database && request.targetDatabase !== 0) return undefined
   let first: MultiMasterBucket | undefined

@@ -4,32 +4,35 @@ import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-t
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { isWrite, OperationList, type RecordOperation } from '../keyspace/operations.js'
 
-/** What the router must know of a request to check it and to find its route. */
+/** The properties of a request that the router needs to validate it and choose its route. */
 export interface Request extends KeyList {
-  /** `undefined`: the keys are as the store has them, and may be of any database. */
+  /** The selected database, or `undefined` if the keys are stored keys, which may belong to any database. */
   readonly database: number | undefined
-  /** Another database, to which it writes its last key. */
+  /** The database to which the request writes its last key, as in `MOVE` and `COPY`. */
   readonly targetDatabase?: number | undefined
   readonly writes: boolean
-  /** See `Transaction.hasOtherKeys`. */
+  /** Whether the request may also use undeclared keys. See `Transaction.hasOtherKeys`. */
   readonly hasOtherKeys?: boolean
-  /** It may name the empty key, which never has a record. */
+  /** Whether the request may use the empty key, which never has a record. */
   readonly allowsEmptyKey?: boolean
-  /** With it, the request runs at most once. */
+  /** An idempotency token, with which the request runs at most once. */
   readonly token?: Uint8Array | undefined
-  /** Whether it writes a page of a collection to this key, as only a restore does. */
+  /** Whether the request writes a collection page to the key at `index`. Only a restore does this. */
   isPage?(index: number): boolean
-  /** Why it cannot run with a key in this bucket. `hasStrongKeys`: another one of its keys is in a strong bucket. */
+  /**
+   * Returns the reason why the request cannot use a key of this multi-master bucket, or `undefined` if it can.
+   * `hasStrongKeys` says whether the request also has keys in strong buckets.
+   */
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined
-  /** For a transaction: the keys as the store has them, each once. */
+  /** Returns the stored keys, without duplicates, that a transaction must lock for this request. */
   lockedKeys(): Transaction['keys']
 }
 
-/* In a cluster, the site of a request is the number of its partition, or one of these two. */
+/* In a cluster, a request's destination is a partition number, `severalPartitions` or `atQuorum`. */
 
-/** It runs as a transaction. */
+/** The destination of a request that runs as a distributed transaction. */
 export const severalPartitions = -1
-/** It has keys of multi-master buckets. */
+/** The destination of a request with keys in multi-master buckets. */
 export const atQuorum = -2
 
 /** A request whose body is a list of operations. */
@@ -38,7 +41,7 @@ export class OperationsRequest extends OperationList implements Request {
   readonly token: Uint8Array | undefined
   readonly #isAtomic: boolean
 
-  /** `isAtomic`: it does all its operations or none. */
+  /** With `isAtomic`, the request must apply all of its operations or none, which rules out multi-master keys. */
   constructor(operations: readonly RecordOperation[], isAtomic = false, token?: Uint8Array) {
     super(operations)
     this.#isAtomic = isAtomic

@@ -1,8 +1,8 @@
 import { RequestError } from '../keyspace/request-error.js'
 
-/** Bytes of records as JSON in an answer to `batch`; more are refused. */
+/** Maximum size of the records, as JSON, in a response to a batch read. Larger reads are rejected. */
 export const responseBytesMax = 64 * 1024 * 1024
-/** Bytes of keys and values after which a page of a listing ends. */
+/** Size of keys and values at which a listing page ends. */
 export const pageBytesMax = 1024 * 1024
 
 export const responseTooLarge = (): RequestError =>

@@ -58,14 +58,15 @@ test('a node that has missed more than the journals keep gets only that, from en
         .toString()
         .slice(-9),
     ).toBe('secret200')
-  // Hints bring the multi-master writes. They have survived the restarts too.
+  // Hinted handoff delivers the multi-master writes, so the hints must have survived the restarts too.
   const bucketValues = async () => {
     const body = JSON.stringify({ keys: Array.from({ length: 300 }, (_, i) => `m:${i}`) })
     const response = await bucketClient(cluster.node(3)).ask('POST', '/api/v1/kv/batch?consistency=eventual', body)
     return response.body.items.flatMap((item: { value?: string }) => item.value ?? [])
   }
   await expect.poll(bucketValues, pollOptions).toEqual(Array(200).fill('new'))
-  // A snapshot would erase and write all cold keys. A start applies the entries since the last checkpoint at most once more.
+  // The sequence shows that no snapshot was sent, which would have rewritten all cold keys. The margin allows for
+  // replaying the entries since the last checkpoint once.
   expect(storeOf(3).stats().sequence - before).toBeLessThan(hotWrites + 11_000)
   await expect.poll(() => backlogs.filter((path) => existsSync(path)), pollOptions).toEqual([])
 })

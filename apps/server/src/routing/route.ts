@@ -7,53 +7,68 @@ import type { CountedKeys, KeySelection, RangeWatcher } from './ranges/key-selec
 import type { OperationsRequest } from './request.js'
 
 /**
- * - `strong`: sees every write that was answered before.
- * - `session`: sees all that the client has seen, by its session token.
- * - `eventual`: may miss the latest writes.
+ * The consistency of a read in a strong bucket:
+ *
+ * - `strong`: sees every write that was acknowledged before the read.
+ * - `session`: sees everything that the client has seen, according to its session token.
+ * - `eventual`: may miss recent writes.
  */
 export type Consistency = 'strong' | 'session' | 'eventual'
 
-/** `version`: `undefined` if the last write was in another partition than the command. */
+/**
+ * The outcome of a list of operations. `version` is `undefined` if the last write may have been in a different
+ * partition from the one that ran the command.
+ */
 export interface OperationsResult extends Omit<OperationsOutcome, 'version'> {
   readonly version: number | undefined
 }
 
-/** A client that passes on what earlier answers have told it. Both are text, as the client has them. */
+/**
+ * The client of a request. `session` and `context` are tokens from earlier responses, in the text form in which the
+ * client sends them back.
+ */
 export interface Requester {
-  /** See `SessionToken`. */
+  /** The client's session token. See `SessionToken`. */
   readonly session: string | undefined
-  /** Of a key in a multi-master bucket. */
+  /** The causal context for a key in a multi-master bucket. */
   readonly context: string | undefined
-  /** These two are results, also of a request that fails afterwards. */
+  /**
+   * Sets the session token for the response. Like `setContext`, it may be called even if the request fails afterwards.
+   */
   setSession(session: string): void
   setContext(context: string): void
-  /** Throws unless the client has the rights for these. Absent: it has all rights. */
+  /** Throws unless the client is permitted to run these operations. Absent if the client has all permissions. */
   readonly checkPermissions?: ((operations: readonly RecordOperation[]) => void) | undefined
 }
 
-/** Makes keyspace events of what bodies do. */
+/** Turns the key accesses of command bodies into keyspace events. */
 export interface KeyObserver {
   readonly isOn: boolean
   readonly observe: Observe
-  /** All records of the database are deleted without events. `undefined`: of all databases. */
+  /** Reports that a database is flushed without per-key events. `undefined` means all databases. */
   flushed(database: number | undefined): void
-  /** `isDirect`: the deletion has gone through no journal. */
+  /** Reports an evicted key. `isDirect` is true if the deletion bypassed the journal, as on a standalone node. */
   evicted?(key: Uint8Array, isDirect: boolean): void
 }
 
-/** The way to the keys outside of multi-master buckets: that of a node alone, or that of a cluster. */
+/**
+ * Executes requests for keys outside multi-master buckets. `StandaloneRoute` implements it on the local store, and
+ * `StrongRoute` on a cluster.
+ */
 export interface Route {
-  /** Of the topology. 0: there is none. `undefined`: the node is joining its cluster. */
+  /** The topology's epoch: 0 on a standalone node, and `undefined` while the node is joining its cluster. */
   readonly epoch: number | undefined
-  /** Of which part of all records this node has a copy. */
+  /** The fraction of all records, from 0 to 1, of which this node holds a replica. */
   readonly localFraction: number
-  /** No body may run longer. */
+  /** Maximum time for which a command body may run on the event loop. */
   readonly runMsMax: number
-  /** No published message may be longer. */
+  /** Maximum size of a published message. */
   readonly messageBytesMax: number
   /**
-   * Fewer than there are keys: they have more than `responseBytesMax` bytes. `isAtomic`: a strong read of up to
-   * `transactionKeysMax` keys sees all of another transaction or nothing of it. Otherwise that holds within each partition.
+   * Reads records. Returns fewer entries than there are keys if the values exceed `responseBytesMax`.
+   *
+   * With `isAtomic`, a strong read of up to `transactionKeysMax` keys sees all of another transaction or none of it.
+   * Otherwise that holds only within each partition.
    */
   read(
     keys: readonly Buffer[],
@@ -61,9 +76,9 @@ export interface Route {
     requester: Requester,
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]>
-  /** Does all operations, or none if a condition fails. */
+  /** Applies all operations, or none if a condition fails. */
   run(request: OperationsRequest, requester: Requester): Promise<OperationsResult>
-  /** Does the `selected` operations. Those of one partition are done together or not at all. */
+  /** Applies the operations whose indexes are in `selected`. They are atomic only within each partition. */
   runPerPartition(
     operations: readonly RecordOperation[],
     selected: readonly number[],
@@ -72,14 +87,17 @@ export interface Route {
   list(range: ListedRange): Promise<EntryPage>
   visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void>
   count(keys: CountedKeys, watcher: RangeWatcher): Promise<number>
-  /** Deletes key by key, so history and keyspace events have each of them. */
+  /** Deletes the selected keys individually, so that the history and keyspace events include each key. */
   deleteKeys(keys: KeySelection, watcher: RangeWatcher): Promise<void>
-  /** Deletes the records of a database, or of all. */
+  /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
   clear(database: number | undefined): Promise<void>
-  /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */
+  /** Deletes the ranges in one atomic write. Returns false, without deleting anything, if that is not possible. */
   clearRanges(ranges: readonly KeyRange[]): boolean
-  /** Who orders the writes of this stored key. */
+  /** Returns which node leads the partition of this stored key. `none` means that there is no live leader. */
   leaderOf(key: Uint8Array): 'self' | 'other' | 'none'
-  /** For a key whose record has expired in the store of this node: whether no earlier write can still give it more time. */
+  /**
+   * Confirms the expiry of a key that has expired in the local store. Resolves to true only if no earlier write can
+   * still extend its TTL.
+   */
   confirmExpired(key: Uint8Array): Promise<boolean>
 }

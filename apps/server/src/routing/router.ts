@@ -44,17 +44,17 @@ import { Traffic } from './traffic.js'
 
 export interface RouterOptions {
   readonly store: Store
-  /** Absent: this node can have no others. */
+  /** Absent if this node cannot be part of a cluster. */
   readonly partitions?: Partitions | undefined
-  /** How many there are, or would be. */
+  /** The number of partitions. A standalone node uses the number that it would have as a cluster. */
   readonly partitionCount?: number
-  /** Default: that of `partitions`, or real time. */
+  /** Defaults to the runtime of `partitions`, or else to `realRuntime`. */
   readonly runtime?: Runtime | undefined
-  /** A background task has failed, and will try again, or a setting is not followed. */
+  /** Called when a background task has failed and will retry, or when a setting cannot be honoured. */
   readonly onWarning?: (event: string, error: Error) => void
 }
 
-/** What a level means for a read in a strong bucket: it promises at least as much. */
+/** Maps a requested consistency level to the one used for reads in strong buckets, which is at least as strict. */
 const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
   strong: 'strong',
   all: 'strong',
@@ -63,10 +63,20 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
   one: 'eventual',
   eventual: 'eventual',
 }
-/** Keys of a batch. Their size is not known before. */
+/**
+ * Maximum number of concurrent multi-master reads in a batch. It bounds memory, because value sizes are unknown in
+ * advance.
+ */
 const concurrentReadsMax = 64
 
-/** Checks the requests of all ports, and chooses their routes: docs/server/internals.md#the-way-of-a-request. */
+/**
+ * Validates the requests of all ports, and dispatches each one to the standalone, strong or multi-master route. It owns
+ * the routes and the node's database features: indexes, history, eviction and the collection garbage collector.
+ *
+ * HTTP handlers call the promise-based methods such as `read`, `write` and `transact`. Redis connections call `refusal`
+ * and `locate`, then use the route directly. Every request must pass `refusal` before it runs. See
+ * docs/server/internals.md#the-way-of-a-request.
+ */
 export class Router {
   readonly store: Store
   readonly partitions: Partitions | undefined
@@ -78,7 +88,7 @@ export class Router {
   readonly history: NodeHistory
   readonly garbage: Collector
   readonly eviction: NodeEviction
-  /** These two are absent if this node can have no others. */
+  /** The strong route. Like `multiMaster`, it is `undefined` if this node cannot be part of a cluster. */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
   readonly #standalone: StandaloneRoute
@@ -108,34 +118,43 @@ export class Router {
     this.multiMaster = partitions && new MultiMasterRoute(partitions, observer, jobs!)
   }
 
-  /** Call it once, before the first request. */
+  /** Installs the Redis command layer. Call it once, before the first request. */
   serve(services: CommandServices): void {
     this.#observer = services.observer
     this.partitions?.serve(services)
   }
 
-  /** A scan outlives its store. So without this, a count of a billion keys would keep a stopped node running for minutes. */
+  /**
+   * Makes running standalone listings fail at their next pause. A scan outlives its store, so a count of a billion keys
+   * would otherwise keep a stopped node's process running for minutes.
+   */
   stopListings(): void {
     this.#standalone.isStopped = true
   }
 
-  /** For the keys outside of multi-master buckets. It changes once, when another node joins or a bucket is created. */
+  /**
+   * The route for keys outside multi-master buckets. It switches from standalone to strong when another node joins or a
+   * bucket is created.
+   */
   get route(): Route {
     return this.partitions?.isClustered === true ? this.strong! : this.#standalone
   }
 
-  /** Whether a leader may be of the release before, which knows neither HyperLogLogs nor the empty key. */
+  /** Whether a leader may run a release before protocol 7, which supports neither HyperLogLogs nor the empty key. */
   get mayHaveOldLeaders(): boolean {
     const topology = this.partitions?.isClustered === true ? this.partitions.node.topology : undefined
     return topology !== undefined && protocolOf(topology) < gates.redisCommands.protocol
   }
 
-  /** Why the request must not run. Every request is checked here, also each command of a script. */
+  /**
+   * Returns the error with which to reject a request, or `undefined` if it may run. Every request is checked here,
+   * including each command of a script.
+   */
   refusal(request: Request): RequestError | undefined {
     return refusalOf(request, this.partitions?.buckets)
   }
 
-  /** In a cluster: the partition of the request, `severalPartitions` or `atQuorum`. */
+  /** Returns a request's destination in a cluster: its partition, `severalPartitions` or `atQuorum`. */
   locate(request: Request): number {
     const { buckets } = this.partitions!
     if (buckets !== undefined && !request.database)
@@ -143,7 +162,7 @@ export class Router {
     return this.strong!.locate(request)
   }
 
-  /** In a cluster: the indexes of its keys, by partition or `atQuorum`. */
+  /** Groups the indexes of a request's keys by their destination in a cluster: a partition or `atQuorum`. */
   split(request: Request): Map<number, number[]> {
     const buckets = request.database ? undefined : this.partitions!.buckets
     return byPartition(Array(request.keyCount).keys(), (i) =>
@@ -151,12 +170,14 @@ export class Router {
     )
   }
 
-  /** `undefined`: this key of database 0 is in a strong bucket. */
+  /** Returns the multi-master bucket of a key in database 0, or `undefined` if the key is in a strong bucket. */
   multiMasterOf(key: Uint8Array): MultiMasterBucket | undefined {
     return this.partitions?.buckets?.multiMasterOf(key)
   }
 
-  /** Throws if it is refused. Counts the uses of its keys for the admin page. */
+  /**
+   * Checks a request's permissions and keys, and throws if it is rejected. Also samples its keys for the admin page.
+   */
   #admit(request: OperationsRequest, requester: Requester): void {
     requester.checkPermissions?.(request.operations)
     const refusal = this.refusal(request)
@@ -172,7 +193,7 @@ export class Router {
     return (await this.#readStrong([key], quorum, requester, false))[0]
   }
 
-  /** After `read` has found a collection: reads the key again, see `readWithMembers`. */
+  /** Reads a key again, with its members, after `read` has found a collection there. See `readWithMembers`. */
   async readMembers(key: Buffer): Promise<Entry | undefined> {
     const { partitions } = this
     if (partitions?.isClustered !== true) return readWithMembers(this.store, key)
@@ -180,7 +201,10 @@ export class Router {
     return decodeEntries(reply)[0]
   }
 
-  /** Reads at the key's leader. `undefined`: the key holds no collection. The caller checks the user's rights. */
+  /**
+   * Reads a page of a collection's members at the key's leader. Returns `undefined` if the key holds no collection. The
+   * caller must check the user's permissions.
+   */
   async readMemberPage(read: MemberPageRead): Promise<MemberPage | undefined> {
     const { key } = read
     const { partitions } = this
@@ -193,7 +217,10 @@ export class Router {
     return decodeMemberPage(reply)
   }
 
-  /** `isAtomic`: see `Route.read`. The keys of multi-master buckets are always read one by one. */
+  /**
+   * Reads keys from any buckets. For `isAtomic`, see `Route.read`. Multi-master keys are always read independently of
+   * each other.
+   */
   async readMany(
     keys: readonly Buffer[],
     quorum: Quorum,
@@ -231,7 +258,7 @@ export class Router {
     return found
   }
 
-  /** Does one put or deletion. */
+  /** Applies one put or deletion. */
   async write(input: Operation, quorum: Quorum, requester: Requester): Promise<WriteResult> {
     const operation = requester.context === undefined ? input : { ...input, context: contextFrom(requester.context) }
     const request = new OperationsRequest([operation])
@@ -245,8 +272,8 @@ export class Router {
   }
 
   /**
-   * Does all operations or none. If it has written anything, the same operations with the same token get the same result for
-   * `tokenMs`, and do nothing.
+   * Applies all operations or none. If the transaction writes anything, repeating it with the same token within
+   * `tokenMs` returns the same result without running it again.
    */
   async transact(
     operations: readonly Operation[],
@@ -262,8 +289,8 @@ export class Router {
   }
 
   /**
-   * Writes many records, without a promise for all of them together: each partition does all its operations or none, and so
-   * does each key of a multi-master bucket. With keys of many partitions, this takes much less time than `transact`.
+   * Writes a batch that is atomic only per partition, and per key in multi-master buckets. With keys in many
+   * partitions, this is much faster than `transact`.
    */
   async writePerPartition(
     operations: readonly Operation[],
@@ -290,30 +317,32 @@ export class Router {
       else earlier.writes.push(...writes)
     }
     if (byKey.size > 0) {
-      // A malformed token must be refused before the first write.
+      // Parse the session token early, so that a malformed one is rejected before the first write.
       void new SessionToken(requester.session)
       await this.multiMaster!.writeEach([...byKey.values()])
     }
     return throwIfConditionFailed(operations, await this.route.runPerPartition(operations, strong, requester))
   }
 
-  /** The next page of records, with their stored keys. It may be empty although others follow. */
+  /** Returns the next page of records, under their stored keys. A page may be empty even if more pages follow. */
   list(range: ListedRange): Promise<EntryPage> {
     return this.route.list(range)
   }
 
-  /** Calls `visit` for the records of all pages, until it returns false. A node alone ignores `range.partitions`. */
+  /**
+   * Calls `visit` for each record in the range, until it returns false. A standalone node ignores `range.partitions`.
+   */
   visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
     return this.route.visit(range, visit)
   }
 
-  /** The number of keys in all buckets. */
+  /** Counts the selected keys in all buckets. */
   async count(keys: CountedKeys, watcher: RangeWatcher = {}): Promise<number> {
     const count = await this.route.count(keys, watcher)
     return this.partitions?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
   }
 
-  /** Deletes the keys of database 0 with this prefix. `quorum` is for those in multi-master buckets. */
+  /** Deletes the keys of database 0 that have this prefix. `quorum` applies to keys in multi-master buckets. */
   async deletePrefix(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
     const buckets = this.partitions?.listing.bucketsIn({ prefix }) ?? []
     const deletion = withoutValue('delete', Buffer.from(prefix))
@@ -324,14 +353,14 @@ export class Router {
     await this.multiMaster?.clear({ prefix }, quorum, watcher)
   }
 
-  /** Deletes the records of a database, or of all. */
+  /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
   async clear(database: number | undefined): Promise<void> {
     await this.route.clear(database)
     this.garbage.wake()
     await this.multiMaster?.clear({ database }, {}, {})
   }
 
-  /** Deletes the ranges in one step. False: that is not possible, and nothing was done. */
+  /** Deletes the ranges in one atomic write. Returns false, without deleting anything, if that is not possible. */
   clearRanges(ranges: readonly KeyRange[]): boolean {
     this.garbage.wake()
     return this.route.clearRanges(ranges)
@@ -341,7 +370,7 @@ export class Router {
 const needsMultiMaster = (what: string) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, and the key is in a strong one`)
 
-/** A majority of the owners acknowledges each write to a strong bucket. */
+/** Rejects multi-master options on a write to a strong bucket, where the write quorum is always a majority. */
 function checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum): void {
   if (w !== undefined) throw needsMultiMaster('w')
   if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')

@@ -4,7 +4,7 @@ import { RequestError } from '../keyspace/request-error.js'
 import { partitionError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 
-/** By the number of partitions, then by partition: the first hash tag that leads there. */
+/** Cache of the first hash tag that maps to each partition, keyed by partition count and then by partition. */
 const tags = new Map<number, Map<number, string>>()
 
 function tagOf(partitions: Partitions, partition: number): string {
@@ -18,16 +18,18 @@ function tagOf(partitions: Partitions, partition: number): string {
   return tagByPartition.get(partition)!
 }
 
-/** A node that is cut off waits for so many request timeouts to learn the outcome of a command. */
+/** Number of request timeouts for which a node in a minority keeps trying to learn a command's outcome. */
 const cutOffTimeoutsMax = 2
 
 const hasCode = (error: unknown, ...codes: string[]) => error instanceof RequestError && codes.includes(error.code)
 
 /**
- * Runs a Redis command that writes, and finds out its reply also if its leader dies. `CASKADE_UNAVAILABLE`: it has written
- * nothing, and never will. `CASKADE_UNCERTAIN` comes only if no leader answers for minutes, after `shouldGiveUp`, or
- * if this node stays cut off, so that the client can move to another one.
- * A script may use other keys, and is sent again if its leader has died before it could run.
+ * Runs a writing Redis command at most once, and recovers its reply if the leader dies. A script may use undeclared
+ * keys, and is resubmitted if its leader died before running it.
+ *
+ * `CASKADE_UNAVAILABLE` means that the command has written nothing and never will. `CASKADE_UNCERTAIN` is thrown only
+ * if no leader responds for minutes, if `shouldGiveUp` returns true, if the reply was too long to store, or if this
+ * node closes or stays cut off, so that the client can switch to another node.
  */
 export async function runOnce(
   partitions: Partitions,
@@ -37,7 +39,7 @@ export async function runOnce(
   isScript = false,
 ): Promise<Uint8Array> {
   const { runtime } = partitions
-  // A transaction runs in the partition of its token.
+  // A transaction runs in its token's partition, so give the token a hash tag for one of the keys' partitions.
   const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
   const name = runtime.uniqueName()
   let token = Buffer.from(tagOf(partitions, home) + name)
@@ -50,8 +52,8 @@ export async function runOnce(
     if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
   }
   let connectedAtMs = runtime.nowMs()
-  // With the same token, a fence gets the reply of the command if that has written. Otherwise it takes the token, so that the
-  // command does nothing if it still arrives.
+  // Resolve the uncertainty by sending a fence with the same token. If the command has written, the fence gets its
+  // stored reply. Otherwise the fence consumes the token, so that the command does nothing if it arrives late.
   while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !partitions.isClosed) {
     if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
     else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.requestTimeoutMs) break
@@ -62,9 +64,9 @@ export async function runOnce(
         return runtime.sleep(50)
       })
     if (response === undefined) continue
-    // It has run, and its reply was too long to keep.
+    // An empty reply means that the command ran, but its reply was too long to store.
     if (response.reply.length === 0) break
-    // No reply of Redis is as short as that of a fence.
+    // A fence's own reply is one byte, and every Redis reply is longer.
     if (response.reply.length > 1) return Uint8Array.from(response.reply)
     if (isScript && !shouldGiveUp()) return runOnce(partitions, keys, command, shouldGiveUp, true)
     throw partitionError('unavailable')

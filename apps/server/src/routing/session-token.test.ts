@@ -15,7 +15,7 @@ test('a token knows what was seen of each partition, or more, and stays short', 
     expect(text.length).toBeLessThan(300)
     for (const [each, least] of seen) expect(new SessionToken(text).of(each)).toBeGreaterThanOrEqual(least)
   }
-  // Of these, nothing newer was asked for.
+  // The bound for a partition that was never observed stays below the newest versions.
   expect(new SessionToken(text).of(1000)).toBeLessThan(2 ** 48 + 99)
 })
 

@@ -1,13 +1,16 @@
 import { RequestError } from '../keyspace/request-error.js'
 
-/** Versions of so many partitions are in a token. */
+/** Maximum number of partitions whose versions a token lists individually. */
 const partitionsMax = 16
 const digits = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digitsMax = 11
 
 /**
- * What a client has seen: for some partitions the version, and for all others one version that is not lower than theirs. As
- * text `other,partition-version,…`, all numbers with the digits 0-9 and a-z.
+ * Records which versions a client has seen, for session consistency. `StrongRoute` parses it from each request, and
+ * returns the updated token in the response.
+ *
+ * It holds the versions of some partitions, and one upper bound for all others. The text form is
+ * `other,partition-version,…`, with all numbers in base 36.
  */
 export class SessionToken {
   #others = 0
@@ -25,7 +28,7 @@ export class SessionToken {
     }
   }
 
-  /** The version up to which the client has seen the partition, or a higher one. */
+  /** Returns an upper bound on the version that the client has seen in the partition. */
   of(partition: number): number {
     return Math.max(this.#others, this.#versions.get(partition) ?? 0)
   }
@@ -34,7 +37,10 @@ export class SessionToken {
     if (version > this.of(partition)) this.#versions.set(partition, version)
   }
 
-  /** Names only the partitions with the newest versions. The newest of the rest then stands for all others. */
+  /**
+   * Serialises the token, listing only the partitions with the newest versions. The newest remaining version becomes
+   * the bound for all other partitions.
+   */
   toString(): string {
     const versions = this.#versions
     const others =
@@ -46,7 +52,10 @@ export class SessionToken {
   }
 }
 
-/** V8's `toString(36)` calls `fmod` for each digit, and takes about a microsecond for a version. */
+/**
+ * Formats a number in base 36. V8's `toString(36)` calls `fmod` for each digit, and takes about a microsecond for a
+ * version.
+ */
 function base36(number: number): string {
   let text = ''
   let rest = number

@@ -7,28 +7,34 @@ import type { Partitions } from './partitions.js'
 export interface SlotNode {
   readonly number: number
   readonly addresses: ClientAddresses
-  /** For other nodes. Empty: it can have none. */
+  /** The node's peer address, or empty if it has no peer port. */
   readonly peers: string
   readonly isAlive: boolean
-  /** Runs of slots in ascending order. */
+  /** The node's slot ranges, in ascending order. */
   readonly slots: [first: number, last: number][]
 }
 
-/** To which node clients should send the commands of each slot. */
+/** Maps each hash slot to the node to which Redis cluster clients should send its commands. */
 export interface SlotMap {
-  /** Of the topology. 0: the node is alone. */
+  /** The topology's epoch, or 0 on a standalone node. */
   readonly epoch: number
   readonly self: SlotNode
-  /** Those whose addresses are known. */
+  /** The nodes whose client addresses are known. */
   readonly nodes: readonly SlotNode[]
   readonly byPartition: readonly SlotNode[]
 }
 
-/** For Redis Cluster: 40 hex digits. A node keeps its number, also when it stops being alone. */
+/**
+ * Returns a node's Redis Cluster id, 40 hex digits. The id is stable, because a standalone node keeps its number when
+ * it becomes a cluster.
+ */
 export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
   createHash('sha1').update(`node ${number}`).digest('hex')
 
-/** The map as this node, which has these addresses, sees it now. `isTls`: for a client that can use only one kind of port. */
+/**
+ * Returns this node's current view of the slot map. If `isTls` is given, the map lists only TLS or only plaintext
+ * addresses, for a client that can use only one kind.
+ */
 export function currentSlotMap(
   partitions: Partitions | undefined,
   localAddresses: ClientAddresses,
@@ -45,8 +51,9 @@ export function currentSlotMap(
 }
 
 /**
- * A slot belongs to the leader of its partition. If that is dead, or has not told its addresses yet, the first living
- * node stands in: each node answers for all keys, and clients do not start if a slot has no node that they can reach.
+ * Builds the slot map of a topology. A slot maps to its partition's leader or, if the leader is dead or has not
+ * announced its addresses, to the first live node. That works because any node serves any key, and it is needed because
+ * clients fail to start if a slot has no reachable node.
  */
 export function slotMapOf(
   { epoch, members, rows }: Pick<Topology, 'epoch' | 'members' | 'rows'>,

@@ -40,7 +40,12 @@ import { writeOrSplit } from './write-steps.js'
 /** Number of keys in a step of `deleteKeys`. */
 const keysPerStep = 1000
 
-/** The store of this node has all records, and bodies run on it directly. */
+/**
+ * The route of a standalone node, whose store has all records, so requests run on it directly. `Router` calls it.
+ *
+ * Keys are prefetched first, and a write is acknowledged once it is as durable as configured. The node may become
+ * clustered while a request waits for the disk, so the request then looks up the current route again.
+ */
 export class StandaloneRoute implements Route {
   readonly epoch = 0
   readonly localFraction = 1
@@ -53,7 +58,10 @@ export class StandaloneRoute implements Route {
   readonly #observer: () => KeyObserver
   readonly #tokenKey: (token: Uint8Array) => Uint8Array
 
-  /** `partitionCount`: how many there would be in a cluster. `route`: for a request that has waited, because the node may no longer be alone. */
+  /**
+   * `partitionCount` is the number of partitions that the node would have as a cluster. `route` returns the current
+   * route, for requests that have waited while the node may have become clustered.
+   */
   constructor(store: Store, runtime: Runtime, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
     this.#route = route
     this.#runtime = {
@@ -98,7 +106,7 @@ export class StandaloneRoute implements Route {
     return outcome
   }
 
-  /** As the home of a transaction does it in a cluster. */
+  /** Runs operations with an idempotency token, storing the reply under the token as a cluster's transaction does. */
   #runOnce(view: CommandStore, operations: readonly RecordOperation[], tokenKey: Uint8Array): OperationsOutcome {
     const store = this.#store
     const command = encodeOperations(operations, true)
@@ -113,7 +121,7 @@ export class StandaloneRoute implements Route {
     })
   }
 
-  /** A node alone has no buckets, so all operations are chosen. */
+  /** Ignores `selected`: a standalone node has no multi-master buckets, so all operations are selected. */
   runPerPartition(
     operations: readonly RecordOperation[],
     selected: readonly number[],
@@ -172,7 +180,7 @@ export class StandaloneRoute implements Route {
       if (this.#route() !== this) return this.#route().clear(database)
     }
     this.#observer().flushed(database)
-    // `clear` also frees the disk space at once.
+    // Prefer `store.clear`, which also frees the disk space immediately.
     if (database === undefined || soleDatabaseAt === store.stats().sequence) await store.clear()
     else if (ordered) deleteRanges(store, database)
     else
@@ -184,7 +192,7 @@ export class StandaloneRoute implements Route {
 
   clearRanges(ranges: readonly KeyRange[]): boolean {
     const store = this.#store
-    // The deletion of a range causes no keyspace events.
+    // A range deletion emits no keyspace events, so it cannot be used while they are enabled.
     if (!store.capabilities.ordered || this.#observer().isOn) return false
     try {
       store.atomic(() => {
@@ -192,7 +200,7 @@ export class StandaloneRoute implements Route {
       })
       return true
     } catch (error) {
-      // The entries of indexes fit into no batch.
+      // The deletions of the affected index entries do not fit into one batch.
       if (error instanceof LimitError) return false
       throw error
     }
@@ -227,10 +235,10 @@ const listRangeOf = ({
   keysOnly,
 })
 
-/** The sequence at which the store had no records outside of database 0. `undefined`: it has some. */
+/** Returns a sequence number at which the store had no records in databases 1 to 15, or `undefined` if it has some. */
 function* onlyDatabaseZeroAt(store: Store): Steps<number | undefined> {
   let sequence: number | undefined
-  // After a long first look, the second one sorts only what was written meanwhile.
+  // Repeat the check if writes arrived during it. A repeat is fast, because it has to sort only those writes.
   for (let attempts = 0; attempts < 3 && sequence !== store.stats().sequence; attempts++) {
     sequence = store.stats().sequence
     if ((yield* firstIn(store, databaseKeys)) !== undefined) return undefined
@@ -248,8 +256,8 @@ function deleteRanges(store: Store, database: number): void {
 }
 
 /**
- * Waits until the latest write is as durable as the setting `durability` promises, and while the store slows writers
- * down.
+ * Waits until the latest write is as durable as the `durability` setting promises, and until any backpressure has
+ * ended.
  */
 async function waitUntilDurable(store: Store): Promise<void> {
   const durable = store.durable()

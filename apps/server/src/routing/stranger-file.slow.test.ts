@@ -12,7 +12,7 @@ import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js
 const password = 'secret'
 const untilStopped = (node: Node) => vi.waitFor(() => expect(node.refusal).toContain('serves no client'), pollOptions)
 
-/** The first node has no `--join`. It has ended, and lost its directory. */
+/** Sets up a cluster whose first node, which has no `--join`, has stopped and lost its data directory. */
 async function withoutFirst() {
   const nodes = await fixedNodes({ password })
   const first = await nodes.start(0)
@@ -92,7 +92,10 @@ test('a cluster with another password does not stop a node', async () => {
   expect(await run(node, 'SET a 1')).toBe('+OK')
 })
 
-/** As a member of release 8381557: it asks with a proof, and hangs up without one when it calls for another node. */
+/**
+ * Simulates a member built from commit 8381557 (protocol 5). It sends its proof of the secret on a `question`
+ * connection, but hangs up without a proof on a `commands` connection that reaches the wrong node.
+ */
 async function callWithProtocol5(port: number, purpose: 'commands' | 'question', secret = ''): Promise<void> {
   const head = Buffer.from([...Buffer.from('CPH1'), 5, 5, purpose === 'question' ? 2 : 0, 0])
   const hello = Buffer.concat([head, Buffer.alloc(20, 7), randomBytes(16)])

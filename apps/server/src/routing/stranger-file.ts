@@ -5,11 +5,14 @@ import type { Logger } from '../log.js'
 
 const fileName = 'STRANGER'
 
-/** The file that says that a node runs at the address of a member of a cluster, without being that member. */
+/**
+ * Manages the `STRANGER` marker file, which records that a cluster expects a different member at this node's peer
+ * address. While the marker is set, the node refuses all clients, even after a restart.
+ */
 export class StrangerFile implements StrangerMark {
-  /** Why the node serves no client, and what to do. `undefined`: it does. */
+  /** An explanation of why the node refuses clients, with a remedy, or `undefined` if it serves them. */
   reason: string | undefined
-  /** Hears of each change of `reason`. */
+  /** Called whenever `reason` changes. */
   onChange: () => void = () => {}
   readonly #directory: string
   readonly #path: string

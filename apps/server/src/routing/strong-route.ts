@@ -31,24 +31,30 @@ import { responseBytesMax } from './response-limits.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
 
-/** So many bytes of values come at once. Longer ones are then fetched one by one. */
+/**
+ * Budget for the values in the first round of a batch read, divided among its partitions. Records that do not fit are
+ * then fetched one by one.
+ */
 const batchBytesMax = 4 * 1024 * 1024
 const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))
 
-/** The progress of a read in which each partition answers on its own. */
+/** The state of a batch read in which each partition responds independently. */
 interface ScatterRead {
   readonly keys: readonly Buffer[]
   readonly consistency: Consistency
   readonly session: SessionToken
-  /** By the index of the key. */
+  /** The records read so far, by key index. */
   readonly found: (Entry | undefined)[]
   /** Indexes of the keys whose records did not fit into the reply of their partition. */
   readonly missing: number[]
-  /** Of all values in `found`. */
+  /** Total size of the values in `found`. */
   bytes: number
 }
 
-/** `entries`: for the first of the keys with these indexes. */
+/**
+ * Stores one partition's reply. `entries` holds the records for a leading part of `indexes`, and the rest are marked as
+ * missing.
+ */
 function addEntries(read: ScatterRead, indexes: readonly number[], entries: readonly (Entry | undefined)[]): void {
   for (let i = 0; i < entries.length; i++) {
     read.found[indexes[i]!] = entries[i]
@@ -57,12 +63,22 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
   for (let i = entries.length; i < indexes.length; i++) read.missing.push(indexes[i]!)
 }
 
-/** In a cluster, a body runs at the leader of its keys, or as a transaction if they have several. */
+/**
+ * The route for strong buckets in a cluster. `Router` calls it for HTTP requests, and Redis connections call it
+ * directly.
+ *
+ * A command runs at its partition's leader, or as a distributed transaction if it spans partitions or has an
+ * idempotency token. Session and eventual reads use the local replica if it is recent enough. Counts and clears run as
+ * range jobs.
+ */
 export class StrongRoute implements Route {
-  /** The node must renew its leases, which last 500 ms. */
+  /**
+   * Maximum time for which a command may block the event loop. The node has to renew its leader leases, which last 500
+   * ms.
+   */
   readonly runMsMax = 200
   readonly messageBytesMax = relayedBytesMax
-  /** The clears of `@caskade/client` that run at this node. */
+  /** The clears that this node is running for `@caskade/client`. */
   readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
   readonly #partitions: Partitions
   readonly #jobs: RangeJobs
@@ -87,7 +103,7 @@ export class StrongRoute implements Route {
     return localCount / count
   }
 
-  /** A body has met damage in the store of this node. Another owner must run it again. */
+  /** Whether a read has hit corruption in the local store, in which case another replica must run the command again. */
   get isHealing(): boolean {
     return this.#partitions.node.strong?.isHealing === true
   }
@@ -96,7 +112,10 @@ export class StrongRoute implements Route {
     return this.#partitions.of(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
   }
 
-  /** The partition of all keys, or `severalPartitions`. A request without keys is a transaction too. */
+  /**
+   * Returns the partition that holds all the keys, or `severalPartitions`. A request without keys also runs as a
+   * transaction.
+   */
   locate(keys: KeyList): number {
     if (keys.keyCount === 0) return severalPartitions
     const partition = this.partitionOf(keys, 0)
@@ -104,7 +123,10 @@ export class StrongRoute implements Route {
     return partition
   }
 
-  /** `command`: the encoded body. The asker gets its reply with `place`. */
+  /**
+   * Submits an encoded command to its leader, or as a transaction. `asker` receives the reply together with
+   * `replySlot`.
+   */
   submit(request: Request, destination: number, command: Uint8Array, asker: Asker, replySlot: number): void {
     const { writes, token } = request
     if (destination !== severalPartitions && token === undefined)
@@ -121,19 +143,22 @@ export class StrongRoute implements Route {
       })
   }
 
-  /** For a body that is always a transaction, such as EXEC with its watched keys. */
+  /** Runs a command that always needs a transaction, such as EXEC with watched keys. */
   transact(transaction: Parameters<Partitions['transact']>[0]): Promise<LeaderResponse> {
     return this.#partitions.transact(transaction)
   }
 
-  /** For a read of one key of database 0: the store, if this node leads and may answer at once. `now`: after the arrival. */
+  /**
+   * Fast path for reading one key of database 0: returns the store if this node is the leader and may answer
+   * immediately. `now` must be read after the request has arrived.
+   */
   storeAtLeader(keys: KeyList, partition: number, now: Now): PartitionStore | undefined {
     return this.#partitions.node.strong?.readNow(partition, keys.keyBytes(0), keys.keyStart(0), keys.keyEnd(0), now)
   }
 
   /**
-   * Reads the copy of this node, if that has the partition up to the version `since`. The client has then seen it up to
-   * `version`. `undefined`: the leader must answer.
+   * Runs `read` on the local replica, if the replica has reached version `since`. Returns the result and the version
+   * that the client has thereby seen, or `undefined` if the leader must answer instead.
    */
   readLocalReplica<T>(
     partition: number,
@@ -171,7 +196,10 @@ export class StrongRoute implements Route {
     return read.missing.length === 0 ? read.found : []
   }
 
-  /** `indexesByPartition`: the indexes of the keys, by partition. `bytesMax`: for each partition. */
+  /**
+   * Reads each partition's keys, from the local replica if allowed and otherwise from the leader. `bytesMax` applies
+   * per partition.
+   */
   #readPartitions(
     read: ScatterRead,
     indexesByPartition: ReadonlyMap<number, readonly number[]>,
@@ -198,7 +226,7 @@ export class StrongRoute implements Route {
     })
   }
 
-  /** As a transaction. `undefined`: the records are too long for one. */
+  /** Reads the keys in one transaction. Returns `undefined` if the records are too large for a transaction. */
   async #readAtomically(keys: readonly Buffer[], requester: Requester): Promise<(Entry | undefined)[] | undefined> {
     try {
       return [
@@ -228,7 +256,7 @@ export class StrongRoute implements Route {
           failed.push({ operation: indexesByPartition.get(partition)![each.operation]!, version: each.version })
       })
     } finally {
-      // If one partition has failed, the session must still cover what the others have written.
+      // Even if one partition fails, the session token must cover the writes to the others.
       requester.setSession(session.toString())
     }
     if (commands.size > 0) await this.#partitions.node.records.backpressure()
@@ -257,7 +285,10 @@ export class StrongRoute implements Route {
     return destination !== severalPartitions && home === destination ? outcome : { ...outcome, version: undefined }
   }
 
-  /** For WATCH: the versions of stored keys, by `keyName`. A key without a record brings its mark along: that tells if it has had one in between. */
+  /**
+   * Fetches the versions of stored keys for WATCH, keyed by `keyName`. For a missing key, it also fetches the version
+   * of the key's mark, a virtual key that reveals whether the key was created and deleted in between.
+   */
   async watch(keys: readonly Uint8Array[]): Promise<Map<string, number>> {
     const versions = new Map<string, number>()
     const fetchVersions = async (partition: number, requested: readonly Uint8Array[]) => {
@@ -270,7 +301,8 @@ export class StrongRoute implements Route {
       Array.from(indexesByPartition, async ([partition, indexes]) => {
         const partitionKeys = indexes.map((index) => keys[index]!)
         const found = await fetchVersions(partition, partitionKeys)
-        // Only now, because each mark makes the leader look at all later writes. WATCH has not answered yet, so it may begin here.
+        // Request marks (virtual keys) only for missing keys, because each mark makes the leader inspect all later
+        // writes. Watching may begin at this second read, because WATCH has not replied yet.
         const missing = partitionKeys.filter((_, at) => found[at] === 0)
         if (missing.length === 0) return
         this.#markKey ??= markKeys(this.#partitions.count)
@@ -284,7 +316,7 @@ export class StrongRoute implements Route {
     return decodeVersions((await this.#partitions.execute(partition, encodeStoredVersionsRequest(keys), false)).reply)
   }
 
-  /** Whether the store of this node gets all writes of the key. */
+  /** Whether this node is a replica of the key's partition, so that its store receives all writes to the key. */
   isReplicaOf(key: Uint8Array): boolean {
     const { topology, member } = this.#partitions.node
     return (topology?.rows[this.#partitionOfKey(key)] ?? []).every(({ owners }) => owners.includes(member))
@@ -309,7 +341,7 @@ export class StrongRoute implements Route {
 
   /** Throws if a partition has no leader, so that a clear is refused before it has deleted anything. */
   async checkLeaders(): Promise<void> {
-    // No key is below a zero byte.
+    // List an empty range (no key sorts below a zero byte), only to contact every leader.
     await this.#partitions.list({ lt: Uint8Array.of(0) })
   }
 
@@ -321,7 +353,10 @@ export class StrongRoute implements Route {
       .catch(throwPartialClear)
   }
 
-  /** For one database, it leaves the pages of large collections to the collector. */
+  /**
+   * Clearing all databases also removes the pages of deleted collections. Clearing one database leaves the pages of
+   * large collections to the garbage collector.
+   */
   async clear(database: number | undefined): Promise<void> {
     await this.deleteKeys({ database }, {})
     if (database === undefined)
@@ -341,7 +376,7 @@ export class StrongRoute implements Route {
       : 'none'
   }
 
-  /** A read waits for writes that are not committed yet. */
+  /** Confirms the expiry with a read at the leader, because such a read waits for uncommitted writes. */
   confirmExpired(key: Uint8Array): Promise<boolean> {
     return this.#versions(this.#partitionOfKey(key), [key]).then(
       ([version]) => version === 0,

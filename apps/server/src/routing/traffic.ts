@@ -4,25 +4,28 @@ import { kindNames } from './operation-kinds.js'
 
 export interface KeySample {
   key: Buffer
-  /** It stands for so many operations. */
+  /** Number of operations that this sample represents. */
   weight: number
 }
 
-/** About so many keys are sampled between two calls of `takeKeys`. */
+/** Target number of keys to sample between two calls of `takeKeys`. */
 const samplesTarget = 64
 export const sampledKeyBytesMax = 512
 
-/** What the ports note while somebody watches the node. Callers check `isWatched` first: that is all it costs otherwise. */
+/**
+ * Collects latencies and key samples from the Redis and HTTP ports for the admin page's live view. Callers check
+ * `isWatched` first, so that check is the only overhead while the view is closed.
+ */
 export class Traffic {
   isWatched = false
-  /** By kind: how long clients have waited. */
+  /** Client-observed latencies, indexed by operation kind. */
   readonly latencies = new CommandStatistics(kindNames.length)
   httpErrors = 0
   #keys: KeySample[] = []
-  /** On average one of so many keys is sampled. */
+  /** Mean number of operations per sample. */
   #interval = 1
   #untilSample = 1
-  /** Since `takeKeys`, as the samples tell. */
+  /** Number of operations since the last `takeKeys`, estimated from the samples. */
   #operations = 0
   readonly #runtime: Runtime
 
@@ -30,22 +33,25 @@ export class Traffic {
     this.#runtime = runtime
   }
 
-  /** Counts an operation. True: pass its key to `sample`. */
+  /** Counts an operation. If this returns true, pass the operation's key to `sample`. */
   shouldSample(): boolean {
     return --this.#untilSample <= 0
   }
 
-  /** `undefined`: the operation has no key. */
+  /** Records a sampled operation. Pass `undefined` if the operation has no key. */
   sample(key: Uint8Array | undefined): void {
     if (key !== undefined && key.length <= sampledKeyBytesMax)
       this.#keys.push({ key: Buffer.from(key), weight: this.#interval })
     this.#operations += this.#interval
-    // The load has risen.
+    // Sample less often if the load has risen.
     if (this.#operations >= 2 * samplesTarget * this.#interval) this.#interval *= 4
     this.#skip()
   }
 
-  /** A fixed distance would always hit the same key of a client that repeats its commands. */
+  /**
+   * Picks a random distance to the next sample. A fixed distance could always hit the same key of a client that repeats
+   * a command sequence.
+   */
   #skip(): void {
     this.#untilSample = (1 + this.#runtime.random() * (2 * this.#interval - 1)) | 0
   }

@@ -5,7 +5,7 @@ import type { Partitions } from './partitions.js'
 import type { Router } from './router.js'
 
 const usersMax = 1000
-/** As JSON. It leaves room for the rest of a cluster's catalog. */
+/** Maximum size of all users as JSON. It leaves space for the rest of a cluster's catalog. */
 const usersBytesMax = 768 << 10
 
 export const sharedSecretProblem =
@@ -22,24 +22,33 @@ const defaultUserWhileJoining: CatalogUser = {
 
 export type UsersEdit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
 
-/** The users in the catalog. */
+/**
+ * Reads and changes the ACL users in the catalog, on behalf of `Users`. It enforces the limits on their number and
+ * size, and refuses to add users to a cluster that has no separate cluster secret.
+ */
 export class UserCatalog {
   readonly #router: Router
   readonly #hasOwnSecret: boolean
   readonly #onChange: (users: readonly CatalogUser[]) => void
 
-  /** `hasOwnSecret`: no client can join as a node with its password. `onChange` may also be called without a change. */
+  /**
+   * `hasOwnSecret` says that nodes authenticate with a separate cluster secret, so that the client password is not
+   * enough to join. `onChange` may be called even if the users have not changed.
+   */
   constructor(router: Router, hasOwnSecret: boolean, onChange: (users: readonly CatalogUser[]) => void) {
     this.#router = router
     this.#hasOwnSecret = hasOwnSecret
     this.#onChange = onChange
     const { env, partitions } = router
     env.onChange((catalog) => onChange(catalog?.users ?? []))
-    // A cluster with another kind of secret has no users.
+    // Only a cluster with a separate secret can have users, so joining any other needs no restriction.
     if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
   }
 
-  /** Commands would wait until the node has joined, and then run with rights that the cluster may not give. */
+  /**
+   * Restricts the default user while this node joins a cluster. Otherwise commands would wait for the join, and then
+   * run with permissions that the cluster may not grant.
+   */
   async #join(partitions: Partitions): Promise<void> {
     this.#onChange([defaultUserWhileJoining])
     while (partitions.isClustered && partitions.node.topology === undefined && !partitions.isClosed)
@@ -55,19 +64,26 @@ export class UserCatalog {
     return this.#router.partitions?.isClustered === true && !this.#hasOwnSecret
   }
 
-  /** There are users, and whoever knows the password can get past their rights as a node. */
+  /**
+   * Whether there are users whose permissions can be bypassed, because anyone with the client password can join as a
+   * node.
+   */
   get isExposed(): boolean {
     return this.users.length > 0 && this.#admitsClientsAsNodes
   }
 
-  /** Resolves when the result is on disk, and in force at all living nodes. `edit` is called several times. */
+  /**
+   * Changes the users. Resolves once the change is durable and in effect on all live nodes. `edit` is called more than
+   * once.
+   */
   async change(edit: UsersEdit): Promise<void> {
     const { env, partitions } = this.#router
     const isClustered = partitions?.isClustered === true
-    // Before the first catalog is written, which earlier releases cannot read.
+    // Try the edit first, so that an invalid or empty change does not create the first catalog, which older releases
+    // cannot read.
     const preview = this.#checked(edit, this.users)
     if (preview.length === 0 && this.users.length === 0 && !isClustered) return
-    // Always a change: the copy of this node may be behind, so it decides nothing.
+    // Always write a change, even if it seems to have no effect, because this node's copy of the catalog may be stale.
     const editCatalog = (catalog: Catalog): Catalog => ({
       ...catalog,
       users: this.#checked(edit, catalog.users ?? []),

@@ -2,18 +2,22 @@ import type { Runtime } from '@caskade/engine/internal'
 import type { RequestError } from '../keyspace/request-error.js'
 
 const firstCount = 16
-/** Steps grow while they take less than this beyond the quickest, and shrink at twice as much. Leaders must renew their leases. */
+/**
+ * Target duration of a step, measured beyond the quickest step. Steps grow below this time and shrink above twice this
+ * time, so that leaders can still renew their leases.
+ */
 const stepMs = 100
 
 /**
- * Divides writes whose cost only the leaders know: a record may have no entry in an index, or thousands. So the first step is
- * short, and each later one follows the time of the one before.
+ * Splits bulk writes into batches of adaptive size, for restores, range jobs and eviction. The cost of a write is known
+ * only at the leader, since a record may have no index entries or thousands. So the first batch is small, and each
+ * later one is sized by the duration of the previous one.
  */
 export class WriteSteps {
   readonly #runtime: Runtime
   readonly #countMax: number
   #count = firstCount
-  /** About the time of the network and the disks. */
+  /** Duration of the quickest step so far, which approximates the fixed network and disk latency. */
   #quickestMs = Number.POSITIVE_INFINITY
 
   constructor(runtime: Runtime, countMax = Number.POSITIVE_INFINITY) {
@@ -21,7 +25,7 @@ export class WriteSteps {
     this.#runtime = runtime
   }
 
-  /** `write`: see `writeOrSplit`. `pause` is called after each step. */
+  /** Writes all items in steps, and calls `pause` after each step. `write` must be idempotent: see `writeOrSplit`. */
   async run<T>(
     items: readonly T[],
     write: (batch: readonly T[]) => Promise<unknown>,
@@ -42,7 +46,10 @@ export class WriteSteps {
   }
 }
 
-/** Writes all items, in halves if they are too large together. Other partitions may have taken theirs, so a repetition must do no harm. */
+/**
+ * Writes all items, halving the batch recursively while it is rejected as too large. `write` must be idempotent,
+ * because some partitions may already have applied their part of a rejected batch.
+ */
 export async function writeOrSplit<T>(
   items: readonly T[],
   write: (batch: readonly T[]) => Promise<unknown>,

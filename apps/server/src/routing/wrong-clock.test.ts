@@ -2,10 +2,10 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from '../test-cluster/index.js'
 
-// The table of docs/runbooks/wrong-clock.md.
+// Tests the table in docs/runbooks/wrong-clock.md.
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
-/** By node. */
+/** The clock offset of each node. */
 const offsetsMs = new Map<number, number>()
 let cluster: TestCluster
 let client: RespClient

@@ -48,7 +48,7 @@ test('a write just after the first look for keys makes a creation or deletion fa
     expect((await act()).body.error.code).toBe('CASKADE_BUCKET_NOT_EMPTY')
     expect((await b.get('x:1?consistency=all')).body.value).toBe('kept')
     await b.del('x:1')
-    // After the second look, no node takes a write.
+    // Once the final emptiness check has run, no node may accept a write.
     spy.mockImplementationOnce(change).mockImplementationOnce(async (...all) => {
       expect((await b.set('x:2', 'refused')).status).toBe(503)
       const write = { ...withoutValue('get', Buffer.from('x:2')), type: 'put' as const }
@@ -71,7 +71,7 @@ test('a change waits for a node that does not know it yet, and still takes write
     const adopt = vi.spyOn(partitions, 'adopt').mockReturnValue()
     const known = vi.spyOn(partitions.node, 'topology', 'get').mockReturnValue(topology)
     const changing = act()
-    // It is asked again and again.
+    // Wait until the change has polled the lagging node repeatedly.
     await expect.poll(() => known.mock.calls.length, pollOptions).toBeGreaterThan(20)
     expect((await late.set('x:1', 'kept')).status).toBe(200)
     adopt.mockRestore()

@@ -14,7 +14,10 @@ import type { Partitions } from '../partitions.js'
 import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './bucket-settings.js'
 
-/** Has the node this topology or a later one, and no open writes to the bucket? */
+/**
+ * Asks whether a node has adopted the topology of `epoch` or a later one. With `bucket`, the topology must also be
+ * durable, and no write to that bucket may be in flight.
+ */
 interface AdoptionRequest {
   readonly about: 'bucket-known'
   readonly epoch: number
@@ -22,20 +25,25 @@ interface AdoptionRequest {
 }
 
 const retryMs = 20
-/** A change that has not ended after this time is continued by other nodes: the one that began it may be dead. */
+/**
+ * Time after which any node resumes an unfinished bucket change, because the node that began the change may have died.
+ */
 const abandonedMs = 2000
 
 /**
- * Creates, alters and deletes buckets. The two kinds keep their records in different stores, so a prefix changes its kind
- * only while it has no key: first its requests are stopped, then it is listed, and then the change is completed or taken
- * back. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ * Creates, alters and deletes buckets by changing the topology. `Partitions` owns it, and bucket administration
+ * requests and restores call it.
+ *
+ * Strong and multi-master records live in different stores, so a prefix may change its kind only while it has no keys.
+ * A change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
+ * back. Any node can finish an abandoned change. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export class BucketChanges {
   readonly #partitions: Partitions
-  /** By `since`: the changes that this node is ending. */
+  /** The changes that this node is currently finishing, keyed by the epoch in which they began (`since`). */
   readonly #finishing = new Map<number, Promise<void>>()
   #cancelTimer: Cancel | undefined
-  /** With it the latest topology was stored. */
+  /** The replica store's LSN when the latest topology was adopted. The topology is durable once this LSN is. */
   #adoptedLsn = 0
   #isClosed = false
 
@@ -44,13 +52,13 @@ export class BucketChanges {
     partitions.requestHandlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
   }
 
-  /** Creates the bucket, or alters it. */
+  /** Creates the bucket, or alters it if it exists. */
   async put(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
     const current = await this.#settled(prefix)
     if (current !== undefined) await this.#alter(current, settings)
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {
-        // Several programs may create their bucket at the same time.
+        // Another client may have created the same bucket concurrently. In that case, alter the bucket.
         const other = error.code === 'CASKADE_BUCKET_EXISTS' ? await this.#settled(prefix) : undefined
         if (other === undefined) throw error
         await this.#alter(other, settings)
@@ -64,16 +72,16 @@ export class BucketChanges {
   async delete(prefix: string): Promise<void> {
     const bucket = await this.#settled(prefix)
     if (bucket === undefined) throw noSuchBucket(prefix)
-    // Before requests are stopped, so that the usual refusals disturb nobody.
+    // Check for keys before blocking requests, so that the usual failure, a non-empty bucket, disturbs no client.
     if (isMultiMaster(bucket)) await this.#refuseMultiMasterKeys(bucket, true)
     await this.#step({ step: 'delete', prefix })
     if ((await this.#settled(prefix)) !== undefined) throw bucketChangingError(bucket)
     await this.#awaitPropagation()
   }
 
-  /** There is a new topology. */
+  /** Called with each new topology. Starts a timer to finish bucket changes that may have been abandoned. */
   onTopology(): void {
-    // The first one comes while the node is being opened, from its disk.
+    // `node` is still unset for the first topology, which is loaded from disk while the node opens.
     this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
     const pending = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
     if (pending.length === 0 || this.#isClosed) return
@@ -127,7 +135,10 @@ export class BucketChanges {
     if (ttlMs !== bucket.ttlMs) await this.#step({ step: 'expire', prefix: bucket.prefix, ttlMs })
   }
 
-  /** The bucket, after its creation or deletion has ended. Throws why that was taken back. */
+  /**
+   * Finishes any pending creation or deletion of the bucket, then returns the bucket if it exists. Throws the reason if
+   * the change was rolled back.
+   */
   async #settled(prefix: string): Promise<KeyBucket | undefined> {
     const bucket = this.#named(prefix)
     if (!isMultiMaster(bucket) || bucket.state === 'active') return bucket
@@ -147,14 +158,17 @@ export class BucketChanges {
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
       await this.#awaitPropagation()
-      // Unless another node has completed the change meanwhile.
+      // Report the error, unless another node has committed the change in the meantime.
       if ((this.#named(prefix) === undefined) === isNew) throw error
       return
     }
     await this.#step({ step: 'end', prefix, since, stays: isNew })
   }
 
-  /** Afterwards all leaders know the topology, and what they had accepted before is committed. */
+  /**
+   * Waits until every partition's leader has adopted the topology of `epoch`, and has committed all writes that it
+   * accepted earlier.
+   */
   fenceLeaders(epoch: number): Promise<void> {
     const partitions = this.#partitions
     const command = encodeFence(epoch)
@@ -168,7 +182,7 @@ export class BucketChanges {
     })
   }
 
-  /** Afterwards no node acknowledges a write to the bucket. */
+  /** Waits until all members have blocked the bucket, after which none of them acknowledges a write to it. */
   #fenceMembers({ since: epoch, multiMaster: bucket }: MultiMasterBucket): Promise<void> {
     return this.#waitUntil('not all nodes answer', async () => {
       const others = this.#partitions.node.strong?.others
@@ -176,7 +190,10 @@ export class BucketChanges {
     })
   }
 
-  /** So that the next request of the client may go to any node. One that does not answer learns it later. */
+  /**
+   * Waits until all live nodes have the current topology, so that the client's next request may go to any node. A
+   * timeout is ignored, because an unresponsive node gets the topology later.
+   */
   async #awaitPropagation(): Promise<void> {
     const request: AdoptionRequest = { about: 'bucket-known', epoch: this.#partitions.node.topology!.epoch }
     await this.#waitUntil('', () => this.#haveAllAdopted(this.#partitions.livingOthers, request)).catch(() => {})
@@ -190,7 +207,7 @@ export class BucketChanges {
   #hasAdopted({ epoch, bucket }: AdoptionRequest): boolean {
     const { node } = this.#partitions
     if ((node.topology?.epoch ?? 0) < epoch) return false
-    // A restart must not bring the earlier topology back.
+    // To fence a bucket, the topology must be durable, or a restart could bring back the earlier topology.
     return (
       bucket === undefined || (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
     )
@@ -217,7 +234,10 @@ export class BucketChanges {
     }
   }
 
-  /** `repairs`: a read of all owners brings a deletion to those that have missed it. */
+  /**
+   * Throws if any node has a value in the bucket. With `repairs`, each key is first read from all replicas, which
+   * repairs replicas that missed its deletion.
+   */
   async #refuseMultiMasterKeys(bucket: MultiMasterBucket, repairs: boolean): Promise<void> {
     const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
     const unreachable = node.strong?.others.find((other) => !livingOthers.includes(other))

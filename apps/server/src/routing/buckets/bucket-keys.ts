@@ -5,10 +5,13 @@ import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, whenSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
 
-/** Keys are in base64. */
+/** A peer request for a page of a multi-master bucket's keys. `prefix` and `after` are base64. */
 interface BucketKeysRequest extends DeferrableRequest {
   readonly about: 'bucket-keys'
-  /** Only a node with the same topology answers: it has the partitions that the asker expects. */
+  /**
+   * The requester's topology epoch. Only a node with the same epoch responds, because only then does it hold the
+   * expected partitions.
+   */
   readonly epoch: number
   readonly prefix: string
   readonly after: string | undefined
@@ -28,8 +31,9 @@ export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${bucketLabel(bucket)}: try again`)
 
 /**
- * Asks every node, owner or not, for which keys of a multi-master bucket it has a value. This shows that a bucket is empty
- * before its deletion. Before protocol 9, listings use it too.
+ * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
+ * `BucketChanges` uses it to prove that a bucket is empty before deleting it. Before protocol 9, ordinary listings use
+ * it too.
  */
 export class BucketKeys {
   readonly #partitions: Partitions
@@ -39,7 +43,10 @@ export class BucketKeys {
     partitions.requestHandlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
-  /** The next keys that have a value on some node; none at the end. `r` owners of each partition must answer. */
+  /**
+   * Returns the next keys that have a value on any node, or an empty array at the end. At least `r` replicas of each
+   * partition must respond.
+   */
   async next(
     bucket: MultiMasterBucket,
     prefix: Uint8Array,
@@ -52,7 +59,7 @@ export class BucketKeys {
       const { keys, last } = await this.#requestFromAll(bucket, range, r)
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
-      // Other clients are served, also if there is no other node to wait for.
+      // Yield to the event loop, so that other clients are served even if no peer is awaited.
       await this.#partitions.runtime.sleep(0)
     }
   }
@@ -109,7 +116,7 @@ export class BucketKeys {
       )
       return { keys: keys.map(textOf), last: last && textOf(last) }
     } catch (error) {
-      // The store is damaged. The other owners may be enough.
+      // The local store is corrupt. Give no response: the other replicas may still form a quorum.
       if (error instanceof CaskadeError) return undefined
       throw error
     }

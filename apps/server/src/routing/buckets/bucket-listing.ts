@@ -7,14 +7,17 @@ import { type BucketEntry, entryOf } from './multi-master.js'
 
 export interface EntryPage {
   readonly entries: BucketEntry[]
-  /** The next page begins after this key. `undefined`: nothing follows. */
+  /** The key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
 const noBytes = new Uint8Array()
 const orderOf = (key: Uint8Array, prefix: Uint8Array) => comparePrefix(key, 0, key.length, prefix)
 
-/** Lists all buckets. A multi-master bucket has its place in the order of all keys, but its own keys are in the order of their hashes. */
+/**
+ * Merges strong and multi-master buckets into one paged listing, for `Partitions.page`. A multi-master bucket appears
+ * at its prefix's position in key order, but its own keys are in hash order.
+ */
 export class BucketListing {
   readonly #partitions: Partitions
 
@@ -22,13 +25,13 @@ export class BucketListing {
     this.#partitions = partitions
   }
 
-  /** The multi-master buckets that may have keys of the range. */
+  /** Returns the multi-master buckets that overlap the range. */
   bucketsIn(range: KeySelection): MultiMasterBucket[] {
     const all = this.#partitions.buckets?.multiMaster ?? []
     return all.filter(({ bytes, state }) => state !== 'creating' && rangeInBucket(range, bytes) !== undefined)
   }
 
-  /** The next page of all buckets. `listStrong` gives that of the strong ones. */
+  /** Returns the next page across all buckets. `listStrong` fetches the next page of the strong buckets. */
   async page(range: PageRange, listStrong: () => Promise<EntryPage>): Promise<EntryPage> {
     let strong: EntryPage | undefined
     for (const bucket of this.bucketsIn(range)) {
@@ -52,11 +55,15 @@ export class BucketListing {
     return strong ?? listStrong()
   }
 
-  /** `last` is `undefined` only if the page is empty and the bucket has ended. */
+  /**
+   * Returns the next page of one bucket. `last` is `undefined` only if the page is empty and the bucket has no more
+   * keys.
+   */
   async #pageOf(bucket: MultiMasterBucket, range: PageRange, after: Uint8Array | undefined): Promise<EntryPage> {
     const { limit, bytesMax, keysOnly } = range
     const { found, last } = await this.#partitions.bucketPages.next(bucket, {
-      // SCAN visits about COUNT keys, also if none has the prefix. Its caller filters again.
+      // With a SCAN filter, ignore the prefix, so that about COUNT keys are visited even if none matches. The caller
+      // filters the result.
       ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes)!,
       partitions: [...(range.partitions ?? Array(this.#partitions.count).keys())].sort((a, b) => a - b),
       after,

@@ -17,38 +17,44 @@ import { tooFewReplicas } from './bucket-keys.js'
 import type { ReadOptions } from './multi-master.js'
 
 export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
-  /** For the keys on which the owners differ. Absent: as the bucket says. */
+  /** Options for reading the keys on which replicas disagree. Defaults to the bucket's settings. */
   readonly read?: ReadOptions | undefined
 }
 
-/** With the detail `none`, `result` may be absent. */
+/** A listed key and its read result. `result` may be absent if the listing's `detail` is `none`. */
 export type ListedKey = Pick<ScannedKey, 'key' | 'result'>
 
 export interface BucketPage {
-  /** The keys that have a value, by partition and then in the order of their hashes. There may be none, although others follow. */
+  /** The keys that have a value, ordered by partition and then by hash. May be empty even if more pages follow. */
   readonly found: ListedKey[]
-  /** The next page begins after this key. `undefined`: nothing follows. */
+  /** The key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
 type BucketScanRequest = (ScanRequest | CompareRequest) & DeferrableRequest
 
-/** Number of concurrent quorum reads. The size of their values is not known before. */
+/** Maximum number of concurrent quorum reads. It bounds memory, because value sizes are unknown in advance. */
 const concurrentReadsMax = 64
 const retryMs = 20
 const timeoutMsMin = 1000
-/** For this long after a failed question, a member is asked only if no other one will do. */
+/** Time after a failed request during which a member is queried only if no other replica can be used. */
 const avoidedMs = 5000
-/** While partitions turn out to be short, each scan takes up to this many times more of them. */
+/** Maximum factor by which the number of partitions per scan grows while scans return few keys. */
 const widthGrowthFactor = 4
 
 const valueBytesOf = (result: KeyResult | undefined): number =>
   result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
 
-/** Reads multi-master buckets page by page, with the guarantees of quorum reads: docs/cluster/range-jobs.md#multi-master-buckets. */
+/**
+ * Reads multi-master buckets page by page, with the guarantees of quorum reads. Listings, counts, clears and backups
+ * all use it. It also answers the scan requests of peers.
+ *
+ * One replica scans its records, and others compare them by hash. Only the keys on which they disagree need an
+ * individual quorum read. See docs/cluster/range-jobs.md#multi-master-buckets.
+ */
 export class BucketPages {
   readonly #partitions: Partitions
-  /** By member. */
+  /** Time of the latest failed request to each member. */
   readonly #failedAtMs = new Map<number, number>()
 
   constructor(partitions: Partitions) {
@@ -81,7 +87,10 @@ export class BucketPages {
     return { found, last: undefined }
   }
 
-  /** Reads the keys on which the owners differ at a quorum, and ends the page at its limits. */
+  /**
+   * Completes a scanned page by quorum-reading the keys on which replicas disagree. The page is truncated at `limit`
+   * keys or `bytesMax` bytes.
+   */
   async read(
     bucket: MultiMasterBucket,
     { keys, last }: ScannedPage,
@@ -107,7 +116,7 @@ export class BucketPages {
     return { found, last, bytes }
   }
 
-  /** Before protocol 9, all nodes list their keys, and each key is read at a quorum. */
+  /** Fallback before protocol 9: all nodes list their keys, and each key is then read at a quorum. */
   async #nextFromAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
     const { after, gte, lt, limit } = range
     const partitions = new Set(range.partitions)
@@ -129,10 +138,10 @@ export class BucketPages {
       wallMs: () => node.records.clock.now(),
       hasFailed: (member) => runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + avoidedMs,
     }
-    // Other clients are served, also if there is no other node to wait for.
+    // Yield to the event loop, so that other clients are served even if no peer is awaited.
     await runtime.nextTurn()
     do {
-      // An owner with a slow disk gets more time in each attempt.
+      // The timeout grows with each attempt, so that a replica with a slow disk can finish.
       const timeoutMs = Math.max(timeoutMsMin, runtime.nowMs() - beganMs)
       const page = await this.#run(node.scans!.page(host, { ...range, bucket: bucket.replication.number }), timeoutMs)
       if (page !== undefined) return page

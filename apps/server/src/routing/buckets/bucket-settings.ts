@@ -26,13 +26,16 @@ const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', mes
 
 const prefixBytesMax = 255
 
-/** Returns it as text. */
+/** Validates a bucket prefix, and returns it as a string. */
 export function checkPrefix(bytes: Buffer): string {
   if (bytes.length > 0 && bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
   throw refusal(`the prefix of a bucket is text of 1 to ${prefixBytesMax} bytes that does not begin with a zero byte`)
 }
 
-/** The settings of a bucket after a request. What the request does not name stays as it is. */
+/**
+ * Merges a request into a bucket's settings, keeping those that the request omits. Throws if an immutable setting would
+ * change.
+ */
 export function changedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings {
   const current = describeBucket(bucket)
   for (const name of ['kind', 'rule', 'siblingsMax'] as const)
@@ -44,13 +47,19 @@ export function changedSettings(bucket: KeyBucket, requested: BucketSettings): B
   return { ...current, ...requested }
 }
 
-/** The settings of a restored bucket. An `n` above the replication factor becomes the factor, with majorities as quorums. */
+/**
+ * Adapts a restored bucket's settings to this cluster. An `n` above the replication factor is lowered to that factor,
+ * and `r` and `w` revert to majorities.
+ */
 export function restorableSettings(settings: BucketSettings, replicas: number): BucketSettings {
   const { n = replicas, r: _r, w: _w, ...rest } = settings
   return n > replicas ? { ...rest, n: replicas } : settings
 }
 
-/** `replicas`: owners of each partition. Returns `undefined` for a strong bucket. */
+/**
+ * Validates bucket settings and returns the replication options, or `undefined` for a strong bucket. `replicas` is the
+ * cluster's replication factor.
+ */
 export function replicationOf(settings: BucketSettings, replicas: number): BucketOptions | undefined {
   const { kind, n = replicas, rule = 'lww', siblingsMax } = settings
   if (kind === undefined) throw refusal('a new bucket needs a kind: strong or multi-master')

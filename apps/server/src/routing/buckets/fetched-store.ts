@@ -4,23 +4,26 @@ import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
 import { entryOf, type SuccessResult, taggedValue } from './multi-master.js'
 
-/** A key of a command in a multi-master bucket. */
+/** One key of a multi-master command, with the result of its read and its buffered write. */
 export interface FetchedKey {
   readonly bucket: MultiMasterBucket
   readonly key: Uint8Array
-  /** `undefined`: it has no value, or was not read. */
+  /** The values read, or `undefined` if the key has no value or was not read. */
   found: ValueResult | undefined
-  /** Of its write, or else of its read. */
+  /** The result of the key's write or, if it was not written, of its read. */
   result: SuccessResult | undefined
   isWritten: boolean
-  /** This and `expiresAt`: see `MultiMasterWrite`. */
+  /** The buffered value: see `MultiMasterWrite.value`. */
   value: Uint8Array | undefined
   expiresAt: number
 }
 
-/** Shows a command the latest sibling of each of its keys, and collects what it writes. */
+/**
+ * An in-memory store on which `QuorumRun` runs a command body. It serves the latest sibling of each fetched key, and
+ * buffers the body's writes.
+ */
 export class FetchedStore implements CommandStore {
-  /** Each once. */
+  /** The command's keys, without duplicates. */
   readonly keys: FetchedKey[] = []
   readonly #byName: Map<string, FetchedKey> | undefined
 
@@ -55,7 +58,7 @@ export class FetchedStore implements CommandStore {
     return { bytes, valueStart: 1, valueEnd: bytes.length, sequence: 0, expiresAt, tag: bytes[0]!, stamp: 0 }
   }
 
-  /** As it was read. */
+  /** Returns the record as it was fetched, ignoring buffered writes. */
   getEntry(key: Uint8Array): Entry | undefined {
     const { found } = this.#find(key, 0, key.length)
     return found && entryOf(key, found)
@@ -93,7 +96,7 @@ export class FetchedStore implements CommandStore {
     return this.deleteFrom(key, 0, key.length)
   }
 
-  /** The writes of a command that fails are never sent. */
+  /** Needs no rollback, because the buffered writes of a failed command are never sent. */
   atomic<T>(apply: () => T): T {
     return apply()
   }

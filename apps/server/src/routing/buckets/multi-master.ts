@@ -8,38 +8,47 @@ import type { Partitions } from '../partitions.js'
 export interface ReadOptions {
   readonly level?: Level
   readonly r?: number
-  /** For the level `session`. */
+  /** The causal context that a read at the level `session` must cover. */
   readonly context?: Uint8Array
 }
 
 export interface MultiMasterWrite {
-  /** From `taggedValue`. `undefined`: a deletion. */
+  /** The value, as encoded by `taggedValue`, or `undefined` for a deletion. */
   readonly value: Uint8Array | undefined
-  /** Absent or 0: as the bucket says. */
+  /** Expiry time in milliseconds since the Unix epoch. If absent or 0, the bucket's default TTL applies. */
   readonly expiresAt?: number
   readonly context?: Uint8Array
   readonly level?: Level
   readonly w?: number
   readonly condition?: { readonly ifVersion: number }
-  /** Written instead of `value`. */
+  /** A complete set of siblings, from a restore or import, to write instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
 }
 
-/** A record of any bucket. Of several siblings it has the value of the latest one. */
+/** A record of a strong or multi-master bucket. If the key has several siblings, `value` is the latest one. */
 export interface BucketEntry extends Entry {
-  /** Only in a multi-master bucket. */
+  /** The causal context. Present only in a multi-master bucket. */
   readonly context?: Uint8Array
-  /** All, the latest first. Only if there are several. */
+  /** All siblings, latest first. Present only if there is more than one. */
   readonly siblings?: readonly Entry[]
 }
 
 type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
-/** All siblings of a key travel in one message, also after owners have taken them independently. */
+/**
+ * Size limit for the siblings of one key. They must fit into one message, even after replicas have accepted siblings
+ * independently.
+ */
 const valuesBytesMax = 4 << 20
 
-/** Reads and writes keys of multi-master buckets. */
+/**
+ * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and
+ * `QuorumRun`, `MultiMasterRoute` and `BucketPages` call it.
+ *
+ * It rejects requests for buckets that are being created or deleted, applies default TTLs, hides expired siblings, and
+ * delays write results under backpressure.
+ */
 export class MultiMaster {
   readonly #partitions: Partitions
 
@@ -47,12 +56,12 @@ export class MultiMaster {
     this.#partitions = partitions
   }
 
-  /** Of a request that begins now. */
+  /** The monotonic deadline for a request that begins now. */
   get deadlineMs(): number {
     return this.#partitions.runtime.nowMs() + this.#partitions.timeoutMs
   }
 
-  /** `done` is called later. The key must not change until then. */
+  /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
   submitRead(
     bucket: MultiMasterBucket,
     key: Uint8Array,
@@ -116,12 +125,15 @@ export class MultiMaster {
     )
   }
 
-  /** Rejects with a `RequestError`. */
+  /** Like `submitRead`, but returns a promise, which rejects with a `RequestError`. */
   read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<SuccessResult> {
     return asPromise((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
   }
 
-  /** The caller may have found the bucket in an earlier topology. */
+  /**
+   * Whether the bucket is still active, since the caller may have looked it up in an earlier topology. If not, `done`
+   * gets an error.
+   */
   #admits(bucket: MultiMasterBucket, done: ResultCallback): boolean {
     const current = this.#partitions.buckets?.of(bucket.bytes)
     if (current?.state === 'active' && current.since === bucket.since) return true
@@ -134,14 +146,17 @@ export class MultiMaster {
 
 function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
   const expiresAt = requested || (ttlMs && clock.now() + ttlMs)
-  // So that the node keeps its time for the next start.
+  // Called for its side effect: the store's clock records the expiry, so that it persists its time for the next start.
   if (expiresAt) clock.hasExpired(expiresAt)
   return expiresAt
 }
 
-/** The buckets judge by the clock of the machine, which may have been set back. The time of the node's store never is. */
+/**
+ * Removes the siblings that have expired by the store's clock, which never goes backwards. The replicas check expiry
+ * against the machine's clock, which may have been set back.
+ */
 function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
-  // The bucket may have found the record expired.
+  // The key may be missing because it has just expired, so advance the store's clock to keep it expired.
   if (result.status === 'notFound') clock.now()
   if (result.status !== 'ok') return result
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)
@@ -171,13 +186,16 @@ export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void 
     )
 }
 
-/** A value as the bucket stores it: one byte with its `valueTag`, then its bytes. Throws if it is too long. */
+/**
+ * Encodes a value for a multi-master bucket: one `valueTag` byte, then the value's bytes. Throws if the value exceeds
+ * the bucket's limit.
+ */
 export function taggedValue(bucket: MultiMasterBucket, tag: number, source: Uint8Array, start: number, end: number) {
   checkValueBytes(bucket, end - start)
   return withTag(tag, source, start, end)
 }
 
-/** `taggedValue` without a limit. */
+/** Encodes a value like `taggedValue`, but without checking its size. */
 export function withTag(tag: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
   const value = Buffer.allocUnsafe(1 + end - start)
   value[0] = tag
@@ -196,7 +214,7 @@ export const siblingsOf = (key: Uint8Array, { values, version }: ValueResult): E
     expiresAt,
   }))
 
-/** What a read has found. */
+/** Converts a read result to an entry, or to `undefined` if the read found no value. */
 export function entryOf(key: Uint8Array, result: KeyResult): BucketEntry | undefined {
   if (result.status !== 'ok') return undefined
   const siblings = siblingsOf(key, result)

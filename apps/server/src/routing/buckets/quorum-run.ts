@@ -6,37 +6,40 @@ import type { FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, type ReadOptions } from './multi-master.js'
 
 /**
- * What a body does with keys of multi-master buckets:
+ * How a command body uses its keys in multi-master buckets:
  *
  * - `read`: writes nothing.
- * - `overwrite`: does not look at the record before.
- * - `replace`: looks at it, but keeps nothing of its value.
- * - `rewrite`: writes the same value again, with another expiry.
+ * - `overwrite`: writes without reading the record (a blind write).
+ * - `replace`: reads the record, but the write does not depend on the old value.
+ * - `rewrite`: writes the same value again, with a different expiry.
  */
 export type QuorumAccess = 'read' | 'overwrite' | 'replace' | 'rewrite'
 
 /** A request whose keys are all in multi-master buckets. */
 export interface QuorumRequest {
   readonly access: QuorumAccess
-  /** How its keys are read. Absent: as their buckets say. */
+  /** Options for reading the keys. Defaults to each bucket's settings. */
   readonly read?: ReadOptions
-  /** How they are written. Without a context, a write replaces the siblings that the read has found. */
+  /** Options for writing the keys. Without a context, a write replaces the siblings that the read found. */
   readonly write?: {
     readonly level?: Level
     readonly w?: number
     readonly context?: Uint8Array
     readonly restoredRecord?: RestoredRecord
   }
-  /** Without a context, its write replaces no sibling. */
+  /** Whether a write without a context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
-  /** It sees the latest sibling of each key, and may run several times. False: its writes are dropped. */
+  /**
+   * Runs the command on the latest sibling of each key. May be called several times. Returns false to discard its
+   * writes.
+   */
   body(store: CommandStore): boolean
-  /** One of these two is called once. */
+  /** Called when the request has succeeded. Exactly one of `succeeded` and `failed` is called, once. */
   succeeded(keys: readonly FetchedKey[]): void
   failed(error: unknown): void
 }
 
-/** As for commands in strong buckets of a cluster. */
+/** Maximum number of bytes that a multi-key command may read. Strong buckets in a cluster have the same limit. */
 const readBytesMax = 12 << 20
 const rewritesMax = 8
 const retryPauseMsMax = 100
@@ -54,14 +57,21 @@ const hasSiblings = failure(
   'the key has siblings, and a new expiry would keep only one of them: merge them first, or replace them with SET',
 )
 
-/** Reads the keys of a request at a quorum, runs its body here, and writes at a quorum. Keyspace events follow. */
+/**
+ * Executes one multi-master request: reads its keys at a quorum, runs its body locally, and writes the results at a
+ * quorum. `MultiMasterRoute` creates one run per request.
+ *
+ * Blind writes skip the read where possible. Writes that are rejected because of concurrent writers are retried after a
+ * new read. Side effects such as keyspace events run only on success. Keys are not written atomically, so a partial
+ * failure is reported as `CASKADE_UNCERTAIN`.
+ */
 export class QuorumRun {
   readonly #partitions: Partitions
   readonly #observer: KeyObserver
   readonly #request: QuorumRequest
   readonly #store: FetchedStore
   readonly #deadlineMs: number
-  /** Reads or writes without a result. */
+  /** Number of reads or writes in flight. */
   #pendingCount = 0
   #readBytes = 0
   #rewrites = 0
@@ -75,7 +85,7 @@ export class QuorumRun {
   #hasEnded = false
 
   constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
-    // Before a time to live is counted from the clock.
+    // Make sure that the cluster clock has a time, before any TTL is computed from it.
     partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
@@ -86,7 +96,7 @@ export class QuorumRun {
     this.#deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
   }
 
-  /** Begins when `earlier` has ended. */
+  /** Starts this run once `earlier` has ended, or immediately if there is no earlier run. */
   startAfter(earlier: QuorumRun | undefined): void {
     if (earlier === undefined || earlier.#hasEnded) this.#read(this.#request.read ?? quorum)
     else earlier.#next = this
@@ -94,13 +104,14 @@ export class QuorumRun {
 
   #read(options: ReadOptions, keys: readonly FetchedKey[] = this.#store.keys): void {
     const { access } = this.#request
-    // The events `new` and `del` depend on the record before.
+    // With keyspace events on, even an overwrite must read, because the events `new` and `del` depend on the previous
+    // record.
     const isBlind = access === 'overwrite' && !this.#observer.isOn
     const needsContext = this.#replacesOwnRead
     this.#readBytes = 0
     for (const fetched of keys) {
       const { bucket, key } = fetched
-      // Siblings are replaced only with their context.
+      // Even a blind write must read if it replaces siblings, because it needs their causal context.
       if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
       this.#pendingCount++
       this.#partitions.multiMaster.submitRead(bucket, key, options, this.#deadlineMs, (result) =>
@@ -114,13 +125,14 @@ export class QuorumRun {
     if (result.status === 'error') this.#error = result
     else fetched.result = result
     if (result.status === 'ok') for (const { value } of result.values) this.#readBytes += value.length
-    // A single key can always be read and replaced, however many siblings merges have given it.
+    // The read size limit exempts single-key commands, so that a key can be read and replaced however many siblings it
+    // has accumulated.
     if (this.#readBytes > readBytesMax && this.#store.keys.length > 1) this.#error = tooLong
     fetched.found = result.status === 'ok' && this.#error === undefined ? result : undefined
     fetched.isWritten = false
     if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()
-    // Once some keys are written, the body must not run again: its reply and its writes to the other keys stand.
+    // Once some keys are written, the body must not run again, so retry only the rejected writes.
     else if (this.#hasWritten) for (const refused of this.#refused!.splice(0)) this.#write(refused)
     else this.#run()
   }
@@ -150,7 +162,7 @@ export class QuorumRun {
       this.#error = hasSiblings
       return
     }
-    // The old value must not replace one that was written meanwhile.
+    // A rewrite is conditional, so that the old value cannot overwrite a concurrent write.
     const condition = isRewrite ? { ifVersion: found!.version } : undefined
     const context = options?.context ?? (addsSibling ? undefined : found?.context)
     const write = {
@@ -186,11 +198,14 @@ export class QuorumRun {
     return this.#request.write?.context === undefined && this.#request.addsSibling !== true
   }
 
-  /** Reads again after a random pause, until the deadline. A refused write was not applied, so this is safe. */
+  /**
+   * Retries from the read after a randomised exponential backoff, until the deadline. This is safe because a rejected
+   * write was not applied.
+   */
   #retry(refused: readonly FetchedKey[]): void {
     const { runtime } = this.#partitions
     const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
-    // A write that starts just before the deadline would end as UNCERTAIN.
+    // Keep a margin, because a write that starts just before the deadline would end as UNCERTAIN.
     if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.#deadlineMs) {
       runtime.after(pauseMs, () => this.#read(this.#request.read ?? quorum, this.#hasWritten ? refused : undefined))
       return
@@ -199,7 +214,10 @@ export class QuorumRun {
     this.#end()
   }
 
-  /** The owner that mints had another record than the quorum. If that stays so, a read of all owners makes them equal. */
+  /**
+   * Retries a conditional rewrite that failed because the minting replica's record differed from the quorum's. If
+   * failures persist, one attempt reads all replicas, so that read repair makes them agree.
+   */
   #rewrite(): void {
     this.#error = ++this.#rewrites < rewritesMax ? undefined : contended
     if (this.#error === undefined) this.#read(this.#rewrites === rewritesMax / 2 ? { level: 'all' } : quorum)

@@ -12,14 +12,20 @@ import { failedSubtask, type SubtaskHost } from './subtask-run.js'
 
 const pageKeysMax = 4096
 const pageBytesMax = 1 << 20
-/** Number of concurrent deletions. Clients' requests wait behind them. */
+/** Maximum number of concurrent deletions. It is limited because client requests queue behind them. */
 const deletionsPerStep = 256
-/** A cursor is the partition (u16, big-endian) and the stored key, so that cursors compare as the bucket is ordered. */
+/**
+ * Size of a cursor's partition prefix. A cursor is the partition (u16, big-endian) followed by the stored key, so that
+ * cursors sort in listing order.
+ */
 const partitionBytes = 2
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
-/** One subtask of a range job in a multi-master bucket: counts or deletes the keys of some partitions, one after another. */
+/**
+ * Executes one range job subtask in a multi-master bucket: counts or deletes the keys of some partitions, one partition
+ * after another. `RangeJobs` creates it at the node that was assigned the subtask.
+ */
 export class BucketSubtask {
   readonly #host: SubtaskHost
   readonly #request: SubtaskRequest
@@ -40,7 +46,7 @@ export class BucketSubtask {
     const completed = this.#request.partitions
     if ((node.topology?.epoch ?? 0) < bucketSpec!.epoch) return failedSubtask(partitionError('unavailable'))
     const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
-    // Only an empty bucket can be deleted.
+    // The bucket has been deleted, so it was empty and there is nothing left to do.
     if (bucket === undefined) return { count: 0, completed }
     const endMs = runtime.nowMs() + limits.ms
     let last: string | undefined = this.#request.after
@@ -76,7 +82,8 @@ export class BucketSubtask {
       lt: lt === undefined ? undefined : keyOf(lt),
       limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
       bytesMax: pageBytesMax,
-      // A clear also finds a value that too few owners have for a quorum, as after a write at the level `one`.
+      // A clear queries all live replicas, so that it also finds values that a quorum might miss, as after a write at
+      // the level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
         : { detail: 'metadata', queriesAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
@@ -88,10 +95,13 @@ export class BucketSubtask {
     this.#round.done += counted.length
   }
 
-  /** A key that has changed since it was listed is deleted by a second attempt, which reads it again. */
+  /**
+   * Deletes the listed keys. A key that has changed since the listing is read again and deleted in a second attempt.
+   */
   async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
     for (let remaining = found; remaining.length > 0; ) {
-      // A node that has woken from suspension has a lease that looks valid, and may have listed keys written after the clear.
+      // Wait for a fresh poll. A node that resumes from suspension has a seemingly valid lease, and may have listed
+      // keys that were written after the clear ended.
       await this.#lease.confirm()
       const changed: ListedKey[] = []
       for (let at = 0; at < remaining.length; at += deletionsPerStep) {

@@ -1,6 +1,9 @@
 import type { TaskRound, Tasks } from '@caskade/engine/internal'
 
-/** Shows a client's request as a task, and resolves to its progress. An error goes only to the client: no retry would end the state `failing`. */
+/**
+ * Runs a client's count or clear as a task that is visible in the node's status, and resolves to the number of keys
+ * processed. Errors go only to the client, because the task is never retried and would stay in the state `failing`.
+ */
 export async function asClientTask(
   tasks: Tasks,
   name: 'count' | 'clear',

@@ -3,9 +3,9 @@ import { keysExcludedFrom } from '@caskade/engine/internal'
 import type { KeyRange } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 
-/** The keys of a count or a clear. Prefix and bounds are stored keys. */
+/** Selects the keys for a count or a clear. The prefix and bounds are stored keys. */
 export interface KeySelection {
-  /** Absent: all databases. */
+  /** The database to select. Defaults to all databases. */
   readonly database?: number | undefined
   readonly prefix?: Uint8Array
   readonly gte?: Uint8Array
@@ -13,18 +13,18 @@ export interface KeySelection {
 }
 
 export interface CountedKeys extends KeySelection {
-  /** A node alone ignores them. */
+  /** Restricts the count to these partitions. A standalone node ignores this field. */
   readonly partitions?: ReadonlySet<number> | undefined
   readonly slot?: number | undefined
 }
 
-/** Whoever waits for a count or a clear. */
+/** Callbacks of the requester that is waiting for a count or a clear. */
 export interface RangeWatcher {
-  /** When it returns false, the work stops with an error. */
+  /** Returns false to cancel the work, which then fails with an error. */
   readonly isWanted?: () => boolean
-  /** See `RangeJob.confirm`. */
+  /** Refreshes `isWanted`. See `RangeJob.confirm`. */
   readonly confirm?: () => Promise<void>
-  /** Gets the number of keys since the previous call. */
+  /** Called with the number of keys processed since the previous call. */
   readonly onProgress?: (count: number) => void
 }
 
@@ -32,7 +32,10 @@ const noKey = new Uint8Array()
 
 export const rangeUnder = (prefix: Uint8Array): KeyRange => ({ gte: prefix, lt: prefixSuccessor(prefix) })
 
-/** Ascending. They leave out other databases, pages of collections, indexes and the history. */
+/**
+ * Returns the selection as ascending key ranges, which exclude other databases, collection pages, index entries and the
+ * history.
+ */
 export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: KeySelection): KeyRange[] {
   const gap = database === 0 ? databaseKeys : keysExcludedFrom('listed')
   const around = [
@@ -44,7 +47,7 @@ export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: Ke
     .filter(hasKeys)
 }
 
-/** The part of the selection that lies in the bucket with this prefix. `undefined`: there is none. */
+/** Returns the part of the selection that lies under the prefix `bucket`, or `undefined` if they do not overlap. */
 export function rangeInBucket(
   { database, prefix = noKey, gte = noKey, lt }: KeySelection,
   bucket: Uint8Array,
@@ -60,7 +63,7 @@ const intersection = (a: KeyRange, b: KeyRange): KeyRange => ({
   lt: a.lt === undefined || (b.lt !== undefined && compareBytes(b.lt, a.lt) < 0) ? b.lt : a.lt,
 })
 
-/** Tells the watcher of so many more keys. Throws if it no longer waits. */
+/** Reports `count` more processed keys to the watcher. Throws if the watcher has cancelled the work. */
 export function reportTo({ isWanted, onProgress }: RangeWatcher, count: number): void {
   onProgress?.(count)
   if (isWanted?.() === false) throw new RequestError('CASKADE_UNAVAILABLE', 'the work was stopped: try again')

@@ -1,15 +1,18 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
-/** A lease has surely expired this long after its handle arrived at the asker. Clock rates may differ by 10 % in each direction. */
+/**
+ * Time after receiving a handle at which the requester can be sure that its lease has expired. It allows for clock
+ * rates that deviate by 10 % in each direction.
+ */
 export const leaseWaitMs = 2500
-/** Work that has not been polled for this long is forgotten. */
+/** Time without a poll after which work is forgotten. */
 const forgetMs = 10_000
 
 export interface Lease {
   readonly id: string
   readonly isValid: () => boolean
-  /** Resolves when the asker has returned a handle from after this call, or when the lease has expired. */
+  /** Resolves when the requester polls with a handle that was issued after this call, or when the lease has expired. */
   readonly confirm: () => Promise<void>
 }
 
@@ -19,33 +22,36 @@ interface WorkEntry<Result> {
   result?: Result
   validUntilMs: number
   polledAtMs: number
-  /** The calls of `confirm` that wait, with their times. */
+  /** The pending `confirm` calls, each with the time at which it began. */
   readonly unconfirmed: Map<() => void, number>
   endLongPoll?: () => void
 }
 
 export interface PollResponse<Result> {
-  /** For the next poll. */
+  /** The handle to send with the next poll. */
   readonly handle: string
-  /** Absent while the work goes on. */
+  /** The work's result. Absent while the work is running. */
   readonly result?: Result | undefined
 }
 
 /**
- * Work that another process has asked for, and keeps alive by polling. A handle has the id of the work and the time of this node.
- * A poll extends the lease from that time, not from its own arrival. So a delayed message cannot revive work that the asker has
- * given up, and the asker knows when the lease has expired.
+ * Runs work for a remote requester, which keeps the work's lease alive by polling. `RangeJobs` uses it for subtasks,
+ * and `StrongRoute` for clients' clears.
+ *
+ * Each response carries a handle with the work's id and this node's monotonic time. A poll extends the lease from the
+ * time in its handle, not from its arrival. So a delayed message cannot revive abandoned work, and the requester knows
+ * when the lease has expired. An expired lease is never renewed.
  */
 export class LeasedWork<Result extends object> {
   readonly #runtime: Runtime
-  /** By id, least recently polled first. */
+  /** The work by id, least recently polled first. */
   readonly #entries = new Map<string, WorkEntry<Result>>()
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime
   }
 
-  /** Returns the first handle. The first poll calls `run`, which must not reject. */
+  /** Registers work and returns its first handle. The first poll calls `run`, which must not reject. */
   add(run: WorkEntry<Result>['run']): string {
     const nowMs = this.#runtime.nowMs()
     for (const [id, { polledAtMs }] of this.#entries) {
@@ -57,7 +63,10 @@ export class LeasedWork<Result extends object> {
     return `${id} ${nowMs}`
   }
 
-  /** `undefined`: the handle is of another process, or its work is forgotten. A result is given only once. */
+  /**
+   * Renews the lease, and returns the next handle and any result. A result is returned only once. Returns `undefined`
+   * if the handle was issued by another process, or if its work has been forgotten.
+   */
   poll(handle: string): PollResponse<Result> | undefined {
     const [id = '', issuedAt] = handle.split(' ')
     const work = this.#entries.get(id)
@@ -77,7 +86,7 @@ export class LeasedWork<Result extends object> {
     return { handle: `${id} ${work.polledAtMs}`, result: work.result }
   }
 
-  /** As `poll`, but waits up to `ms` for the result. */
+  /** Like `poll`, but waits up to `ms` for the result. */
   async longPoll(handle: string, ms: number): Promise<PollResponse<Result> | undefined> {
     const response = this.poll(handle)
     if (response === undefined || response.result !== undefined) return response

@@ -14,9 +14,12 @@ import type { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import { encodeLeased } from './range-job-format.js'
 
-/* The commands of range jobs, each for the keys of one partition. Without `leaseId`, they use only what protocol 7 has. */
+/*
+ * The write commands of range jobs, each for the keys of one partition. Without a `leaseId`, they use only commands
+ * that protocol 7 supports.
+ */
 
-/** The first byte of an integer reply. */
+/** The first byte of a RESP integer reply. */
 const integerPrefix = 0x3a
 
 export async function deleteKeys(
@@ -36,7 +39,10 @@ export async function deleteKeys(
   }
 }
 
-/** DEL also removes the pages of small collections, which is much faster than the collector. */
+/**
+ * Deletes collections with DEL, which removes the pages of small collections much faster than the garbage collector
+ * would. Falls back to `deleteKeys` if DEL returns an error or is too large.
+ */
 export async function deleteCollections(
   partitions: Partitions,
   partition: number,
@@ -57,7 +63,10 @@ export async function deleteCollections(
   await deleteKeys(partitions, partition, keys, leaseId)
 }
 
-/** Resolves to what the work has found. */
+/**
+ * Runs index work at a partition's leader, in as many commands as the keys need. Resolves to the keys that a check has
+ * found.
+ */
 export async function workOnIndexIn(
   partitions: Partitions,
   partition: number,

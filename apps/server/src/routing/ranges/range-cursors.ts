@@ -1,23 +1,26 @@
 import type { SubtaskBounds, SubtaskResult } from './range-job-format.js'
 
 interface Cursor {
-  /** The partition is complete up to this key. Latin1 strings compare as their bytes do. */
+  /** The last key processed in the partition, as a latin1 string. Such strings sort in byte order. */
   after: string
   isRunning: boolean
-  /** Total time of its failed subtasks since its last progress. */
+  /** Total duration of the partition's failed subtasks since its last progress. */
   failedMs: number
 }
 
-/** The progress of a range job in each partition. It decides which subtasks run next. */
+/**
+ * Tracks a range job's progress in each partition, and decides which subtasks run next. Only a subtask's result
+ * advances a cursor, so a lost subtask is repeated and no key is counted twice.
+ */
 export class RangeCursors {
-  /** Of the partitions that are not complete. */
+  /** The cursors of the unfinished partitions. */
   readonly #cursors = new Map<number, Cursor>()
 
   constructor(partitions: Iterable<number>, after: string) {
     for (const partition of partitions) this.#cursors.set(partition, { after, isRunning: false, failedMs: 0 })
   }
 
-  /** All partitions are complete up to this key. `undefined`: the job is done. */
+  /** The key up to which all partitions are complete, or `undefined` if the job is done. */
   get lowest(): string | undefined {
     let lowest: string | undefined
     for (const { after } of this.#cursors.values()) if (lowest === undefined || after < lowest) lowest = after
@@ -25,8 +28,9 @@ export class RangeCursors {
   }
 
   /**
-   * One subtask for each idle leader, with its partitions that are furthest behind. The subtask ends where the next ones stand. So
-   * partitions from another leader catch up, and then share one pass over the store with the rest.
+   * Starts one subtask per idle leader, covering the leader's partitions that are furthest behind. The subtask ends at
+   * the leader's next higher cursor, so that partitions taken over from another leader catch up and then share one scan
+   * with the rest.
    */
   begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SubtaskBounds> {
     const subtasks = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()
@@ -44,7 +48,10 @@ export class RangeCursors {
     return subtasks
   }
 
-  /** Returns the longest time for which a partition of the subtask has been failing. */
+  /**
+   * Applies a subtask's result to the cursors. Returns the longest time for which any of the subtask's partitions has
+   * been failing.
+   */
   end({ partitions }: SubtaskBounds, { completed, last, count }: SubtaskResult, elapsedMs: number): number {
     const isComplete = new Set(completed)
     let failedMs = 0

@@ -1,9 +1,12 @@
 import { ByteReader, ByteWriter, type Level } from '@caskade/cluster'
 import { commandKind } from '../../keyspace/forwarded-command-format.js'
 
-/* docs/cluster/range-jobs.md#range-job-format. Its version is the protocol of the cluster. Keys in JSON are latin1 strings. */
+/*
+ * The peer messages of range jobs: docs/cluster/range-jobs.md#range-job-format. They are versioned by the cluster
+ * protocol. Keys in JSON are latin1 strings.
+ */
 
-/** What a range job does with the keys that it finds. */
+/** The action that a range job applies to each key in its ranges. */
 export type RangeAction =
   | { readonly name: 'count'; readonly slot?: number | undefined }
   | { readonly name: 'clear' }
@@ -13,13 +16,15 @@ export type RangeAction =
 
 export interface SubtaskBounds {
   readonly partitions: readonly number[]
-  /** The subtask begins after this key. Empty: at the first key. */
+  /** The subtask begins after this key, or at the first key if this is empty. */
   readonly after: string
-  /** It ends with this key at the latest. */
+  /** Inclusive upper bound of the subtask's keys. */
   readonly until?: string | undefined
 }
 
-/** The quorum for the deletions of a clear in a multi-master bucket. Absent: as the bucket says. */
+/**
+ * The write quorum for a clear's deletions in a multi-master bucket. Omitted fields default to the bucket's settings.
+ */
 export interface ClearQuorum {
   readonly level?: Level | undefined
   readonly w?: number | undefined
@@ -27,23 +32,29 @@ export interface ClearQuorum {
 
 export interface SubtaskBucket extends ClearQuorum {
   readonly prefix: string
-  /** Of a topology that has the bucket. */
+  /** The epoch of a topology that contains the bucket. */
   readonly epoch: number
 }
 
-/** Asks a leader for about a second of work. The answer is a handle of `LeasedWork`. */
+/** Asks a leader for about a second of work. The response is a `LeasedWork` handle. */
 export interface SubtaskRequest extends SubtaskBounds {
   readonly about: 'range-subtask'
   readonly action: RangeAction
-  /** Ascending, without overlap. */
+  /** The job's key ranges, ascending and non-overlapping. */
   readonly ranges: readonly { readonly gte: string; readonly lt?: string | undefined }[]
-  /** False before protocol 8: the asking node runs the subtask itself, with commands that all leaders know. */
+  /**
+   * Whether the subtask runs at its partitions' leader. Before protocol 8 (9 for multi-master buckets), the coordinator
+   * runs subtasks itself, using commands that older nodes support.
+   */
   readonly isAtLeader: boolean
-  /** The subtask counts or clears this multi-master bucket. Another node gets such an order only from protocol 9 on. */
+  /**
+   * The multi-master bucket that the subtask counts or clears. Such subtasks are sent to other nodes only since
+   * protocol 9.
+   */
   readonly bucket?: SubtaskBucket | undefined
 }
 
-/** The answer is `Polled<SubtaskResult>`, or `null` for an unknown handle. */
+/** Polls a subtask. The response is a `PollResponse<SubtaskResult>`, or `null` for an unknown handle. */
 export interface SubtaskPoll {
   readonly about: 'range-poll'
   readonly handle: string
@@ -54,13 +65,16 @@ export interface SubtaskResult {
   readonly count: number
   /** The partitions that are complete up to `last`. */
   readonly completed: readonly number[]
-  /** Absent: the end of the ranges. */
+  /** The last key processed. Absent if the subtask reached the end of the ranges. */
   readonly last?: string | undefined
-  /** Why other partitions are not complete. */
+  /** The reason why some of the subtask's partitions are not in `completed`. */
   readonly error?: { readonly code: string; readonly message: string } | undefined
 }
 
-/** A command that runs only at the node that has this subtask, and only while its lease is valid. */
+/**
+ * Wraps a command so that it runs only on the node that holds the subtask `id`, and only while the subtask's lease is
+ * valid.
+ */
 export function encodeLeased(id: string, command: Uint8Array): Uint8Array {
   const writer = new ByteWriter(3 + id.length + command.length)
   writer.u8(commandKind.leased)

@@ -24,57 +24,70 @@ import { failedSubtask, isRetryable, type SubtaskHost, SubtaskRun, subtaskLimits
 
 export interface RangeJob {
   readonly action: RangeAction
-  /** Ascending, without overlap. */
+  /** The key ranges to process, ascending and non-overlapping. */
   readonly ranges: readonly KeyRange[]
-  /** A count or clear of the only range in this multi-master bucket. Absent: of strong buckets. */
+  /**
+   * The multi-master bucket to count or clear, in which case there must be exactly one range. If absent, the job covers
+   * the strong buckets.
+   */
   readonly bucket?: MultiMasterBucket | undefined
   readonly quorum?: ClearQuorum | undefined
   readonly after?: Uint8Array | undefined
-  /** Absent: all. */
+  /** The partitions to process. Defaults to all. */
   readonly partitions?: Iterable<number> | undefined
-  /** When it returns false, the job renews no lease any more, and fails. */
+  /** Returns false to cancel the job, which then stops renewing leases and fails. */
   readonly isWanted?: (() => boolean) | undefined
-  /** Brings `isWanted` up to date. It is awaited before the first poll of each subtask. */
+  /** Refreshes the result of `isWanted`. It is awaited before the first poll of each subtask. */
   readonly confirm?: (() => Promise<void>) | undefined
 }
 
 export interface RangeProgress {
-  /** Number of keys since the previous report. */
+  /** Number of keys processed since the previous report. */
   readonly count: number
-  /** All partitions are complete up to this key, which may be empty. `undefined`: the job is done. */
+  /** The key, possibly empty, up to which all partitions are complete, or `undefined` if the job is done. */
   readonly last: Uint8Array | undefined
 }
 
-/** What the subtasks of a job share at the asking node. */
+/** The coordinator's state that all subtasks of a job share. */
 interface JobState extends Pick<RangeJob, 'confirm'> {
   readonly isWanted: () => boolean
-  /** Until then, a subtask without a result may still have a valid lease. */
+  /** Time until which a subtask that returned no result may still hold a valid lease. */
   leasedUntilMs: number
 }
 
 const pollMsMax = 20
 const retryMs = 50
-/** A subtask is given up if its leader has not answered for this long. */
+/** Time after which a subtask is abandoned if its leader does not respond. */
 const silenceMsMax = 5000
-/** A job that writes waits this many request timeouts for a failing partition, and a count waits one. */
+/** Number of request timeouts for which a writing job retries a failing partition. A count retries for one timeout. */
 const writeTimeouts = 6
-/** A long job waits as long as it has run, up to this time. */
+/** A long job retries a failing partition for as long as the job has already run, up to this limit. */
 const failureTimeoutMsMax = 60_000
-/** An owner of a multi-master bucket mints a forwarded write up to this long after its deadline. */
+/** Maximum time after its deadline at which a multi-master replica may still mint a forwarded write. */
 const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
 
-/** Work over a range of keys, at all nodes at once: docs/cluster/range-jobs.md. */
+/**
+ * Runs scatter-gather jobs over key ranges: counts, clears, garbage collection and index maintenance. `ClusterEnv` owns
+ * it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
+ *
+ * As the coordinator, it hands each leader subtasks of about a second and polls for their results. As a leader, it runs
+ * such subtasks under a lease. A strong deletion executes only while its lease is valid and the node has led the
+ * partition without interruption, so it cannot remove data that is written after the clear has ended.
+ */
 export class RangeJobs implements SubtaskHost {
   readonly partitions: Partitions
-  /** The simulator lowers them. */
+  /** The size limits of subtasks. The simulator lowers them. */
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
   deleteListed!: SubtaskHost['deleteListed']
   readonly #tasks: Tasks
-  /** By running subtask and partition: since which term this node had been the leader when it got the subtask. */
+  /**
+   * The first term of this node's leadership of each partition, as recorded when a subtask was accepted. Keyed by the
+   * id of the running subtask, then by partition.
+   */
   readonly #terms = new Map<string, Map<number, number | undefined>>()
-  /** By their ranges. */
+  /** The latest queued clear subtask for each list of ranges. */
   readonly #lastClears = new Map<string, Promise<SubtaskResult>>()
   readonly #subtasks: LeasedWork<SubtaskResult>
 
@@ -88,14 +101,17 @@ export class RangeJobs implements SubtaskHost {
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
-  // At the asking node
+  // Coordinator side
 
-  /** For how long a deletion in a multi-master bucket may take effect after it has begun. A lease cannot stop it at another owner. */
+  /**
+   * Maximum time after its start at which a multi-master deletion may still take effect. A lease cannot stop a deletion
+   * that is waiting at another replica.
+   */
   get lateDeletionMs(): number {
     return this.partitions.requestTimeoutMs + lateWriteMs
   }
 
-  /** Runs the job for a client, as the task `name`. Resolves to the number of keys. */
+  /** Runs a client's job to completion, shown as the task `name`. Resolves to the number of keys processed. */
   total(name: 'count' | 'clear', job: RangeJob, onProgress?: (count: number) => void): Promise<number> {
     return asClientTask(this.#tasks, name, async (round) => {
       for await (const { count } of this.run(job)) {
@@ -105,7 +121,10 @@ export class RangeJobs implements SubtaskHost {
     })
   }
 
-  /** Reports after each subtask. When a clear has ended in any way, none of its subtasks can delete any more. */
+  /**
+   * Runs a job, and yields its progress after each subtask. Whether a clear succeeds or fails, it ends only when none
+   * of its subtasks holds a lease any more.
+   */
   async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
     const { partitions } = this
     const { runtime, node } = partitions
@@ -138,7 +157,7 @@ export class RangeJobs implements SubtaskHost {
         lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
-      // A long subtask has done useful work for most of its time.
+      // Cap the time that counts as failed, because a long subtask has done useful work for most of its duration.
       const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
@@ -198,7 +217,7 @@ export class RangeJobs implements SubtaskHost {
         : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
-      // `Lease.confirm` waits for a handle with a later time.
+      // A local poll pauses only if the handle is unchanged, because `Lease.confirm` needs a handle with a later time.
       const hasSameHandle = response === undefined || response.handle === handle
       if (response !== undefined) [handle, respondedAtMs] = [response.handle, runtime.nowMs()]
       if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)
@@ -207,7 +226,7 @@ export class RangeJobs implements SubtaskHost {
     return failedSubtask(request.action.name === 'clear' ? partitionError('uncertain') : unavailable())
   }
 
-  // At a leader
+  // Leader side
 
   #accept(request: SubtaskRequest): string {
     const terms = new Map(request.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
@@ -217,7 +236,10 @@ export class RangeJobs implements SubtaskHost {
     })
   }
 
-  /** Cluster clients send FLUSHALL to every node. These jobs take turns, so that each key is deleted once. */
+  /**
+   * Runs a subtask, queueing clears of the same ranges behind each other. Redis cluster clients send FLUSHALL to every
+   * node, and each key should be deleted only once.
+   */
   #runSerialized(request: SubtaskRequest, lease: Lease): Promise<SubtaskResult> {
     const start = () => this.#runSubtask(request, lease)
     if (request.action.name !== 'clear') return start()

@@ -12,15 +12,18 @@ import type { Lease } from './leased-work.js'
 import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes.js'
 import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-format.js'
 
-/** A subtask ends with the first page after `ms` or `keys`. It gathers a batch before it writes, so each partition gets many keys at once. */
+/**
+ * Size limits of a subtask, which ends after the page with which it reaches `ms` or `keys`. It buffers up to
+ * `batchKeys` keys or `batchBytes` bytes before writing, so that each partition gets many keys per command.
+ */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
 
 export interface SubtaskHost {
   readonly partitions: Partitions
   readonly limits: typeof subtaskLimits
-  /** See `Collector.collect`. */
+  /** Removes the pages of deleted collections. See `Collector.collect`. */
   collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void>
-  /** See `MultiMasterRoute.deleteListed`. */
+  /** Deletes one listed multi-master key. See `MultiMasterRoute.deleteListed`. */
   deleteListed(
     bucket: MultiMasterBucket,
     listed: ListedKey,
@@ -30,7 +33,7 @@ export interface SubtaskHost {
 
 const keysPerPage = 4096
 const keysPerStep = 1024
-/** Each collection may bring some hundred deletions of pages along. */
+/** Number of collections to delete per step. It is low because each one may add several hundred page deletions. */
 const collectionsPerStep = 128
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -41,13 +44,21 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
   error: { code, message },
 })
 
-/** Without a lease, an uncertain deletion could still run after the reply. */
+/**
+ * Whether a subtask may be retried after this error. An uncertain deletion without a lease may not, because the
+ * original could still run after the reply to the client.
+ */
 export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
     ? isAtLeader || action.name !== 'clear'
     : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
 
-/** One subtask of a range job: lists the keys of some partitions, and counts or writes them. */
+/**
+ * Executes one range job subtask in the strong buckets: lists the keys of some partitions, and counts, deletes or
+ * indexes them. `RangeJobs` creates it, normally at the partitions' leader.
+ *
+ * A partition that fails is dropped from the subtask and omitted from `completed`, so that the coordinator retries it.
+ */
 export class SubtaskRun {
   readonly #host: SubtaskHost
   readonly #request: SubtaskRequest
@@ -57,7 +68,7 @@ export class SubtaskRun {
   readonly #steps: WriteSteps
   /** The partitions in which nothing has failed. */
   readonly #activePartitions: Set<number>
-  /** The batch, by partition. */
+  /** The buffered keys to write, indexed by partition. */
   #keys: Uint8Array[][] = []
   #collections: Uint8Array[] = []
   #batch = { keys: 0, bytes: 0 }
@@ -81,7 +92,7 @@ export class SubtaskRun {
 
   async run(): Promise<SubtaskResult> {
     try {
-      // The node is still handling the poll.
+      // Yield first, because the node is still handling the poll request that started this subtask.
       await this.#round.pause(0)
       const last = await this.#walk()
       await this.#writeBatch()
@@ -92,12 +103,15 @@ export class SubtaskRun {
         error: this.#error,
       }
     } catch (error) {
-      // The next attempt finds all keys again, except the deleted ones.
+      // Only a clear reports its partial count, because a retry finds all keys again except the deleted ones.
       return { ...failedSubtask(error as Error), count: this.#request.action.name === 'clear' ? this.#round.done : 0 }
     }
   }
 
-  /** Returns the key up to which it has listed. `undefined`: to the end. */
+  /**
+   * Lists and processes keys up to the subtask's limits. Returns the last key listed, or `undefined` at the end of the
+   * ranges.
+   */
   async #walk(): Promise<Uint8Array | undefined> {
     const { partitions, limits } = this.#host
     const until = this.#request.until === undefined ? undefined : keyOf(this.#request.until)
@@ -131,7 +145,7 @@ export class SubtaskRun {
   #addPage(page: Uint8Array, until: Uint8Array | undefined): void {
     const { action } = this.#request
     const { partitions } = this.#host
-    // The parts of a Buffer take longer to make.
+    // Use a plain Uint8Array, whose subarrays are cheaper to create than a Buffer's.
     const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
     const isSelected = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
     for (const cursor = new WriteCursor().begin(bytes); cursor.next(); ) {
@@ -185,7 +199,10 @@ export class SubtaskRun {
     if (this.#request.action.name === 'clear' && !this.#lease.isValid()) throw partitionError('unavailable')
   }
 
-  /** A partition that fails, perhaps because it has another leader now, is left to a later subtask. */
+  /**
+   * Writes one chunk of keys, with one command per partition. A partition that fails, for example after a leader
+   * change, is left to a later subtask.
+   */
   async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
     const { partitions } = this.#host
     const failures: Error[] = []
@@ -205,7 +222,7 @@ export class SubtaskRun {
       this.#error = failedSubtask(failure).error
       if (!isRetryable(this.#request, this.#error!.code)) throw failure
     }
-    // Otherwise each later step might wait for its timeout too.
+    // Give up after a slow failure, because each later step might also wait for a full timeout.
     if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]
   }
 }
