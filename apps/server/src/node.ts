@@ -70,13 +70,13 @@ export interface Node {
   /** The open Redis Sentinel ports, on the host `resp.host`. Empty if none is configured. */
   readonly sentinelPorts: { readonly plain?: number; readonly tls?: number }
   /**
-   * The address on which this node listens for other nodes. `undefined` if it has no peer port, and so cannot be part
-   * of a cluster.
+   * The address on which this node listens for other nodes. `undefined` if the node cannot be part of a cluster,
+   * because it has no open peer port or uses the Bitcask store.
    */
   readonly peers: { host: string; port: number } | undefined
   /**
-   * The node's interface to its cluster, which forwards commands to partition leaders. `undefined` if the node has no
-   * peer port.
+   * The node's interface to its cluster, which forwards commands to partition leaders. `undefined` if the node cannot
+   * be part of a cluster, because it has no open peer port or uses the Bitcask store.
    */
   readonly partitions: Partitions | undefined
   /**
@@ -137,7 +137,7 @@ export interface Node {
  * @throws `ConfigError` if the options are invalid or unsafe, such as a non-loopback address without a password.
  * @throws `CASKADE_LOCKED` if the data directory is in use, or another error of `openStore`, such as
  * `CASKADE_CORRUPTION` or `CASKADE_WRONG_KEY`.
- * @throws A system error such as `EADDRINUSE` if a port cannot be opened.
+ * @throws A system error such as `EADDRINUSE` if the Redis or HTTP port cannot be opened.
  * @throws The abort reason of `options.signal`, if the signal aborts while the start is waiting.
  */
 export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node> {

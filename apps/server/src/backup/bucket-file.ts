@@ -35,7 +35,7 @@ type OptionalEncryption = EncryptionOptions | undefined
 
 export const bucketFileOf = (directory: string): string => join(directory, fileName)
 
-/** Computes the checksum of a block that includes its header. The checksum field itself is skipped. */
+/** Computes a block's checksum, which covers its length field and content. `block` must include the header. */
 const checksumOf = (block: Buffer) => crc32(block.subarray(4))
 
 export const writeBucketFile = (

@@ -15,7 +15,7 @@ import { sharedSecretProblem } from './user-catalog.js'
 
 export interface OpenRecords {
   readonly store: Store
-  /** `undefined` if this node cannot be part of a cluster. */
+  /** The node's interface to its cluster, or `undefined` if the node cannot be part of one. */
   readonly partitions: Partitions | undefined
   closeStore(): Promise<void>
 }

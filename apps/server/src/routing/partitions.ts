@@ -94,8 +94,8 @@ export const responseTo = (submit: (asker: Asker) => void): Promise<LeaderRespon
   })
 
 /**
- * The server's interface to its cluster. It wraps the `RunningNode`, and is created by `openRecords` for any node with
- * a peer port, even while that node is standalone (see `isClustered`).
+ * The server's interface to its cluster, wrapping the `RunningNode`. `openRecords` creates it for any node that can be
+ * part of a cluster, even while that node is still standalone (see `isClustered`).
  *
  * Routes and Redis connections call it to send commands to partition leaders, run transactions and listings, and query
  * peers. In the other direction, the `RunningNode` calls it to execute commands at this leader and to answer peer

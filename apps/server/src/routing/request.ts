@@ -35,7 +35,7 @@ export const severalPartitions = -1
 /** The destination of a request with keys in multi-master buckets. */
 export const atQuorum = -2
 
-/** A request whose body is a list of operations. */
+/** A request that consists of a list of operations, as the HTTP API produces. */
 export class OperationsRequest extends OperationList implements Request {
   readonly database = undefined
   readonly token: Uint8Array | undefined

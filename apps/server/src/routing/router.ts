@@ -44,7 +44,7 @@ import { Traffic } from './traffic.js'
 
 export interface RouterOptions {
   readonly store: Store
-  /** Absent if this node cannot be part of a cluster. */
+  /** The node's interface to its cluster. Absent if the node cannot be part of one. */
   readonly partitions?: Partitions | undefined
   /** The number of partitions. A standalone node uses the number that it would have as a cluster. */
   readonly partitionCount?: number

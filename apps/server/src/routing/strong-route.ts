@@ -32,8 +32,8 @@ import type { Consistency, OperationsResult, Requester, Route } from './route.js
 import { SessionToken } from './session-token.js'
 
 /**
- * Budget for the values in the first round of a batch read, divided among its partitions. Records that do not fit are
- * then fetched one by one.
+ * Size budget for the values in the first round of a batch read, divided among its partitions. Records that do not fit
+ * are then fetched one by one.
  */
 const batchBytesMax = 4 * 1024 * 1024
 const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))

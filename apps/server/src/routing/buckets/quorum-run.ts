@@ -30,8 +30,7 @@ export interface QuorumRequest {
   /** Whether a write without a context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
   /**
-   * Runs the command on the latest sibling of each key. May be called several times. Returns false to discard its
-   * writes.
+   * Runs the command on the latest sibling of each key, possibly several times. Returning false discards the writes.
    */
   body(store: CommandStore): boolean
   /** Called when the request has succeeded. Exactly one of `succeeded` and `failed` is called, once. */
@@ -76,7 +75,7 @@ export class QuorumRun {
   #readBytes = 0
   #rewrites = 0
   #retries = 0
-  /** Keys that were not written, because concurrent writers have added too many siblings since the read. */
+  /** Keys whose writes were rejected, because concurrent writers have added too many siblings since the read. */
   #refused: FetchedKey[] | undefined
   #hasWritten = false
   #error: ErrorResult | undefined

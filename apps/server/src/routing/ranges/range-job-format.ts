@@ -63,7 +63,7 @@ export interface SubtaskPoll {
 export interface SubtaskResult {
   /** Number of keys that were counted or written. */
   readonly count: number
-  /** The partitions that are complete up to `last`. */
+  /** The partitions whose keys have all been processed up to `last`. */
   readonly completed: readonly number[]
   /** The last key processed. Absent if the subtask reached the end of the ranges. */
   readonly last?: string | undefined
