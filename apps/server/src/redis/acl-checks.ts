@@ -4,33 +4,39 @@ import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Router } from '../routing/router.js'
 import { literalStart } from './glob.js'
 
-/* What a request needs a right for, besides its command. */
+/* ACL checks: the permissions that a request needs in addition to permission for its command. */
 
-/** Bits. `any`: it tells only whether a key exists, its type or its size, so each of the two rights is enough. */
+/**
+ * Key permission bits. `any` is for requests that reveal only a key's existence, type or size, for which either read or
+ * write permission is enough.
+ */
 export const keyPermission = { any: 0, read: 1, write: 2 } as const
 
 export type AclCheck = NameCheck | CommandCheck | ChannelArgumentsCheck
 
-/** The request does what another command does. */
+/** ACL check for a request that does the work of another command, named by `fullName`. */
 export interface CommandCheck {
-  /** `actsAs`: no rule may have taken that command away. `command`: the user must have it. */
+  /** `like`: no ACL rule may have revoked that command. `command`: the user must be allowed to run that command. */
   readonly kind: 'like' | 'command'
   readonly fullName: string
 }
 
 export type NameCheck =
   | { readonly kind: 'key'; readonly name: Uint8Array; readonly permission: number }
-  /** All keys from `name` on, and before `lt`. */
+  /** The key range from `name` (inclusive) to `lt` (exclusive). */
   | {
       readonly kind: 'range'
       readonly name: Uint8Array
       readonly lt: Uint8Array | undefined
       readonly permission: number
     }
-  /** `pattern`: of PSUBSCRIBE. */
+  /** A pub/sub channel, or a PSUBSCRIBE pattern. */
   | { readonly kind: 'channel' | 'pattern'; readonly name: Uint8Array }
 
-/** The arguments from the first to `last` are channels or patterns. A command can have a million of them. */
+/**
+ * ACL check for arguments 1 to `last`, which are channels or patterns. One object covers all of these arguments,
+ * because a command can have a million.
+ */
 export interface ChannelArgumentsCheck {
   readonly kind: 'arguments'
   readonly each: 'channel' | 'pattern'
@@ -43,11 +49,11 @@ export const noAclChecks: readonly AclCheck[] = []
 export const actsAs = (fullName: string): AclCheck => ({ kind: 'like', fullName })
 export const needsCommand = (fullName: string): AclCheck => ({ kind: 'command', fullName })
 
-/** From Redis's flags of a key, such as `RW access update`. */
+/** Converts Redis key flags, such as `RW access update`, to `keyPermission` bits. */
 export const permissionOfFlags = (flags: string): number =>
   (/access/.test(flags) ? keyPermission.read : 0) | (/insert|update|delete/.test(flags) ? keyPermission.write : 0)
 
-/** All keys that begin with the prefix. */
+/** Returns the ACL check for all keys that begin with `prefix`. */
 export const keysUnder = (prefix: Uint8Array, permission: number = keyPermission.read): AclCheck => ({
   kind: 'range',
   name: prefix,
@@ -59,10 +65,12 @@ export const allKeys = (permission: number): AclCheck => keysUnder(new Uint8Arra
 export const readsAllKeys = (): AclCheck[] => [allKeys(keyPermission.read)]
 export const writesAllKeys = (): AclCheck[] => [allKeys(keyPermission.write)]
 
-/** The keys that KEYS or SCAN may show for this pattern. */
+/** Returns the ACL check for the keys that KEYS or SCAN may return for `pattern`: all keys with its literal prefix. */
 export const keysMatching = (pattern: Uint8Array): AclCheck => keysUnder(literalStart(pattern).start)
 
-/** An index that this node does not know yet may have any key. */
+/**
+ * Returns the ACL check for the keys that an index covers. An index that this node does not know yet may cover any key.
+ */
 export const keysOfIndex = ({ env }: Router, name: string): AclCheck =>
   keysUnder(Buffer.from(env.catalog?.indexes?.find((index) => index.name === name)?.prefix ?? ''))
 
@@ -70,17 +78,20 @@ export const channelsIn = (args: CommandArguments, each: 'channel' | 'pattern', 
   { kind: 'arguments', each, args, last },
 ]
 
-/** For a listing. */
+/** Returns the extra ACL checks for a listing. A listing that shows values counts as a GET. */
 export const valueChecks = (areShown: boolean): AclCheck[] => (areShown ? [actsAs('get')] : [])
 
-/** Settings that shorten the history remove changes, as switching it off does. */
+/**
+ * Returns the ACL checks for changing the history settings. Shortening the history discards changes, so it needs the
+ * same permission as switching the history off.
+ */
 export function historyChangeChecks(
   catalog: Catalog | undefined,
   { keepMs = Infinity, bytesMax = Infinity }: Partial<HistorySettings>,
 ): AclCheck[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // A runner takes one millisecond off the temporary history of an earlier release, to make it stay.
+  // A backup run may subtract 1 ms from an earlier release's temporary history, to make that history permanent.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needsCommand('caskade.history|off')]
     : []

@@ -4,25 +4,33 @@ import { ReplyError } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 
 /*
- * In Redis, a command that fails does not undo the others of its EXEC or script, and programs expect that. They do not expect a
- * command to fail that Redis would have run. So such a failure undoes all of them.
+ * Rollback of an EXEC or script after a failure that Redis does not have.
+ *
+ * In Redis, a failing command does not roll back the other commands of its EXEC or script, and applications expect
+ * that. But they do not expect a command to fail that Redis would have run, so such a failure rolls back the entire
+ * EXEC or script.
  */
 
-/** The longest string of Redis. */
+/** Maximum length of a Redis string, in bytes. */
 export const redisValueBytesMax: number = 512 << 20
 
 class LimitReplyError extends ReplyError {}
 
 const v8LimitMessage = /^(?:Maximum call stack|Array buffer allocation|Invalid [\w ]+ length$|\w+ maximum size)/
 
-/** Whether a command has failed for a reason that Redis does not have: a limit, the disk, or the state of the cluster. */
+/**
+ * Whether a command failed for a reason that Redis does not have: a Caskade limit, the disk, or the cluster's state.
+ */
 export function isCaskadeFailure(error: unknown): boolean {
   if (error instanceof ReplyError) return error instanceof LimitReplyError
   if (error instanceof RangeError) return error instanceof LimitError || v8LimitMessage.test(error.message)
   return error instanceof Error
 }
 
-/** In place of `out.error`, for a limit. `isCaskadeLimit`: Redis would have run the command. */
+/**
+ * Writes the error reply for an exceeded limit. If Redis would have run the command (`isCaskadeLimit`) and an EXEC or
+ * script can still roll back, throws instead, to cause that rollback.
+ */
 export function limitReply(out: ReplyWriter, message: string, isCaskadeLimit = true): void {
   if (isCaskadeLimit && out.canRollBack) throw new LimitReplyError(message)
   out.error(message)
@@ -31,7 +39,10 @@ export function limitReply(out: ReplyWriter, message: string, isCaskadeLimit = t
 export const execAbort = (reason: string): string =>
   `EXECABORT Transaction discarded because of: ${reason.replace(/^ERR /, '')}`
 
-/** Runs the commands of an EXEC, inside an atomic batch if they write. After an own failure it throws a `ReplyError`. */
+/**
+ * Runs the commands of an EXEC. If they write, call this function inside an atomic batch. A failure that Redis does not
+ * have is rethrown as a `ReplyError`, which rolls the batch back.
+ */
 export function allOrNothing<T>(
   node: EventLog & { readonly dbsizeCache: { clear(): void } },
   out: ReplyWriter,
@@ -41,11 +52,11 @@ export function allOrNothing<T>(
   try {
     return run()
   } catch (error) {
-    // DBSIZE may have counted writes that are taken back.
+    // DBSIZE may have cached a count that includes the writes being rolled back.
     node.dbsizeCache.clear()
     if (!isCaskadeFailure(error)) throw error
     const reason = failureMessage(node, 'exec', error)
-    // Programs react to the other words, such as MISCONF and TRYAGAIN.
+    // Only `ERR` becomes `EXECABORT`, because applications react to other codes, such as `MISCONF` and `TRYAGAIN`.
     throw new ReplyError(reason.startsWith('ERR ') ? execAbort(reason) : reason)
   } finally {
     out.canRollBack = false

@@ -8,27 +8,30 @@ import type { CollectionDeps } from './collections/collection-deps.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { ScanCursors } from './scan-cursors.js'
 
-/* What command bodies can use. It is the same on every route, including the thread for large commands. */
+/*
+ * The interfaces that command handlers can use. They are the same on every route, including the worker thread for large
+ * commands.
+ */
 
-/** All that a command over keys may use besides its arguments. */
+/** Everything that the handler of a command with keys may use, besides its arguments. */
 export interface CommandContext {
-  /** Has at least the keys of the command. */
+  /** The store to run on. It contains at least the command's keys. */
   readonly store: CommandStore
-  /** Milliseconds since the epoch, by which records expire. */
+  /** Returns the Unix time in milliseconds by which records expire. */
   readonly clock: () => number
-  /** The time of writing. It is read from `clock` once for several commands. */
+  /** The timestamp for writes, in Unix milliseconds. It is read from `clock` once for several commands. */
   readonly now: number
   readonly valueBytesMax: number
   readonly counters: { keyspaceHits: number; keyspaceMisses: number }
   readonly scripts: ScriptRunner
   readonly collections: CollectionDeps
-  /** In a cluster of several nodes: where the command runs. */
+  /** The partition in which the command runs. Set only in a cluster of several nodes. */
   readonly partition?: number
-  /** How many the cluster has. Absent: this node can have no others. */
+  /** The number of partitions in the cluster. Undefined if this node cannot join a cluster. */
   readonly partitionCount?: number | undefined
 }
 
-/** The context of commands at the leader of a partition. One serves them all, one after another. */
+/** The context of commands that run at a partition's leader. One object is reused for all commands. */
 export class LeaderContext implements CommandContext {
   store!: PartitionStore
   readonly clock = (): number => this.store.nowMs
@@ -48,7 +51,7 @@ export class LeaderContext implements CommandContext {
     this.partitionCount = node.partitionCount
   }
 
-  /** For the next command. */
+  /** Prepares this context for the next command, and resets the leader's time budget. */
   enter(store: PartitionStore, partition: number): this {
     this.store = store
     this.partition = partition
@@ -69,11 +72,11 @@ export interface ScriptRunner {
   evaluate(kind: ScriptKind, context: CommandContext, args: CommandArguments, keyCount: number, out: ReplyWriter): void
 }
 
-/** All that SELECT, PUBLISH and the listing commands may use inside a script or an EXEC. */
+/** Everything that SELECT, PUBLISH and the listing commands may use inside a script or an EXEC. */
 export interface KeylessContext {
   readonly node: KeylessNode
   database: number
-  /** A script or an EXEC is running the command. */
+  /** Whether a script or an EXEC is running the command. */
   readonly inExecOrScript: boolean
 }
 

@@ -1,4 +1,4 @@
-/** Finds commands by the received bytes of their name, in any case. */
+/** Hash table that finds a command by the raw bytes of its name, ignoring case. */
 export class CommandIndex<Named extends { readonly name: string }> {
   readonly all: readonly Named[]
   readonly #cells: (Named | undefined)[]
@@ -26,7 +26,7 @@ export class CommandIndex<Named extends { readonly name: string }> {
 
   find(bytes: Uint8Array, start: number, end: number): Named | undefined {
     const length = end - start
-    // Longer than any name.
+    // No command name is longer than 32 bytes.
     if (length > 32) return undefined
     for (let cell = this.#hash(bytes, start, end); ; cell = (cell + 1) & (this.#cells.length - 1)) {
       const command = this.#cells[cell]

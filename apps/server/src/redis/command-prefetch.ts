@@ -6,8 +6,9 @@ import { type Command, hasArity } from './command.js'
 import { overwrites } from './command-request.js'
 
 /*
- * The store looks up several keys faster if it knows them in advance: see `Store.prefetch`. A pipeline announces the first key
- * of each command. A command with a list of keys announces them itself, when it runs.
+ * Key prefetching for Redis commands. The store looks up several keys faster if it knows them in advance: see
+ * `Store.prefetch`. A pipeline prefetches the first key of each command. A command with a key list prefetches that list
+ * itself when it runs.
  */
 
 class KeyBounds {
@@ -21,33 +22,39 @@ class KeyBounds {
   }
 }
 
-/** The length of the key list of MGET, DEL and the like. 0 for other commands. */
+/** Returns the number of keys of a command with a key list, such as MGET or DEL, or 0 for other commands. */
 export const keyListLength = ({ firstKey, lastKey, keyStep }: Command, args: CommandArguments): number =>
   lastKey < 0 && keyStep === 1 ? args.count + lastKey + 1 - firstKey : 0
 
 const listedKeys = new KeyBounds()
 
-/** Announces one batch of the keys in the arguments from `first` up to `end`. */
+/** Prefetches the keys in the arguments from `first` to `end` (exclusive), up to `keysPerPrefetch` keys. */
 export function prefetchArguments(store: CommandStore, args: CommandArguments, first: number, end: number): void {
   listedKeys.count = 0
   for (let i = first; i < Math.min(end, first + keysPerPrefetch); i++) listedKeys.add(args, i)
   store.prefetch?.(args.bytes, listedKeys.bounds, listedKeys.count)
 }
 
-/** For a key list that begins at argument 1, whose first batch `runInDatabase` has announced. Call it before each read. */
+/**
+ * Prefetches the next batch of a key list when `index` reaches that batch. Call before reading each key. The list must
+ * begin at argument 1; `runInDatabase` has prefetched its first batch.
+ */
 export function prefetchLaterKeys(store: CommandStore, args: CommandArguments, index: number, end: number): void {
   if (index > 1 && index % keysPerPrefetch === 1) prefetchArguments(store, args, index, end)
 }
 
-/** Collects the keys of commands that are about to run. It leaves out those in other memory or another database than the first. */
+/**
+ * Collects the first keys of pipelined commands, and prefetches them together. Skips commands whose buffer or database
+ * differs from that of the first command.
+ */
 export class PipelinePrefetch {
   readonly #read = new KeyBounds()
-  /** Of blind writes, which need only the index of the active memtable. */
+  /** Keys of blind writes, for which only the active memtable's index is prefetched. */
   readonly #written = new KeyBounds()
   #source: Uint8Array | undefined
   #database = 0
 
-  /** The caller has checked `hasFirstKey`. */
+  /** Adds the command's first key. The caller must have checked `hasFirstKey`. */
   add(store: CommandStore, command: Command, args: CommandArguments, database: number): void {
     if (keyListLength(command, args) > 1) return
     if (this.#source === undefined) {
@@ -63,7 +70,10 @@ export class PipelinePrefetch {
     keys.add(args, index)
   }
 
-  /** `writesAtOnce` is false at a leader, whose writes reach the store only after their commit. */
+  /**
+   * Prefetches the collected keys. Keys of blind writes are prefetched only if `writesAtOnce`, which is false at a
+   * leader, because its writes reach the store only after they commit.
+   */
   run(store: CommandStore, writesAtOnce: boolean): void {
     const source = this.#source
     if (source === undefined) return

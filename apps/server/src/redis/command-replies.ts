@@ -9,7 +9,10 @@ export const syntaxError = 'ERR syntax error'
 export const notInteger = 'ERR value is not an integer or out of range'
 export const stringTooLong = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
 
-/** The record whose key is argument `index`. Counts a hit or a miss. Valid until the next call of the store. */
+/**
+ * Returns the record whose key is argument `index`, and counts a keyspace hit or miss. The record is valid until the
+ * next call to the store.
+ */
 export function lookup(context: CommandContext, args: CommandArguments, index: number): BorrowedRecord | undefined {
   const { store, counters } = context
   const record = store.borrow(args.bytes, args.start(index), args.end(index))
@@ -18,23 +21,25 @@ export function lookup(context: CommandContext, args: CommandArguments, index: n
   return record
 }
 
-/** The same for a command that needs a string. Call it before the command writes. */
+/**
+ * Like `lookup`, but throws `WrongTypeError` unless the record is a string or missing. Call before the command writes.
+ */
 export const lookupString = (context: CommandContext, args: CommandArguments, index: number) =>
   asString(lookup(context, args, index))
 
 export function ownValue(record: BorrowedRecord): Uint8Array {
-  // `slice` of a Buffer would not copy.
+  // `Buffer`'s own `slice` would return a view instead of a copy.
   return Uint8Array.prototype.slice.call(record.bytes, record.valueStart, record.valueEnd)
 }
 
-/** Argument `index` as a 64-bit integer, or NaN after an error reply. */
+/** Parses argument `index` as a 64-bit integer. If it is invalid, writes an error reply and returns NaN. */
 export function integerArgument(args: CommandArguments, index: number, out: ReplyWriter, message = notInteger): number {
   const value = readInteger(args.bytes, args.start(index), args.end(index))
   if (Number.isNaN(value)) out.error(message)
   return value
 }
 
-/** Argument `index` as a 32-bit integer, or NaN after an error reply. */
+/** Parses argument `index` as a 32-bit integer. If it is invalid, writes an error reply and returns NaN. */
 export function int32Argument(args: CommandArguments, index: number, out: ReplyWriter): number {
   const value = integerArgument(args, index, out)
   if (value >= -(2 ** 31) && value < 2 ** 31) return value

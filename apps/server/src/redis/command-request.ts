@@ -17,7 +17,7 @@ export interface RequestSource {
   readonly transaction?: { readonly database: number } | undefined
 }
 
-/** A command with keys, as the router sees it. One object serves many commands, one after another. */
+/** Presents a Redis command with keys to the router as a `Request`. `reset` reuses one object for many commands. */
 export class CommandRequest implements Request {
   command!: Command
   args!: CommandArguments
@@ -26,12 +26,12 @@ export class CommandRequest implements Request {
   #node!: RequestSource['node']
   #firstKey = 0
   #keyStep = 1
-  /** In place of these two. */
+  /** The argument indexes of the keys. If set, they override `#firstKey` and `#keyStep`. */
   #keyIndexes: readonly number[] | undefined
   #isQueued = false
   #isFromScript = false
 
-  /** From now on it is this command, which has the right number of arguments. */
+  /** Points this request at another command, whose argument count must already have been checked. */
   reset(
     { node, transaction, database, inExecOrScript }: RequestSource,
     command: Command,
@@ -59,7 +59,7 @@ export class CommandRequest implements Request {
     return this
   }
 
-  /** Which argument this key is. */
+  /** Returns the argument index of the key with this `index`. */
   argumentOf(index: number): number {
     return this.#keyIndexes === undefined ? this.#firstKey + index * this.#keyStep : this.#keyIndexes[index]!
   }
@@ -96,10 +96,13 @@ export class CommandRequest implements Request {
     return isWrite && (recordSpec === undefined || recordSpec.writes(this.args))
   }
 
-  /** `undefined`: its result is only right if a leader orders all commands. */
+  /**
+   * How the command uses its records in a multi-master bucket. `undefined` if the command is correct only when a leader
+   * orders all commands.
+   */
   get access(): QuorumAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
-    // The pages of a collection could not be merged.
+    // Collection commands set `emitsOwnEvents`. They need a leader, because concurrent pages cannot be merged.
     if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
     if (!isWrite) return 'read'
     return typeof access === 'function' ? access(this.args) : access
@@ -107,11 +110,11 @@ export class CommandRequest implements Request {
 
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
     const { name, group, script, recordSpec, merge } = this.command
-    // Their arguments are channels.
+    // The arguments of pub/sub commands are channels, not keys.
     if (group === 'pubsub') return undefined
     if (this.#isQueued) return needsStrongMessage('MULTI', bucket)
     if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket)
-    // It refuses what it cannot do with the error codes of the client.
+    // CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
     if (recordSpec !== undefined) return undefined
     if (this.access === undefined)
       return needsStrongMessage(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket)
@@ -124,27 +127,30 @@ export class CommandRequest implements Request {
   }
 }
 
-/** Of the commands that write, only DEL and UNLINK sum up their parts. */
+/** Whether the command only reads or deletes. DEL and UNLINK are the only writes with `merge: 'sum'`. */
 export const readsOrDeletes = ({ isWrite, merge }: Command): boolean => !isWrite || merge === 'sum'
 
 export const mayUseOtherKeys = ({ command, args }: QueuedCommand): boolean =>
   command.script !== undefined || command.usesOtherKeys?.(args) === true
 
-/** Whether a command only overwrites the key that is its argument `index`, and never looks at the record before. */
+/** Whether the command overwrites the key in argument `index` without reading the previous record (a blind write). */
 export function overwrites(command: Command, args: CommandArguments, index: number): boolean {
   if (command.overwrites !== undefined) return command.overwrites(args)
   const { keyFlags = [], firstKey, keyStep } = command
   return (keyFlags[(index - firstKey) / keyStep] ?? keyFlags.at(-1)) === 'OW update'
 }
 
-/** Gives scripts without keys a partition to run in. It may be locked, so it differs for different arguments. */
+/**
+ * Returns a dummy key that assigns a partition to scripts without keys. The key may be locked, so it is derived from
+ * the arguments to avoid contention.
+ */
 function placeholderKey(commands: readonly QueuedCommand[]): string {
   let hash = 0
   for (const { args } of commands) for (let i = 1; i < args.count; i++) hash = crc32(args.view(i), hash)
   return `{script}${hash}`
 }
 
-/** The keys of commands that run together, for a transaction. */
+/** Returns the keys that a transaction must lock to run these commands together, including the `watched` keys. */
 export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable<string> = []): Transaction['keys'] {
   const isRead = new Map<string, boolean>()
   for (const key of watched) isRead.set(key, true)
@@ -153,7 +159,7 @@ export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable
     const { command, args, database } = queued
     mayReadAny ||= mayUseOtherKeys(queued)
     for (const index of keyIndexes(command, args)) {
-      // It has no record, and a lock on it would cover its whole partition.
+      // Skip the empty key: it never has a record, and a lock on it would cover its entire partition.
       if (args.length(index) === 0) continue
       const key = storedKey(database, args.view(index)).toString('latin1')
       isRead.set(key, isRead.get(key) === true || !overwrites(command, args, index))
@@ -170,7 +176,7 @@ export function lockedKeys(commands: readonly QueuedCommand[], watched: Iterable
 
 const scratchRequest = new CommandRequest()
 
-/** The error reply if a key of the command is invalid, or its bucket cannot run the command. */
+/** Returns the error reply if one of the command's keys is invalid, or its bucket does not support the command. */
 export function keyRefusal(source: RequestSource, command: Command, args: CommandArguments): string | undefined {
   if (command.firstKey === 0 && command.script === undefined && command.findKeys === undefined) return undefined
   const error = source.node.router.refusal(scratchRequest.reset(source, command, args))

@@ -12,22 +12,26 @@ import type { ReplyWriter } from './reply-writer.js'
 
 export type Reply = (out: ReplyWriter) => void
 
-/** A command throws it if it has had no effect, and is to run again after others were served. */
+/** Thrown by a command that has had no effect, and must run again after other clients have been served. */
 export const postponed = Symbol('postponed')
 
+/** The metadata of a command: what COMMAND reports, where its keys are, and which permissions it needs. */
 export interface CommandDescription {
-  /** Lower case. */
+  /** The command name, in lower case. */
   name: string
-  /** Number of arguments, the name included; negative: at least so many. */
+  /** Number of arguments, including the name. A negative value -N means at least N. */
   arity: number
-  /** Redis's command flags, separated by blanks. */
+  /** Redis command flags, separated by spaces. */
   flags?: string
   keys?: KeyArguments
-  /** More keys follow this argument, which tells their number. */
+  /** Index of the `numkeys` argument, which gives the number of keys that follow it. */
   keyCountAt?: number
-  /** In place of both: the arguments that are keys. They may be wrong, but for their number. */
+  /**
+   * Returns the argument indexes of the keys, for commands that `keys` and `keyCountAt` cannot describe. Must accept
+   * invalid arguments: only their count has been checked.
+   */
   findKeys?: (args: CommandArguments) => number[]
-  /** How keys are used: one entry for all keys, or one for each. */
+  /** Redis key flags, such as `RW access update`: one entry for all keys, or one per key. */
   keyFlags?: readonly string[]
   /** ACL categories that do not follow from the flags. */
   categories?: string
@@ -35,35 +39,44 @@ export interface CommandDescription {
   since: string
   complexity: string
   summary: string
-  /** How it differs from Redis, as Markdown for docs/server/resp.md. */
+  /** How the command differs from Redis, as Markdown for docs/server/resp.md. */
   differs?: string
-  /** The slow log and MONITOR hide such an argument. */
+  /** Whether the slow log and MONITOR must redact argument `index`. */
   isSecret?: (index: number, args: CommandArguments) => boolean
-  /** SUBSCRIBE and the like. They confirm each name, also after CLIENT REPLY OFF. */
+  /** Set for SUBSCRIBE and similar commands, which confirm each channel or pattern even after CLIENT REPLY OFF. */
   isSubscriptionCommand?: boolean
   /** The command waits for changes at the client's request, so the slow log ignores the wait. Implied by `blocking`. */
   pollsChanges?: boolean
-  /** PUBLISH and SPUBLISH. */
+  /** Set for PUBLISH and SPUBLISH. */
   publishes?: boolean
-  /** In place of `keyFlags`: the `keyPermission` that the key in argument `index` needs. */
+  /** Returns the `keyPermission` that the key in argument `index` needs. Overrides `keyFlags`. */
   keyPermissionOf?: (args: CommandArguments, index: number) => number
-  /** Of our own commands: those of Redis whose work it always does. A rule that takes one away takes this one too. */
+  /**
+   * The Redis commands whose work this Caskade command always does. An ACL rule that revokes one of them also revokes
+   * this command.
+   */
   actsAs?: readonly string[]
-  /** What a user needs rights for besides `keys`: ranges of keys, channels, and other commands. */
+  /** Returns the ACL checks that are needed besides those for `keys`: key ranges, channels and other commands. */
   aclChecks?: (args: CommandArguments) => readonly AclCheck[]
-  /** Every user may run it after a login. */
+  /** Whether every authenticated user may run the command. */
   isForAllUsers?: boolean
-  /** It changes the server or all keys, so the log tells who has run it. */
+  /** Whether to log who ran the command. Set for commands that change the server or all keys. */
   isAudited?: boolean
 }
 
-/** Which arguments are keys: the first, the last (-1: the last argument) and the step. */
+/** The key positions among the arguments: the first, the last (-1 for the last argument) and the step. */
 type KeyArguments = readonly [first: number, last: number, step: number]
 
-/** How the replies of the parts of a command become one: the sum of integers, or the elements of arrays in key order. */
+/**
+ * How to merge the replies of a command that was split across partitions: add the integers (`sum`), or combine the
+ * array elements in key order (`list`).
+ */
 export type Merge = 'sum' | 'list'
 
-/** `expire` becomes `persist` for a record without an expiry. `rename` and `move` become two events, `…_from` and `…_to`. */
+/**
+ * The keyspace event for a command's puts. `expire` becomes `persist` for a record without an expiry. `rename` and
+ * `move` each become two events, `…_from` and `…_to`.
+ */
 export type PutEvent =
   | 'incrby'
   | 'incrbyfloat'
@@ -77,7 +90,7 @@ export type PutEvent =
   | 'rename'
   | 'move'
 
-/** What the client's commands use of their node in a multi-master bucket. */
+/** The parts of a node that CASKADE.READ and CASKADE.WRITE use in a multi-master bucket. */
 export interface QuorumNode extends EventLog, Pick<CommandContext, 'clock'> {
   readonly router: Pick<Router, 'multiMasterOf'>
   readonly notifications: {
@@ -85,18 +98,24 @@ export interface QuorumNode extends EventLog, Pick<CommandContext, 'clock'> {
   }
 }
 
-/** What the arguments of a command of the client say about its way in a cluster. */
+/** Derives from the arguments of CASKADE.READ or CASKADE.WRITE how to route the command in a cluster. */
 export interface RecordCommandSpec {
   writes(args: CommandArguments): boolean
-  /** Whether it overwrites its first key without reading it. */
+  /** Whether the command overwrites its first key without reading it. */
   isBlind(args: CommandArguments): boolean
-  /** For a read of one key: up to which version a copy must have the partition to answer. `undefined`: only the leader may. */
+  /**
+   * Returns the minimum partition version that a replica must have to serve this single-key read, or `undefined` if
+   * only the leader may serve it.
+   */
   versionNeeded(args: CommandArguments): number | undefined
-  /** Whether its reply is paired with the version up to which the client has then seen the partition. */
+  /** Whether the reply is paired with the partition version that the client has seen, for `session` reads. */
   repliesWithVersion(args: CommandArguments): boolean
-  /** In place of `loadCommand`, if it reads only some of its keys. */
+  /** Replaces `loadCommand` for a command that reads only some of its keys. */
   load?(loader: RecordLoader, args: CommandArguments): Promise<unknown> | undefined
-  /** In a multi-master bucket. `undefined`: it is refused, and `respond` has been called. */
+  /**
+   * Builds the request for a multi-master bucket. If the command is rejected, calls `respond` with the error and
+   * returns `undefined`.
+   */
   quorumRequest(
     node: QuorumNode,
     command: Command,
@@ -105,17 +124,17 @@ export interface RecordCommandSpec {
   ): QuorumRequest | undefined
 }
 
-/** The argument before it tells how many keys a script has. */
+/** Argument index of a script's first key. The preceding argument is the number of keys. */
 export const firstScriptKey = 3
 
-/** What a blocking command waits for. */
+/** Describes the collection type and timeout that a blocking command waits for. */
 export interface BlockingSpec {
   readonly type: CollectionType
-  /** Only so many of its keys are waited for. Default: all. */
+  /** If set, the command waits only for this many of its first keys. By default it waits for all keys. */
   readonly keyCount?: number
   /**
-   * It may be infinity. `undefined`: with these arguments it does not wait. A pop must throw for any invalid argument, because
-   * in a cluster it may not run while its keys are empty.
+   * Returns the timeout, which may be `Infinity`, or `undefined` if these arguments do not make the command block. For
+   * a pop, it must throw on any invalid argument, because in a cluster the pop may never run while its keys are empty.
    */
   timeoutMs(args: CommandArguments): number | undefined
 }
@@ -123,73 +142,87 @@ export interface BlockingSpec {
 export interface KeyCommandFields {
   /** Runs the command completely and writes one reply. */
   runOnKeys: (context: CommandContext, args: CommandArguments, out: ReplyWriter) => void
-  /** Over several partitions it may run in parts, whose replies become one in this way. */
+  /** If set, the command may be split across partitions, and this field says how to merge the replies. */
   merge?: Merge
-  /** Of a command that writes. Absent or `undefined`: its result is only right if a leader orders all commands. */
+  /**
+   * How a write uses its records in a multi-master bucket. If it is absent or returns `undefined`, the command needs a
+   * leader to order it, and such buckets reject it.
+   */
   access?: QuorumAccess | ((args: CommandArguments) => QuorumAccess | undefined)
-  /** Whether it never looks at the records that it overwrites. Absent: if their `keyFlags` are `OW update`. */
+  /**
+   * Whether the command overwrites its keys without reading them. By default, this is true for keys whose `keyFlags`
+   * are `OW update`.
+   */
   overwrites?: (args: CommandArguments) => boolean
-  /** The database to which it writes its last key, if its arguments name one. */
+  /** Returns the database to which the command writes its last key, if the arguments name one. */
   targetDatabase?: (args: CommandArguments) => number | undefined
-  /** The keyspace event of its puts. Default: `set`, and `expire` if the record gets an expiry. */
+  /**
+   * The keyspace event for the command's puts. The default is `set`, followed by `expire` if the record gets an expiry.
+   */
   event?: PutEvent
-  /** Whether it reads keys that are not among its arguments. */
+  /** Whether the command reads keys that are not among its arguments. */
   usesOtherKeys?: (args: CommandArguments) => boolean
-  /** It has no other events than those that it gives to `recordEvent`. */
+  /** Whether the command emits all its keyspace events itself, through `recordEvent`. */
   emitsOwnEvents?: boolean
-  /** It is a command over collections. */
+  /** Whether the command works on collections, which are stored in pages. */
   usesPages?: boolean
-  /** In a write group, it leaves the writing of its collections to the group. */
+  /** Whether the command can join a write group, which then writes its collections. */
   joinsGroup?: boolean
-  /** Of a blocking command. Its `runOnKeys` never waits, and answers null if there is nothing. */
+  /** Set for blocking commands. Their `runOnKeys` never waits, and replies null if there is no data. */
   blocking?: BlockingSpec
-  /** Whether its put keeps the expiry of the record, which is no event. */
+  /** Whether the command's put keeps the record's existing expiry, and therefore emits no `expire` event. */
   keepsExpiry?: (args: CommandArguments) => boolean
-  /** Although it writes, a missing key is the event `keymiss`. */
+  /** Whether this write command emits the `keymiss` event for a missing key, as reads do. */
   notifiesMiss?: boolean
-  /** Of CASKADE.READ and CASKADE.WRITE. */
+  /** Routing rules, set only for CASKADE.READ and CASKADE.WRITE. */
   recordSpec?: RecordCommandSpec
-  /** It runs a script. Its arguments tell which of them are keys. */
+  /** Set for commands that run a script. Their `numkeys` argument determines which arguments are keys. */
   script?: ScriptKind
 }
 
-/** A command over keys. It uses no other keys than `keys` says, and nothing of its connection or its server. */
+/**
+ * The definition of a command with keys. Its handler may use only the keys that this definition declares, and has no
+ * access to the connection or the server.
+ */
 export interface KeyCommandSpec extends CommandDescription, KeyCommandFields {
   keys: KeyArguments
 }
 
 export interface KeylessFields {
-  /** Body of a command without keys that needs no connection, so a leader or the thread for large commands can run it. */
+  /** Handler of a keyless command that needs no connection, so a leader or the thread for large commands can run it. */
   runWithoutSession?: (context: KeylessContext, args: CommandArguments, out: ReplyWriter) => void
   /** The command uses all records of this node, so a cluster with several partitions cannot run it in a transaction. */
   isWholeKeyspace?: boolean
 }
 
-/** For `differs`. */
+/** The `differs` text for commands that rewrite the entire value to change a part of it. */
 export const writesWholeValue = 'rewrites the whole value: O(N) in its length'
 
 /** An entry of the command table, without the handlers that need a connection. */
 export interface Command extends CommandDescription, Partial<KeyCommandFields>, KeylessFields {
-  /** Index into the statistics. */
+  /** The command's index in `Commands.numbered` and in the statistics. */
   readonly number: number
-  /** `client|list` for a subcommand. */
+  /** The name, including the parent of a subcommand, such as `client|list`. */
   readonly fullName: string
   readonly group: string
   readonly flagNames: readonly string[]
   readonly aclCategories: readonly string[]
   readonly isWrite: boolean
-  /** What it reads goes to the client only: see plain-reads.ts of the engine. Not so with DUMP, which adds a checksum. */
+  /**
+   * Whether the data that the command reads goes only to the client, so checksums need not be verified again: see the
+   * engine's plain-reads.ts. False for DUMP, which adds a new checksum.
+   */
   readonly isPlainRead: boolean
   readonly isFast: boolean
   readonly needsAuth: boolean
   readonly needsPermission: boolean
-  /** Of `keyPermission`, for each of `keyFlags`. */
+  /** The `keyPermission` bits for each entry of `keyFlags`. */
   readonly keyPermissions: readonly number[]
   readonly firstKey: number
   readonly lastKey: number
   readonly keyStep: number
   readonly children: CommandIndex<this> | undefined
-  /** Replaces the command for certain arguments. It has the same name and number. */
+  /** An alternative entry that replaces this command for certain arguments. It has the same name and number. */
   readonly variant: (this & { applies(args: CommandArguments): boolean }) | undefined
 }
 
@@ -199,7 +232,7 @@ export interface QueuedCommand {
   database: number
 }
 
-/** All commands of the server. */
+/** The server's command table. */
 export interface Commands<Entry extends Command = Command> extends CommandIndex<Entry> {
   /** Commands and subcommands, indexed by `number`. */
   readonly numbered: readonly Entry[]
@@ -207,7 +240,7 @@ export interface Commands<Entry extends Command = Command> extends CommandIndex<
   named(fullName: string): Entry | undefined
 }
 
-/** The command or subcommand that the arguments name. */
+/** Returns the command or subcommand that the arguments name. */
 export function findCommand<Entry extends Command>(
   { commands }: { readonly commands: Commands<Entry> },
   args: CommandArguments,
@@ -220,7 +253,7 @@ export function findCommand<Entry extends Command>(
 
 export const hasArity = ({ arity }: Command, count: number): boolean => (arity > 0 ? count === arity : count >= -arity)
 
-/** Which arguments are keys. */
+/** Returns the indexes of the arguments that are keys. */
 export function keyIndexes(command: Command, args: CommandArguments): number[] {
   if (command.script !== undefined) return scriptKeyIndexes(args)
   if (command.findKeys !== undefined) return command.findKeys(args)
@@ -233,7 +266,7 @@ export function keyIndexes(command: Command, args: CommandArguments): number[] {
   return found
 }
 
-/** For a command with `keyCountAt`. With a wrong number it has only the keys before that. */
+/** Creates `findKeys` for a command with `keyCountAt`. If `numkeys` is invalid, only `firstKey` is found. */
 export const numkeysFinder =
   (firstKey: number, keyCountAt: number) =>
   (args: CommandArguments): number[] => {
@@ -243,7 +276,7 @@ export const numkeysFinder =
     return found
   }
 
-/** NaN if the number is wrong. */
+/** Returns a script's `numkeys` argument, or NaN if it is invalid. */
 export function scriptKeyCount(args: CommandArguments): number {
   const count = readInteger(args.bytes, args.start(firstScriptKey - 1), args.end(firstScriptKey - 1))
   return count >= 0 && count <= args.count - firstScriptKey ? count : Number.NaN

@@ -1,4 +1,4 @@
-/** A double in the notation of Redis 7.2, with the fewest digits that give it back. */
+/** Formats a double in the notation of Redis 7.2, with the fewest digits that round-trip. */
 export function doubleText(value: number): string {
   if (value < 0 || Object.is(value, -0)) return `-${doubleText(-value)}`
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : 'inf'

@@ -3,7 +3,7 @@ import { RequestError, type RequestErrorCode } from '../keyspace/request-error.j
 import { ReplyError } from './record-type.js'
 import { ReplyTooLargeError } from './reply-writer.js'
 
-/** What the reply to a `RequestError` begins with. For other codes: `ERR`. */
+/** The Redis error prefix for each `RequestError` code. Other codes use `ERR`. */
 const errorPrefixes: Partial<Record<RequestErrorCode, string>> = {
   CASKADE_OVERLOADED: 'TRYAGAIN',
   CASKADE_FORBIDDEN: 'NOPERM',
@@ -15,7 +15,10 @@ const errorPrefixes: Partial<Record<RequestErrorCode, string>> = {
   CASKADE_INVALID_KEY: 'ERR invalid key:',
 }
 
-/** Replies are written as latin1, and a prefix may have any character. */
+/**
+ * Returns a message's UTF-8 bytes as a latin1 string. Replies are written as latin1, but a key prefix in a message may
+ * contain any character.
+ */
 export const latin1Of = (message: string): string => Buffer.from(message).toString('latin1')
 
 export const errorReply = ({ code, message }: RequestError): string =>
@@ -25,7 +28,7 @@ export interface EventLog {
   readonly onEvent: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
 }
 
-/** The reply to a command that threw. */
+/** Returns the error reply for a command that threw `error`, and logs unexpected errors. */
 export function failureMessage(node: EventLog, command: string, error: unknown): string {
   if (error instanceof ReplyError) return error.message
   if (error instanceof ReplyTooLargeError)

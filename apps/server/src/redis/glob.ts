@@ -3,7 +3,10 @@ const anyRun = 257
 const firstClass = 512
 
 export const globBytesMax = 65_535
-/** Longest part without `*`. The matcher may try it at each position of the key. */
+/**
+ * Maximum number of pattern elements in a row after a `*`. The matcher may retry such a run at each position of the
+ * key.
+ */
 const runMax = 1024
 
 export interface GlobError {
@@ -11,11 +14,12 @@ export interface GlobError {
 }
 
 /**
- * Redis's patterns: `*`, `?`, `[a-z]`, `[^a]`, `\x`. A match takes at most key length * longest part between stars.
- * (Redis's recursive matcher could take exponential time, CVE-2022-36021, and overflow the stack, CVE-2024-31228.)
+ * Matches Redis glob patterns: `*`, `?`, `[a-z]`, `[^a]` and `\x`. The time for a match is bounded by the key length
+ * times the longest run between stars. (Redis's recursive matcher could take exponential time, CVE-2022-36021, and
+ * overflow the stack, CVE-2024-31228.)
  */
 export class Glob {
-  /** Of the latest call of `matches`. */
+  /** Number of steps that the latest call of `matches` took. */
   steps = 0
   readonly #elements: Uint16Array
   readonly #classes: Uint8Array[]
@@ -59,7 +63,7 @@ export class Glob {
     return new Glob(elements.slice(0, count), classes)
   }
 
-  /** Gives up with `false` after more than `stepsMax` steps. */
+  /** Whether the pattern matches `text[start, end)`. Gives up and returns false after more than `stepsMax` steps. */
   matches(text: Uint8Array, start = 0, end: number = text.length, stepsMax = Number.POSITIVE_INFINITY): boolean {
     const elements = this.#elements
     let at = start
@@ -97,7 +101,7 @@ export class Glob {
   }
 }
 
-/** The bytes that all matches of a pattern begin with, and the pattern from its first wildcard on. */
+/** Splits a pattern into its literal prefix, with which all matches begin, and the rest from its first wildcard. */
 export function literalStart(pattern: Uint8Array): { start: Uint8Array; rest: Uint8Array } {
   const start: number[] = []
   let at = 0
@@ -106,7 +110,10 @@ export function literalStart(pattern: Uint8Array): { start: Uint8Array; rest: Ui
   return { start: Uint8Array.from(start), rest: pattern.subarray(at) }
 }
 
-/** Reads the class that begins after its bracket, at `at`, into `set`. Returns its end; without `]`, the last byte. */
+/**
+ * Parses a character class into `set`. `at` is the offset after its `[`. Returns the offset of its `]`, or of the
+ * pattern's last byte if there is none.
+ */
 function readClass(pattern: Uint8Array, at: number, set: Uint8Array): number {
   const negated = pattern[at] === 94
   if (negated) at++

@@ -2,8 +2,8 @@ const int64Max = 2n ** 63n - 1n
 const int64Min = -(2n ** 63n)
 
 /**
- * The 64-bit integer in `bytes[start, end)`, or NaN. As in Redis, no plus, blanks or leading zeros. Above 2^53 the
- * result is the nearest double.
+ * Parses the 64-bit integer in `bytes[start, end)`, or returns NaN. As in Redis, a plus sign, spaces and leading zeros
+ * are invalid. Above 2^53, the result is the nearest double.
  */
 export function readInteger(bytes: Uint8Array, start: number, end: number): number {
   const length = end - start
@@ -25,7 +25,7 @@ export function readInteger(bytes: Uint8Array, start: number, end: number): numb
   return exact > int64Max || exact < int64Min ? Number.NaN : Number(exact)
 }
 
-/** The exact value of text that `readInteger` accepts. */
+/** Returns the exact value of an integer that `readInteger` has accepted. */
 export function readInteger64(bytes: Uint8Array, start: number, end: number): bigint {
   return BigInt(Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1'))
 }

@@ -1,9 +1,9 @@
 import { type BorrowedRecord, collectionTypeOf, valueTag } from '@caskade/engine'
 
-/** The type of a record for Redis clients. JSON, text and bytes are all strings. */
+/** Returns the Redis type name for a value tag. JSON, text and raw bytes are all strings. */
 export const typeOfTag = (tag: number): string => (tag < valueTag.hash ? 'string' : (collectionTypeOf(tag) ?? 'string'))
 
-/** Its message is the reply. */
+/** An error whose message is sent to the client as the error reply. */
 export class ReplyError extends Error {}
 
 export class WrongTypeError extends ReplyError {
@@ -11,7 +11,7 @@ export class WrongTypeError extends ReplyError {
   override readonly message = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 }
 
-/** Throws if there is a record of another type. */
+/** Returns `record` if it is a string or missing, and otherwise throws `WrongTypeError`. */
 export function asString(record: BorrowedRecord | undefined): BorrowedRecord | undefined {
   if (record !== undefined && typeOfTag(record.tag) !== 'string') throw new WrongTypeError()
   return record

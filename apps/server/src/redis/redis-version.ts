@@ -1,2 +1,4 @@
-/** Replies and errors are those of this Redis version. Clients read from it which commands they may use. */
+/**
+ * The Redis version whose replies and errors the server matches. Clients use it to decide which commands are available.
+ */
 export const redisVersion = '7.2.11'

@@ -1,21 +1,24 @@
-// The global is a getter, and a fifth of the copy of a small value.
+// Import `Buffer`, because the global is a getter, which takes a fifth of the time needed to copy a small value.
 import { Buffer } from 'node:buffer'
 import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
 import { digitsOf, writeDigits } from '../decimal-digits.js'
 import { doubleText } from './double-text.js'
 
-/** Initial size. After a large reply the buffer becomes this small again. */
+/** Initial size of the reply buffer. The buffer shrinks back to this size after a large reply. */
 const bufferBytes = 128 * 1024
 
-/** Longer values are copied faster by Node. */
+/** Longest value that is copied with `copyWide`. Node's native copy is faster for longer values. */
 const wideBytesMax = 256
 
-/** A longer text is copied faster by Node. */
+/** Longest text that is copied in a loop. `Buffer.write` is faster for longer texts. */
 const loopedTextMax = 32
 
 const views = new WeakMap<Uint8Array, DataView>()
 
-/** Most values come from a few memtables and mapped tables. For short memory, making a view costs more than it saves. */
+/**
+ * Returns a cached `DataView` of a large buffer; most values come from a few memtables and mapped tables. Returns
+ * `undefined` for a small buffer, where creating a view takes more time than it saves.
+ */
 function viewOfLong(source: Uint8Array): DataView | undefined {
   if (source.length < bufferBytes) return undefined
   let view = views.get(source)
@@ -26,7 +29,7 @@ function viewOfLong(source: Uint8Array): DataView | undefined {
   return view
 }
 
-/** The reply would be larger than the limit. */
+/** Thrown when a reply would exceed the writer's size limit. */
 export class ReplyTooLargeError extends Error {
   override readonly name = 'ReplyTooLargeError'
 
@@ -36,19 +39,22 @@ export class ReplyTooLargeError extends Error {
 }
 
 /**
- * Writes RESP2 and RESP3 replies to a buffer that all connections share: it is empty between events. If a socket still
- * needs the bytes, call `release`, and the next reply gets a new buffer.
+ * Encodes RESP2 and RESP3 replies into a growing buffer.
+ *
+ * All connections of a `RespServer` share one writer, so it must be empty between event loop callbacks. If a socket
+ * still references the bytes, call `release`, which gives the writer a new buffer. Writing a value throws
+ * `ReplyTooLargeError` if the buffer would have to grow beyond its limit.
  */
 export class ReplyWriter {
   bytes: Buffer = Buffer.allocUnsafeSlow(bufferBytes)
   length = 0
-  /** Protocol version of the connection that is served now. */
+  /** The RESP version of the connection that is being served. */
   protocol: 2 | 3 = 2
   /** Number of error replies so far. */
   errors = 0
-  /** Of the latest error reply, such as `ERR`. */
+  /** The code of the latest error reply, such as `ERR`. */
   errorCode = ''
-  /** The replies are those of an EXEC or a script that can still be undone: see caskade-limits.ts. */
+  /** Whether the replies belong to an EXEC or a script that can still be rolled back: see caskade-limits.ts. */
   canRollBack = false
   readonly #bytesMax: number
   #view = viewOf(this.bytes)
@@ -58,7 +64,11 @@ export class ReplyWriter {
     this.#bytesMax = bytesMax
   }
 
-  /** @throws ReplyTooLargeError if so many more bytes will not fit, before they take memory */
+  /**
+   * Checks, without allocating, that `count` more bytes fit within the limit.
+   *
+   * @throws ReplyTooLargeError if they do not fit
+   */
   checkFits(count: number): void {
     if (this.length + count > this.#bytesMax) throw new ReplyTooLargeError(this.#bytesMax)
   }
@@ -74,13 +84,13 @@ export class ReplyWriter {
     this.clear()
   }
 
-  /** Call it when the bytes are sent. */
+  /** Empties the buffer, and replaces it if it has grown large. Call after the bytes have been sent. */
   clear(): void {
     this.length = 0
     if (this.bytes.length > 8 * bufferBytes) this.release()
   }
 
-  /** Copies all bytes. Up to `wideBytes` after them may be overwritten. */
+  /** Copies all bytes to `target`, whose `DataView` is `view`. May overwrite up to `wideBytes` bytes after the copy. */
   copyTo(target: Buffer, view: DataView, at: number): void {
     if (this.length > wideBytesMax) copyBytes(this.bytes, 0, this.length, target, at)
     else copyWide(this.#view, this.bytes.length, 0, this.length, view, at)
@@ -96,7 +106,7 @@ export class ReplyWriter {
     return ownedMemory.take(at, size)
   }
 
-  /** Without the limit: for the reply of a command that is committed. */
+  /** Appends an encoded reply regardless of the size limit, because its command has already committed. */
   rawUnlimited(bytes: Uint8Array): void {
     this.#reserveUnlimited(bytes.length)
     this.raw(bytes)
@@ -107,7 +117,10 @@ export class ReplyWriter {
     if (needed > this.bytes.length) this.#grow(needed, this.#bytesMax)
   }
 
-  /** Without the limit: for replies without a value, because their command may have written already. */
+  /**
+   * Reserves space regardless of the size limit. Replies without a value must not fail, because their command may
+   * already have written.
+   */
   #reserveUnlimited(count: number): void {
     const needed = this.length + count
     if (needed > this.bytes.length) this.#grow(needed, Number.POSITIVE_INFINITY)
@@ -133,13 +146,13 @@ export class ReplyWriter {
     this.length = length + text.length
   }
 
-  /** For a reply without a value. */
+  /** Appends a reply that contains no value, regardless of the size limit. */
   #short(text: string): void {
     this.#reserveUnlimited(text.length)
     this.#append(text)
   }
 
-  /** Writes the type byte, a whole number in [0, 2^31) and the line end. */
+  /** Writes the type byte, an integer in [0, 2^31) and CRLF. */
   #header(type: number, value: number): void {
     this.#reserveUnlimited(16)
     const { bytes } = this
@@ -163,14 +176,14 @@ export class ReplyWriter {
     this.length = at + 2
   }
 
-  /** Appends encoded replies, whose length was limited before. */
+  /** Appends encoded replies regardless of the size limit, which was enforced when they were encoded. */
   raw(replies: Uint8Array): void {
     this.#reserveUnlimited(replies.length)
     this.bytes.set(replies, this.length)
     this.length += replies.length
   }
 
-  /** As `raw`, for a part of `source`. */
+  /** Like `raw`, for `source[start, end)`. */
   rawSlice(source: Uint8Array, start: number, end: number): void {
     this.#reserveUnlimited(end - start)
     this.#copier.copy(source, start, end, this.bytes, this.#view, this.length)
@@ -210,7 +223,7 @@ export class ReplyWriter {
     this.length = length + size + 2
   }
 
-  /** As `bulk`, from memory that has a view. */
+  /** Like `bulk`, for a source that already has a `DataView`. */
   bulkIn(source: { readonly bytes: Uint8Array; readonly view: DataView }, start: number, end: number): void {
     const size = end - start
     if (size > wideBytesMax || this.length + 2 * wideBytesMax > this.bytes.length)
@@ -222,7 +235,7 @@ export class ReplyWriter {
     this.length = length + size + 2
   }
 
-  /** A safe integer that is not negative, or two with a dash between them. */
+  /** Writes a bulk string with one non-negative safe integer, or with two joined by a dash, as in a stream id. */
   bulkNumbers(first: number, second = -1): void {
     const digits = digitsOf(first)
     const size = second < 0 ? digits : digits + 1 + digitsOf(second)
@@ -240,7 +253,7 @@ export class ReplyWriter {
     this.bulk(value, 0, value.length)
   }
 
-  /** `text` as latin1. */
+  /** Writes `text` as a latin1 bulk string. */
   bulkText(text: string): void {
     this.#header(36, text.length)
     this.#latin1(text)
@@ -253,12 +266,12 @@ export class ReplyWriter {
     else this.bulkText(doubleText(value))
   }
 
-  /** Null, for a missing value. */
+  /** Writes the null reply for a missing value. */
   null(): void {
     this.#short(this.protocol === 3 ? '_\r\n' : '$-1\r\n')
   }
 
-  /** Null, for the array of an aborted EXEC. */
+  /** Writes the null reply that replaces an array, as after an aborted EXEC or a blocking command's timeout. */
   nullArray(): void {
     this.#short(this.protocol === 3 ? '_\r\n' : '*-1\r\n')
   }
@@ -267,12 +280,12 @@ export class ReplyWriter {
     this.#header(42, count)
   }
 
-  /** An array that a client of RESP3 can tell from replies. */
+  /** Begins a RESP3 push message, which clients can distinguish from replies. In RESP2, begins an array. */
   push(count: number): void {
     this.#header(this.protocol === 3 ? 62 : 42, count)
   }
 
-  /** `count` pairs follow. */
+  /** Begins a map of `count` pairs. In RESP2, begins a flat array. */
   map(count: number): void {
     if (this.protocol === 3) this.#header(37, count)
     else this.#header(42, 2 * count)
@@ -282,7 +295,7 @@ export class ReplyWriter {
     this.#header(this.protocol === 3 ? 126 : 42, count)
   }
 
-  /** Makes a set of the `count` elements that were written from `start` on. */
+  /** Inserts a set header before the `count` elements that were written from offset `start`. */
   setFrom(start: number, count: number): void {
     const end = this.length
     this.set(count)
@@ -291,7 +304,7 @@ export class ReplyWriter {
     this.bytes.write(header, start, 'latin1')
   }
 
-  /** `text` as latin1; in RESP3 a verbatim string. */
+  /** Writes `text` in latin1, as a verbatim string in RESP3 and as a bulk string in RESP2. */
   verbatim(text: string): void {
     if (this.protocol === 3) {
       this.#header(61, text.length + 4)
@@ -302,8 +315,8 @@ export class ReplyWriter {
   }
 
   /**
-   * `message` begins with a code such as `ERR`. Line ends become blanks: the message may contain input, which must not
-   * look like another reply (CVE-2025-67733).
+   * Writes an error reply. `message` begins with a code such as `ERR`. Line breaks become spaces, because the message
+   * may contain client input, which must not look like another reply (CVE-2025-67733).
    */
   error(message: string): void {
     this.errors++

@@ -1,40 +1,54 @@
-/** Bounds the memory that clients use. */
+/** Limits on the memory and time that Redis clients may use. */
 export interface RespLimits {
-  /** Connections; default 10,000. */
+  /** Maximum number of connections. Default: 10,000. */
   clientsMax: number
-  /** Arguments of one command; default 1,048,576. */
+  /** Maximum number of arguments in one command. Default: 1,048,576. */
   argumentsMax: number
-  /** Received bytes of an incomplete command; default 64 MiB, at least twice `valueBytesMax`. */
+  /** Maximum bytes received for an incomplete command. Default: 64 MiB. Raised to at least twice `valueBytesMax`. */
   queryBytesMax: number
-  /** Bytes of the commands in one MULTI, of the keys in one WATCH, and of the writes of a script; default 64 MiB each. */
+  /** Maximum size of the commands in one MULTI, of the watched keys, and of a script's writes. Default: 64 MiB each. */
   transactionBytesMax: number
-  /** With more unsent bytes than this, a connection's commands wait until it reads; default 1 MiB, at least 128 KiB. */
+  /**
+   * Unsent reply bytes above which a connection's commands wait until the client reads. Default: 1 MiB. Raised to at
+   * least 128 KiB.
+   */
   outputBytesSoft: number
-  /** A subscriber is closed when so many bytes of messages wait for it; default 32 MiB. */
+  /** Bytes of unsent messages at which a subscriber is disconnected. Default: 32 MiB. */
   subscriberBytesMax: number
-  /** Memory for the subscriptions of one connection; default 64 MiB. */
+  /** Maximum memory for one connection's subscriptions. Default: 64 MiB. */
   subscriptionsBytesMax: number
-  /** Memory for the times at which keys expire, while keyspace notifications tell of that; default 64 MiB. */
+  /** Maximum memory for tracking expiry times, while keyspace notifications report expired keys. Default: 64 MiB. */
   expiriesBytesMax: number
-  /** Longest reply; default 256 MiB. */
+  /** Maximum size of a reply. Default: 256 MiB. */
   outputBytesMax: number
-  /** A waiting connection that reads nothing for so long is closed; default 60,000 ms. */
+  /** Time after which a client that reads none of its pending replies is disconnected. Default: 60,000 ms. */
   slowReaderMs: number
-  /** Incomplete commands, queued transactions and unsent replies of all connections; default 512 MiB. */
+  /**
+   * Maximum memory of all connections together, for incomplete commands, queued transactions and unsent replies.
+   * Default: 512 MiB.
+   */
   clientsBytesMax: number
-  /** A connection that sends nothing for so long inside a command, or does not authenticate, is closed; default 30,000 ms. */
+  /**
+   * Time after which a client is disconnected if it stops sending in the middle of a command, or does not authenticate.
+   * Default: 30,000 ms.
+   */
   frameTimeoutMs: number
-  /** Lowest rate of an incomplete command older than `frameTimeoutMs`, in bytes per second; default 256. */
+  /**
+   * Minimum receive rate for an incomplete command that is older than `frameTimeoutMs`. Default: 256 bytes per second.
+   */
   frameBytesPerSecondMin: number
-  /** An idle connection is closed after so many milliseconds; default 0: never, as in Redis. */
+  /** Time after which an idle connection is closed. Default: 0, which means never, as in Redis. */
   idleTimeoutMs: number
-  /** TCP keepalive in milliseconds; default 300,000. */
+  /** TCP keepalive delay. Default: 300,000 ms. */
   keepAliveMs: number
-  /** Memory for SCAN cursors; default 4 MiB. */
+  /** Maximum memory for SCAN cursors. Default: 4 MiB. */
   cursorBytesMax: number
-  /** A script that runs longer begins again after other clients were served; default 50 ms. */
+  /**
+   * Time limit of a script's first attempt. A script that exceeds it is rolled back, and retried after other clients
+   * have been served. Default: 50 ms.
+   */
   scriptAttemptMs: number
-  /** A script that needs longer fails; default 3,000 ms. */
+  /** Time limit after which a script fails. Default: 3,000 ms. */
   scriptTimeoutMs: number
 }
 
@@ -59,11 +73,11 @@ export const defaultLimits: RespLimits = {
   scriptTimeoutMs: 3000,
 }
 
-/** The memory that all connections of a node share. */
+/** Accounts for the memory of all client connections of a node. */
 export interface ClientMemory {
   readonly limits: RespLimits
   /** Total of received bytes, queued commands, watched keys and unsent replies. */
   clientBytes: number
-  /** Closes the connections with the most memory until `clientBytes` is within `clientsBytesMax`. */
+  /** Closes the connections that use the most memory, until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
 }

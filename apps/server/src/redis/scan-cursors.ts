@@ -1,23 +1,26 @@
-/** Estimated memory of an entry besides its place. */
+/** Estimated memory per cursor, besides its position string. */
 const entryBytes = 200
 
 /*
- * A cursor has 53 bits, for clients in JavaScript: a 1, 17 random bits for the process, a counter of 32 bits with a random start,
- * and 3 bits for `restartsLeft`. So the cursors of other nodes, and those from before a restart, are unknown here.
+ * A cursor has 53 bits, so that JavaScript clients can hold it in a number: a leading 1, 17 random bits that identify
+ * the process, a 32-bit counter with a random start, and 3 bits for `restartsLeft`. Cursors from other nodes or from
+ * before a restart are therefore not mistaken for local ones.
  */
 const cursorMin = 2 ** 52
 const cursorsPerProcess = 2 ** 35
 
-/** A scan whose cursor is lost begins again, but only so often: it must end. */
+/** Maximum number of times that a scan starts over after losing its cursor. The limit ensures that the scan ends. */
 export const restartsMax = 7
 
 /**
- * Maps the cursors of SCAN, which must be numbers, to the places where a scan continues. The memory is bounded: the
- * cursor that was unused for longest is removed first. A place always has the same cursor.
+ * Maps SCAN cursors, which must be numbers, to the positions at which scans continue.
+ *
+ * Each node has one table, and each large command has its own. Memory is bounded by evicting the least recently used
+ * cursor. Until that eviction, `remember` returns the same cursor for the same position.
  */
 export class ScanCursors {
   readonly #positions = new Map<string, string>()
-  /** Only those that were made here. */
+  /** Reverse map from position to cursor, only for the cursors that this table has issued. */
   readonly #cursors = new Map<string, string>()
   readonly #bytesMax: number
   readonly #first: number
@@ -30,7 +33,7 @@ export class ScanCursors {
     this.#next = Math.floor(random() * 2 ** 32)
   }
 
-  /** Returns the cursor for a place. */
+  /** Returns the cursor for a position, and issues one if necessary. */
   remember(position: string, restartsLeft = 0): string {
     let cursor = this.#cursors.get(position)
     if (cursor === undefined) {
@@ -42,7 +45,7 @@ export class ScanCursors {
     return cursor
   }
 
-  /** The cursor may be of another node. */
+  /** Stores a cursor's position. The cursor may have been issued by another node. */
   store(cursor: string, position: string): void {
     if (this.find(cursor) !== undefined) return
     this.#positions.set(cursor, position)
@@ -55,7 +58,7 @@ export class ScanCursors {
     }
   }
 
-  /** The place of a cursor, or `undefined` if it is unknown. */
+  /** Returns a cursor's position and marks the cursor as recently used. Returns `undefined` if it is unknown. */
   find(cursor: string): string | undefined {
     const position = this.#positions.get(cursor)
     if (position === undefined) return undefined
@@ -64,7 +67,10 @@ export class ScanCursors {
     return position
   }
 
-  /** For an unknown cursor. 0 for one that was removed here, so that a scan over one connection returns no key twice. */
+  /**
+   * Returns how often the scan of an unknown cursor may still start over. Returns 0 for a cursor that this table has
+   * issued and evicted, so that a scan over one connection never returns a key twice.
+   */
   restartsLeft(cursor: string): number {
     const number = Number(cursor)
     const isOwn = number >= this.#first && number < this.#first + cursorsPerProcess

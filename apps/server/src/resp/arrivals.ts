@@ -1,27 +1,33 @@
-/** Bytes that arrive within so long count as having arrived together. */
+/** Bytes that arrive within this time of a group's start belong to that group. */
 const groupWindowMs = 250
-/** About so long it takes to read and refuse what a socket can hold. */
+/** Approximate time needed to read and reject all the commands that a socket can buffer. */
 const backlogMs = 1000
 
 /**
- * When the commands have arrived that a connection has not run yet. Their deadlines count from then if they wait behind a
- * command that gets no answer, and otherwise from the last answer. Commands that have arrived together form a group, and only the oldest group runs: its replies are
- * sent together, so later commands would hold them up until their own deadlines.
+ * Tracks when a connection's waiting commands arrived, so that `RespConnection` can compute their deadlines in a
+ * cluster.
+ *
+ * Behind a command that gets no response, a command's timeout counts from its arrival. Otherwise it counts from the
+ * last response. Commands that arrived together form a group, and only the oldest group runs. A group's replies are
+ * sent together, so adding later commands would delay those replies until the later deadlines.
  */
 export class Arrivals {
-  /** Of the oldest group. */
+  /** The time from which the oldest group's timeout counts. */
   oldestAtMs = 0
-  /** An overdue command of the oldest group has got more time, and still no answer. */
+  /** Whether an overdue command in the oldest group was given extra time, and still got no response. */
   hasTimedOutAgain = false
-  /** A command of the oldest group has got no answer. */
+  /** Whether a command in the oldest group got no response from its leader. */
   hasFailed = false
-  /** The bytes of all other groups. */
+  /** Total bytes of all groups after the oldest. */
   laterBytes = 0
   readonly #later: { readonly atMs: number; bytes: number }[] = []
-  /** Bytes that are read until then have waited in the kernel. They belong to the newest group. */
+  /** Bytes that are read before this time are assumed to have waited in the kernel, and join the newest group. */
   #backlogUntilMs = 0
 
-  /** These bytes do not wait behind others. */
+  /**
+   * Merges all buffered bytes into one group whose timeout starts now, except shortly after `failedUnread`. Call when
+   * the bytes do not wait behind other commands.
+   */
   begin(nowMs: number): void {
     if (nowMs < this.#backlogUntilMs) return
     this.oldestAtMs = nowMs
@@ -32,7 +38,7 @@ export class Arrivals {
     this.#later.length = 0
   }
 
-  /** These bytes do. */
+  /** Records bytes that have arrived behind waiting commands. */
   add(bytes: number, nowMs: number): void {
     const isLater = nowMs - (this.#later.at(-1)?.atMs ?? this.oldestAtMs) > groupWindowMs
     if (isLater && nowMs >= this.#backlogUntilMs) this.#later.push({ atMs: nowMs, bytes: 0 })
@@ -42,20 +48,26 @@ export class Arrivals {
     this.laterBytes += bytes
   }
 
-  /** Commands were answered. So the cluster works, and those behind them have only waited for their turn. */
+  /**
+   * Records that commands got their responses. Unless one has failed, the cluster works and later commands were merely
+   * queued, so their timeout restarts.
+   */
   answered(nowMs: number): void {
     if (!this.hasFailed) this.begin(nowMs)
   }
 
   /**
-   * A command has got no answer from its leader, and the socket was not read meanwhile. So nobody knows when its next bytes have
-   * arrived. With a new deadline for each part of them, a long pipeline would wait again and again.
+   * Records that a command got no response from its leader while the socket was paused. The arrival time of the unread
+   * bytes is unknown, so they join the newest group. If each chunk got a new deadline, a long pipeline would wait for
+   * one timeout after another.
    */
   failedUnread(nowMs: number): void {
     this.#backlogUntilMs = nowMs + backlogMs
   }
 
-  /** The oldest group has no complete command left. Returns whether there is another one. */
+  /**
+   * Advances to the next group, once the oldest has no complete command left. Returns false if there is no next group.
+   */
   next(): boolean {
     const next = this.#later.shift()
     if (next === undefined) return false

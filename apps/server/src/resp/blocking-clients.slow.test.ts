@@ -24,7 +24,7 @@ function connected(port: number): Socket {
   return socket.on('error', () => {})
 }
 
-/** As redis-py: reads only when all is written. Returns all replies. */
+/** Acts like redis-py: writes all commands before it reads. Returns all replies. */
 async function blocking(port: number, commands: readonly Buffer[]): Promise<string> {
   const socket = connected(port)
   await new Promise<void>((resolve, reject) =>

@@ -3,10 +3,16 @@ import type { Logger } from '../log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { RespServer } from './resp-server.js'
 
-/** Not 1, 1000 or 10,000: people give such ports to the next node on a machine. */
+/**
+ * Default distance of the cluster client port from the Redis port. It avoids 1, 1000 and 10,000, which operators
+ * commonly use for the next node on the same host.
+ */
 const portOffset = 500
 
-/** Returns the port. If none is set and the usual one is taken, any will do: clients learn it from CLUSTER SLOTS. */
+/**
+ * Opens the cluster client port, and returns its number. If no port is configured and the default is in use, any free
+ * port is used, because clients learn it from CLUSTER SLOTS.
+ */
 export async function listenForClusterClients(
   resp: RespServer,
   ports: PortNumbers,

@@ -9,29 +9,34 @@ import type { ParseResult, RespParser } from './resp-parser.js'
 const batchMax = 32
 
 /**
- * Up to 32 pipelined commands, parsed before the first one runs. So the store can prefetch the memory for all their
- * keys at once. All connections share one batch. A connection that stops after command `i` rewinds the parser to
- * `ends[i]`.
+ * Up to 32 pipelined commands, which are parsed before the first one runs, so that the store can prefetch all their
+ * keys together.
+ *
+ * All connections share one batch. A `RespConnection` that stops after command `i` must therefore rewind its parser to
+ * `ends[i]`, and parse the remaining commands again later.
  */
 export class CommandBatch implements Pipeline {
   count = 0
   hasFailedGroup = false
   readonly args: CommandArguments[] = Array.from({ length: batchMax }, () => new CommandArguments())
-  /** Position after each command. */
+  /** The offset in the receive buffer at which each command ends. */
   readonly ends = new Int32Array(batchMax)
-  /** After `prepare`: the entry of the command table for each name. */
+  /** The command table entry for each command's name, set by `prepare`. */
   readonly commands: (Command | undefined)[] = Array.from({ length: batchMax }, () => undefined)
   readonly #prefetch = new PipelinePrefetch()
   #start = 0
 
-  /** Position of command `index`. */
+  /** Returns the offset in the receive buffer at which command `index` begins. */
   startOf(index: number): number {
     return index === 0 ? this.#start : this.ends[index - 1]!
   }
 
-  /** Returns what follows the batch; `command`: there may be more commands. */
+  /**
+   * Parses the next batch. Returns the parser's last result, which is `command` if the batch is full and more commands
+   * may follow.
+   */
   fill(parser: RespParser, bytes: Buffer, end: number): ParseResult {
-    // After AUTH other limits apply to the next command.
+    // Parse one command at a time before authentication, because AUTH changes the limits for the next command.
     const countMax = parser.unauthenticated ? 1 : batchMax
     this.#start = parser.frameStart
     this.count = 0
@@ -48,12 +53,15 @@ export class CommandBatch implements Pipeline {
     return 'command'
   }
 
-  /** Call it when the commands have run, if their bytes are the memory of a connection. */
+  /**
+   * Drops the references to the receive buffer. Call after the commands have run, if that buffer belongs to a
+   * connection.
+   */
   release(): void {
     for (const args of this.args) args.release(false)
   }
 
-  /** Finds the commands and prefetches their keys. In a cluster, it leaves out the keys that other nodes will read. */
+  /** Looks up the commands and prefetches their keys. In a cluster, skips the keys that other nodes will read. */
   prepare({ node: { commands, store }, database }: Session, partitions?: Partitions): void {
     const strong = partitions?.node.strong
     for (let i = 0; i < this.count; i++) {

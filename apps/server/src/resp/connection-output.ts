@@ -7,11 +7,17 @@ import { SocketWriter } from './socket-writer.js'
 import { type ReplySender, TurnReplies } from './turn-replies.js'
 import { UnreadReplies } from './unread-replies.js'
 
-/** So many bytes of replies are sent at once, without waiting for the end of the received chunk. */
+/** Once the replies reach this size, they are sent without waiting for the rest of the received chunk to run. */
 export const flushBytes: number = 64 * 1024
 const turn = new TurnReplies()
 
-/** Sends the replies and messages of one connection, and applies backpressure from the store and from the socket. */
+/**
+ * Sends one connection's replies and pub/sub messages, and applies backpressure from the store and the socket.
+ *
+ * `RespConnection` calls `emit`, which takes the replies out of the shared `ReplyWriter`. Replies to writes wait until
+ * the writes are durable, and messages never overtake replies. Short replies are batched until the end of the event
+ * loop turn. Unsent bytes count towards the node's `clientBytes`.
+ */
 export class ConnectionOutput implements ReplySender {
   readonly #session: Session
   readonly #node: RespNode
@@ -21,15 +27,15 @@ export class ConnectionOutput implements ReplySender {
   readonly #meter: ReplyMeter
   readonly #onUnblock: () => void
   #hasEnded = false
-  /** Replies wait for the end of this event loop iteration. */
+  /** Whether replies are queued until the end of this event loop turn. */
   #waitsForTurn = false
-  /** Messages wait until the socket has sent what it has. */
+  /** Whether pub/sub messages are waiting for the socket's write queue to drain. */
   #messagesWait = false
   #unsentCounted = 0
   /** Bytes of replies that wait until their writes are durable. */
   #waitingReplies = 0
   #onDrain: (() => void) | undefined
-  /** Exists once the client has been slow to read. */
+  /** Backpressure state for a client that reads slowly. Created when its unsent replies first exceed the soft limit. */
   unread: UnreadReplies | undefined
 
   /** `onUnblock` is called when commands that waited for the client to read may run again. */
@@ -45,17 +51,20 @@ export class ConnectionOutput implements ReplySender {
     socket.on('timeout', () => this.#tooSlow())
   }
 
-  /** Bytes of replies that the kernel has not taken yet. */
+  /** Reply bytes that the kernel has not accepted yet. */
   get unsentBytes(): number {
     return this.#waitingReplies + (this.#socket.destroyed ? 0 : this.#socket.writableLength)
   }
 
-  /** Bytes of commands that were received while the client read no replies. */
+  /** Bytes of commands that were buffered while the client was not reading its replies. */
   get backlogBytes(): number {
     return this.unread?.backlogBytes ?? 0
   }
 
-  /** Sends the replies when their writes are durable. If it returns a promise, later commands must wait for it. */
+  /**
+   * Sends the replies in `out` once their writes are durable. If it returns a promise, later commands must wait for
+   * that promise.
+   */
   emit(): Promise<void> | undefined {
     const session = this.#session
     const { store } = this.#node
@@ -112,7 +121,8 @@ export class ConnectionOutput implements ReplySender {
     const { counters } = this.#node
     counters.writes++
     counters.bytesSent += out.length
-    // TLS reports a write as done only in a later turn, often after the next command has come.
+    // Batch the replies only if the socket is idle. TLS is allowed some queued bytes, because it reports a write as
+    // done only in a later turn, often after the next command has arrived.
     if (this.#socket.writableLength <= (this.#session.isTls ? flushBytes : 0)) {
       if (turn.add(this, out)) {
         this.#waitsForTurn = true
@@ -128,7 +138,7 @@ export class ConnectionOutput implements ReplySender {
       return
     }
     const rest = out.bytes.subarray(sent, out.length)
-    // A short reply is copied: as a view, it would keep the whole buffer alive.
+    // Copy a short remainder, because a view of it would keep the entire buffer alive.
     const isCopied = rest.length < flushBytes
     this.#writer.write(isCopied ? Buffer.from(rest) : rest)
     if (isCopied) out.clear()
@@ -136,13 +146,13 @@ export class ConnectionOutput implements ReplySender {
     this.#countUnsent()
   }
 
-  /** Messages never overtake replies, such as the confirmation of their subscription. */
+  /** Sends the subscriber's queued messages. They never overtake replies, such as the subscription's confirmation. */
   sendMessages(): void {
     const { subscriber } = this.#session
     if (subscriber === undefined || subscriber.inboxBytes === 0 || this.#waitingReplies > 0) return
     turn.flush()
     if (this.#hasEnded || this.#socket.destroyed) return
-    // Messages stay in the inbox, which is bounded, until the socket has sent what it has.
+    // Leave the messages in the bounded inbox until the socket's write queue is empty.
     if (this.#socket.writableLength > 0) this.#sendMessagesLater()
     else {
       const messages = subscriber.take()
@@ -171,7 +181,7 @@ export class ConnectionOutput implements ReplySender {
     this.#countUnsent()
   }
 
-  /** Returns how many bytes were sent; 0 while the socket has queued ones. */
+  /** Writes synchronously, and returns the number of bytes sent. Returns 0 while earlier bytes are queued. */
   #sendNow(bytes: Buffer, start: number, end: number): number {
     if (!this.#writer.isIdle) return 0
     if (this.#unsentCounted !== 0) this.#countUnsent()
@@ -189,7 +199,7 @@ export class ConnectionOutput implements ReplySender {
     if (this.#node.clientBytes > this.#node.limits.clientsBytesMax) this.#node.evict()
   }
 
-  /** `undefined`: so few replies are unsent that the next command may run. */
+  /** Returns a promise to wait for if too many reply bytes are unsent, or `undefined` if the next command may run. */
   #untilDrained(): Promise<void> | undefined {
     const socket = this.#socket
     const above = socket.writableLength - this.#node.limits.outputBytesSoft
@@ -223,7 +233,7 @@ export class ConnectionOutput implements ReplySender {
     this.#session.link.kill()
   }
 
-  /** Hands the last replies to the socket. */
+  /** Flushes the remaining replies to the socket, before the connection is closed. */
   end(): void {
     this.#hasEnded = true
     turn.flush()
@@ -231,7 +241,7 @@ export class ConnectionOutput implements ReplySender {
     this.unread?.close()
   }
 
-  /** Drops what is unsent, because the socket is closing. */
+  /** Drops the unsent replies and releases their memory, because the socket is closing. */
   release(): void {
     this.#hasEnded = true
     this.#countWaitingReplies(0)

@@ -12,7 +12,7 @@ test('a slow reader gets all replies in order, while some are held for a commit 
     const [echoed, long] = ['e'.repeat(60_000), 'v'.repeat(20_000)]
     let [commands, expected] = ['', '']
     for (let i = 0; i < 150; i++) {
-      // The node leads some of these keys, and passes the others on.
+      // The node leads the partitions of some of these keys, and forwards the commands for the others.
       const [key, other] = [`{${i}}a`, `{${i}}b`]
       commands += command('SET', other, long) + command('ECHO', echoed) + command('SET', key, `${i}`)
       commands += command('GET', other) + command('DBSIZE') + command('GET', key) + command('PING')

@@ -10,8 +10,8 @@ function hexDigit(byte: number | undefined): number {
 const escapes = new Map([...'nrtba'].map((letter, i) => [letter.charCodeAt(0), '\n\r\t\b\x07'.charCodeAt(i)]))
 
 /**
- * Splits an inline command at blanks, as Redis does. `"…"` may contain escapes (`\n`, `\x41`), `'…'` only `\'`.
- * `undefined`: a quote is not closed, or no blank follows the closing one.
+ * Splits an inline command at whitespace, as Redis does. `"…"` may contain escapes (`\n`, `\x41`), and `'…'` only `\'`.
+ * Returns `undefined` if a quote is not closed, or no whitespace follows the closing quote.
  */
 export function splitInline(line: Uint8Array): Buffer[] | undefined {
   const found: Buffer[] = []

@@ -6,14 +6,16 @@ import { redisClient } from '../testing/redis-client.js'
 import { spyOnTimeouts } from '../testing/timeout-spy.js'
 import { Arrivals } from './arrivals.js'
 
-/** A client of a node whose cluster has lost its majority, and the times that its commands are given. */
+/**
+ * Connects a client to a node whose cluster has lost its majority, and records the timeout that each command is given.
+ */
 async function withoutMajority(requestTimeoutMs: number) {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs } })
   await Promise.all([cluster.kill(2), cluster.kill(3)])
   const { server } = cluster.node(1)
   // Keeps the connection open after an error, as when only some partitions are down.
   vi.spyOn(server.partitions!, 'isInMinority', 'get').mockReturnValue(false)
-  // Whatever else runs on this machine.
+  // Ignore event loop stalls caused by other load on the test machine.
   const stall = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
   const timeouts = spyOnTimeouts(server)
   return { server, ...(await redisClient(server)), timeouts, stall, [Symbol.asyncDispose]: () => cluster.close() }
@@ -71,12 +73,12 @@ test('a command that waits behind another one has its own deadline, whatever arr
   const other = await redisClient({ resp })
   for (let i = 0; i < 3; i++) {
     of.raw.send(encodeCommand(['INCR', 'a']))
-    // The node has read it when it answers this.
+    // Once the node replies to this PING, it has also read the INCR.
     await other.last('PING')
     await delay(600)
   }
   await of.read(1)
-  // The second has only the rest of its time, and the third does not hold up its reply.
+  // The second INCR gets only the rest of its timeout, and the third does not delay the second's reply.
   expect(of.timeouts()).toHaveLength(2)
   expect(of.timeouts()[1]).toBeLessThan(2500)
   expect(await of.read(2)).toHaveLength(2)
@@ -87,7 +89,7 @@ test('a command whose bytes arrive in parts behind a waiting one runs once', asy
   const other = await redisClient(of.server)
   for (const part of ['INCR a\r\n*2\r\n$4\r\nEC', 'HO\r\n$1\r\nx\r\nECHO', ' y\r\n']) {
     of.raw.send(Buffer.from(part))
-    // The node has read it when it answers this.
+    // Once the node replies to this PING, it has also read the part just sent.
     await other.last('PING')
   }
   expect((await of.read(3)).slice(1)).toEqual(['x', 'y'])

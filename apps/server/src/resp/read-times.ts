@@ -1,10 +1,10 @@
-/** Maximum number of reads that are remembered. Later ones count as part of the last. */
+/** Maximum number of socket reads whose times are tracked. Further reads count as part of the last one. */
 const readsMax = 1024
 
-/** When the bytes in a connection's receive buffer were read from the socket. */
+/** Tracks when the bytes in a connection's receive buffer were read from the socket, for the latency metrics. */
 export class ReadTimes {
   #oldestMs = 0
-  /** Reads that came while earlier commands were waiting, and the total of their bytes. */
+  /** The socket reads that happened while earlier commands were waiting. `#laterBytes` is their total size. */
   readonly #later: { readonly atMs: number; bytes: number }[] = []
   #laterBytes = 0
 
@@ -13,7 +13,7 @@ export class ReadTimes {
     return this.#laterBytes === 0
   }
 
-  /** All buffered bytes count as read now. */
+  /** Treats all buffered bytes as having been read at `nowMs`. */
   restart(nowMs: number): void {
     this.#oldestMs = nowMs
     if (this.#laterBytes > 0) this.#laterBytes = this.#later.length = 0
@@ -25,7 +25,10 @@ export class ReadTimes {
     this.#laterBytes += bytes
   }
 
-  /** When the command that `bytesAfter` bytes follow was complete. Call it in the order of the commands. */
+  /**
+   * Returns when a command's last byte was read, given the number of buffered bytes after that command. Call in command
+   * order.
+   */
   arrivalMs(bytesAfter: number): number {
     while (this.#laterBytes > Math.max(0, bytesAfter)) {
       const { atMs, bytes } = this.#later.shift()!

@@ -3,13 +3,14 @@ import type { RespParser } from './resp-parser.js'
 const empty = Buffer.alloc(0)
 
 /**
- * Received bytes of a connection that are still needed: `bytes[0, end)`. A chunk is parsed where it was received. Only
- * an incomplete command at its end is copied to the connection's own memory, which doubles as more arrives.
+ * The received bytes that a connection still needs: `bytes[0, end)`. A chunk is parsed in place, in the buffer that it
+ * was read into. Only an unparsed remainder is copied to the connection's own buffer, which doubles in size as more
+ * arrives.
  */
 export class ReceiveBuffer {
   bytes: Buffer = empty
   end = 0
-  /** Size of the connection's own memory; 0: `bytes` is a received chunk. */
+  /** Size of the connection's own buffer, or 0 if `bytes` is a received chunk. */
   capacity = 0
 
   add(chunk: Buffer, length: number, parser: RespParser): void {
@@ -47,7 +48,8 @@ export class ReceiveBuffer {
   }
 
   #reallocate(start: number, capacity: number): void {
-    // Small ones come from Node's pool: during a full collection, V8 marks for up to 10 ms at each new buffer.
+    // `allocUnsafe` takes small buffers from Node's pool. That matters during a full garbage collection, when each new
+    // buffer makes V8 mark for up to 10 ms.
     const buffer = Buffer.allocUnsafe(capacity)
     this.bytes.copy(buffer, 0, start, this.end)
     this.bytes = buffer

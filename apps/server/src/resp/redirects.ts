@@ -5,18 +5,22 @@ import { endpointOf } from '../redis/commands/cluster/slot-replies.js'
 import type { Redirector, ReplySlots, Session } from '../redis/sessions/session.js'
 import type { ReceiveBuffer } from './receive-buffer.js'
 
-/** So long a read waits for commands that the client has sent right after it. */
+/** How long a read is held before its redirect, to see whether the client has sent further commands right after it. */
 const holdMs = 5
-/** While partitions move there are many epochs, and each MOVED makes the client fetch the whole map. */
+/**
+ * Minimum time between redirects. The epoch changes often while partitions move, and each MOVED makes the client fetch
+ * the entire slot map.
+ */
 const pauseMs = 1000
-/** TCP does not cut a pipeline into shorter pieces. */
+/** TCP does not split a pipeline into segments shorter than this, so a shorter chunk has no continuation. */
 const segmentBytesMin = 500
 
 /**
- * Decides when the connection of a cluster client gets MOVED, which makes the client fetch the slot map again.
+ * Decides when a cluster client's connection gets a MOVED reply, which makes the client fetch the slot map again.
  *
- * Any node can answer any command, so it can wait for one that MOVED does no harm to. The client sends that command again,
- * and later ones may overtake it: so it must be a read. Clients do not repeat a part of a pipeline: so it must come alone.
+ * Any node can serve any command, so the node can wait for a command that is safe to redirect. That command must be a
+ * read, because the client resends it and later commands may overtake it. It must also arrive alone, because clients do
+ * not resend part of a pipeline. A connection gets at most one MOVED per topology epoch.
  */
 export class Redirects implements Redirector {
   /** The length of the command that is being submitted. */
@@ -24,7 +28,7 @@ export class Redirects implements Redirector {
   readonly #session: Session
   readonly #received: ReceiveBuffer
   #chunkBytes = 0
-  /** The latest chunk does not continue an earlier one. */
+  /** Whether the latest chunk arrived on an idle connection, and is not the continuation of an earlier chunk. */
   #isChunkIsolated = false
   #movedInEpoch = 0
   #nextAtMs = 0
@@ -34,13 +38,13 @@ export class Redirects implements Redirector {
     this.#received = received
   }
 
-  /** `isIdle`: all that came before has been answered. */
+  /** Records a received chunk. `isIdle` says whether all earlier commands have been answered. */
   recordChunk(bytes: number, isIdle: boolean): void {
     this.#isChunkIsolated = isIdle && this.#chunkBytes < segmentBytesMin
     this.#chunkBytes = bytes
   }
 
-  /** Whether this command, over keys of `partition` and outside of MULTI, should get MOVED. */
+  /** Whether to reply MOVED to this command, whose keys are in `partition`. Must not be called inside MULTI. */
   shouldRedirect(command: Command, partition: number): boolean {
     if (this.commandBytes !== this.#chunkBytes || !this.#isChunkIsolated) return false
     const hasOneKey = command.lastKey === command.firstKey && (command.script ?? command.findKeys) === undefined
@@ -49,12 +53,15 @@ export class Redirects implements Redirector {
     const { topology, member } = node.partitions!.node
     if (topology === undefined || topology.epoch === this.#movedInEpoch || node.lastMonotonicMs < this.#nextAtMs)
       return false
-    // A connection to another node would not have this state.
+    // Do not redirect a client with connection state that it would not have on another node.
     if (database !== 0 || watched.size > 0 || isSubscribed) return false
     return topology.rows[partition]!.at(-1)!.leader !== member
   }
 
-  /** Answers the read with MOVED. It is submitted after all, as `forwarded`, if a command with the same key follows. */
+  /**
+   * Holds a read briefly, and then replies MOVED. If a command with the same key has arrived meanwhile, submits the
+   * read after all, using its encoded form `forwarded`.
+   */
   hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void {
     const { node } = this.#session
     const key = Buffer.from(args.view(keyAt))
@@ -71,7 +78,7 @@ export class Redirects implements Redirector {
       const { host, port } = endpointOf(target, this.#session)
       replies.answered(replySlot, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`), 0)
     }
-    // Sockets are read between the timer and the immediate.
+    // Decide in an immediate after the timer, because the event loop reads sockets between the two.
     const { runtime } = this.#session.node.router
     runtime.after(holdMs, () => runtime.soon(decide))
   }

@@ -37,7 +37,10 @@ const leader = () => cluster.leaderOf('a').server
 const follower = () => cluster.nodes.find(({ server }) => server !== leader())!.server
 const metricsOf = async ({ http }: Node) => (await fetch(`http://127.0.0.1:${http.port}/metrics`)).text()
 
-/** A named client of `node`, whose Redis port gets a simulated clock, and the figures of all nodes together. */
+/**
+ * Connects a named client to `node`, and gives the Redis port a simulated clock. Returns helpers that sum the
+ * statistics of all nodes.
+ */
 async function observe(node: Node) {
   const servers = cluster.nodes.map(({ server }) => server)
   const nodes = servers.includes(node) ? [node, ...servers.filter((each) => each !== node)] : [node]
@@ -72,7 +75,10 @@ async function observe(node: Node) {
       errors: [sum('error_replies_total'), sum('errors_total'), sum('commands_(?:failed|rejected)_total')],
     }
   }
-  /** Oldest first: milliseconds and the first two words. Each entry must name the client. */
+  /**
+   * Returns the slow log, oldest first, as each entry's milliseconds and first two arguments. Checks that each entry
+   * names the client.
+   */
   async function slowLog() {
     const text = (await Promise.all(admins.map((admin) => admin.last('SLOWLOG GET -1')))).join(' ')
     const entries = text
@@ -85,7 +91,10 @@ async function observe(node: Node) {
         `${Math.round(Number.parseInt(entry, 10) / 1000)} ${entry.split(' 127.')[0]!.split(' ').slice(2, 4).join(' ')}`,
     )
   }
-  /** The next call of the method takes `delayMs`. If it returns a promise, that takes the time. */
+  /**
+   * Makes the next call of the method take `delayMs`. If the method returns a promise, the delay is added when that
+   * settles.
+   */
   function delay(object: object, method: string) {
     const target = object as Record<string, (...args: unknown[]) => unknown>
     const original = target[method]!
@@ -102,7 +111,7 @@ async function observe(node: Node) {
 const pair = ['HSET {a}hash x 1', 'HSET {a}hash y 1']
 const large = "EVAL redis.call('lrange',KEYS[1],0,-1)"
 
-// For routes whose commands cannot fail by their arguments.
+// Fault injection for routes on which invalid arguments cannot make a command fail.
 const failAllParts = () =>
   vi
     .spyOn(StrongRoute.prototype, 'submit')
@@ -114,7 +123,10 @@ const failRead = () =>
     throw new ReplyTooLargeError(0)
   })
 
-/** `via`: a method that only this route calls. The delay is added there, outside of the command's body. */
+/**
+ * The routes to test. `via` is a method that only this route calls; the delay is added there, outside the command's
+ * handler.
+ */
 const routes = [
   { route: 'standalone', at: standalone, good: ['INCR a'], bad: 'INCR {a}list' },
   { route: 'standalone write group', at: standalone, good: pair, bad: 'HSET a x 1', isGroup: true },
@@ -213,7 +225,7 @@ test.each(routes)(
     expect(await slowLog()).toEqual([])
 
     const delayed = via === undefined ? delay(node.store, 'durable') : delay(via[0].prototype, via[1])
-    // While a leader renews its lease, commands take another route.
+    // Retry, because commands take another route while a leader renews its lease.
     await vi.waitFor(async () => {
       await reset()
       await client.all(...good)

@@ -11,32 +11,41 @@ import { ReadTimes } from './read-times.js'
 import type { ReceiveBuffer } from './receive-buffer.js'
 import { RespParser } from './resp-parser.js'
 
-/* Each command whose reply has not been sent is a row of these numbers. An object per command would cost cache misses. */
-/** The command's `number`. */
+/*
+ * Each command with an unsent reply is one row in a `Float64Array`, because an object per command would cause cache
+ * misses. The constants below are the column offsets.
+ */
+/** Column for the command's `number`. */
 const numberAt = 0
+/** Column for the time at which the command was read from the socket. */
 const arrivedAt = 1
-/** NaN if the slow log does not count its waits: it was rejected, or it blocks. */
+/** Column for the start time. NaN if the slow log ignores the command's waits, because it was rejected or blocks. */
 const startedAt = 2
-/** Its place in `PartitionReplies`, or -1. */
+/** Column for the command's slot in `PartitionReplies`, or -1. */
 const slotAt = 3
-/** Its position in the receive buffer, and later in its copy. */
+/** Column for the command's offset in the receive buffer, and later in `#copy`. */
 const positionAt = 4
-/** How many commands the row stands for: see `tryRepeat`. */
+/** Column for the number of commands that share the row: see `tryRepeat`. */
 const repeatCountAt = 5
 const rowLength = 6
 const noRows = new Float64Array()
 
-/** If waiting commands are longer than this on average, their arguments are shortened instead of copied. */
+/**
+ * If the waiting commands are longer than this on average, only their shortened arguments are kept instead of a full
+ * copy.
+ */
 const averageBytesMax = 4096
-/** The same limit for all of them together. */
+/** If the waiting commands are longer than this in total, only their shortened arguments are kept. */
 const copyBytesMax = 256 << 10
 
 /**
- * Counts each command of a connection once, whichever route it takes: its error, its entry in the slow log, and its latency.
+ * Records each command of a connection exactly once, whichever route it takes: its error, its slow log entry and its
+ * latency. `RespConnection` and `ConnectionOutput` report each stage.
  *
- * A command is added when it has run or was submitted. It is answered when its reply exists, written when the reply may leave
- * (after an fsync, if that is required), and sent when the socket gets it. Latency lasts from arrival until it is sent. The
- * slow log leaves out the time before the command starts, so that a slow command is not crowded out by those behind it.
+ * A command is *added* when it has run or been submitted, *answered* when its reply exists, *written* when the reply
+ * may leave (after an fsync, if required), and *sent* when the reply is passed to the socket. Latency runs from arrival
+ * until the reply is sent. The slow log omits the time before the command starts, so that a slow command is not crowded
+ * out by the commands queued behind it.
  */
 export class ReplyMeter {
   readonly reads = new ReadTimes()
@@ -45,27 +54,27 @@ export class ReplyMeter {
   readonly #received: ReceiveBuffer
   readonly #out: ReplyWriter
   #rows = noRows
-  /** The number of rows, and how many of the first ones are answered and written. */
+  /** The number of rows. `#answered` and `#written` count how many of the first rows have reached those stages. */
   #count = 0
   #answered = 0
   #written = 0
-  /** How many of the first rows no longer refer to the receive buffer. */
+  /** Number of leading rows that have been copied out of the receive buffer. */
   #copied = 0
-  /** The received bytes of the commands that wait. */
+  /** A copy of the waiting commands' received bytes, for the slow log. */
   #copy: ByteWriter | undefined
-  /** By row: its shortened arguments, if it is not in `#copy`. */
+  /** The shortened arguments of each row whose command is not in `#copy`. */
   readonly #shortened: (string[] | undefined)[] = []
-  /** By row: its entry in the slow log, which a later wait extends. */
+  /** The slow log entry of each row, if any. A later wait increases its duration. */
   readonly #logged: (SlowEntry | undefined)[] = []
-  /** How many unanswered rows `failedAt` has passed. */
+  /** Number of unanswered rows that `failedAt` has already skipped. */
   #searched = 0
-  /** The number of the last row's command if `tryRepeat` may add to that row, or -1. */
+  /** The command number of the last row if `tryRepeat` may add to that row, or -1. */
   #repeatable = -1
-  /** End of the last command in the receive buffer. 0: no command still refers to that buffer. */
+  /** End offset of the last command in the receive buffer, or 0 if no row refers to that buffer. */
   #end = 0
-  /** When the next command first tried to run, if it was postponed. */
+  /** Start time of the next command's first attempt, if that command was postponed. */
   #postponedMs: number | undefined
-  /** Errors within the reply of the running EXEC. They count unless it is undone. */
+  /** Errors inside the reply of the running EXEC. They are counted unless the EXEC is rolled back. */
   #execErrors: [command: number, code: string][] | undefined
 
   constructor(session: Session, received: ReceiveBuffer, out: ReplyWriter) {
@@ -90,7 +99,10 @@ export class ReplyMeter {
       )
   }
 
-  /** Fast path for a command that was neither slow nor an error: if it is the same read as the one before, they share a row. */
+  /**
+   * Fast path for a command that was neither slow nor an error. If the previous row has the same read command, counts
+   * this command in that row and returns true.
+   */
   tryRepeat({ number }: Command): boolean {
     if (number !== this.#repeatable) return false
     this.#rows[rowLength * (this.#count - 1) + repeatCountAt]!++
@@ -98,7 +110,10 @@ export class ReplyMeter {
     return true
   }
 
-  /** The latency of a queued command is that of its EXEC. Counting the quick `QUEUED` would hide slow transactions. */
+  /**
+   * Counts a command that MULTI has queued. Its latency is recorded with the EXEC, because the quick `QUEUED` reply
+   * would hide slow transactions.
+   */
   queued(): void {
     this.#node.counters.commands++
   }
@@ -129,7 +144,7 @@ export class ReplyMeter {
     this.#rows = larger
   }
 
-  /** Frees the memory of a long pipeline. Call it now and then. */
+  /** Frees the memory left over from a long pipeline. Call periodically. */
   shrink(): void {
     if (this.#count > 0) return
     if (this.#rows.length > 16 * rowLength) this.#rows = noRows
@@ -140,19 +155,19 @@ export class ReplyMeter {
     return this.#rows[rowLength * row + numberAt]!
   }
 
-  /** The next command has tried to run, and will try again. */
+  /** Records that the next command was postponed, so that its duration counts from its first attempt. */
   postponed(startedMs: number): void {
     this.#postponedMs ??= startedMs
     this.#repeatable = -1
     this.#execErrors = undefined
   }
 
-  /** The last command waits because the client has asked for that. */
+  /** Marks the last command as blocking at the client's request, so that the slow log ignores its wait. */
   markBlocking(): void {
     this.#rows[rowLength * (this.#count - 1) + startedAt] = Number.NaN
   }
 
-  /** See `SessionLink.ranInExec`. */
+  /** Records the slow log entry and the error of a command inside an EXEC: see `SessionLink.ranInExec`. */
   ranInExec({ command, args }: QueuedCommand, replyStart: number, runMs: number | undefined): void {
     if (runMs !== undefined && this.#node.slowLog.isSlow(runMs) && isLogged(command, false))
       this.#log(command, shownArguments(command, args), 0, runMs)
@@ -161,7 +176,7 @@ export class ReplyMeter {
     this.#execErrors.push([command.number, errorCodeAt(this.#out.bytes, replyStart)])
   }
 
-  /** The reply to the last command is in `out`, from `start` on. */
+  /** Counts any errors in the last command's reply, which begins at offset `start` in `out`. */
   checkReply(start: number, isRejected = false): void {
     if (this.#out.hasErrorAt(start) || this.#execErrors !== undefined) this.#countErrorsIn(start, isRejected)
   }
@@ -174,7 +189,7 @@ export class ReplyMeter {
     this.#execErrors = undefined
   }
 
-  /** See `PartitionReplies.writeAll`. */
+  /** Counts the error reply in a reply slot. Called by `PartitionReplies.writeAll`. */
   failedAt(slot: number, bytes: Uint8Array, start: number): void {
     let row = this.#answered + this.#searched
     while (row < this.#count && this.#rows[rowLength * row + slotAt] !== slot) row++
@@ -182,13 +197,16 @@ export class ReplyMeter {
     this.#searched = row - this.#answered
   }
 
-  /** A command was malformed or too long. */
+  /** Counts a command that was malformed or too long. */
   protocolError(): void {
     this.#node.counters.protocolErrors++
     this.#countError(this.#node.replyStatistics.unknown, 'ERR', true)
   }
 
-  /** The node closes the connection instead of replying, for example after a failed fsync. */
+  /**
+   * Counts all commands with unwritten replies as `UNCERTAIN`. Call when the node closes the connection instead of
+   * replying, for example after a failed fsync.
+   */
   failUnwritten(): void {
     for (let row = this.#written; row < this.#count; row++)
       for (let left = this.#rows[rowLength * row + repeatCountAt]!; left > 0; left--)
@@ -200,7 +218,9 @@ export class ReplyMeter {
     this.#node.replyStatistics.addError(number, code, isRejected)
   }
 
-  /** Copies the commands that still wait, for the slow log. Call it before `bytes`, their receive buffer, is reused. */
+  /**
+   * Copies the commands that are still waiting, for the slow log. Call before `bytes`, their receive buffer, is reused.
+   */
   copyArguments(bytes: Buffer): void {
     const end = this.#end
     this.#end = 0
@@ -225,19 +245,19 @@ export class ReplyMeter {
     }
   }
 
-  /** All commands so far have their replies, without a wait. */
+  /** Marks all commands as answered, without logging a wait. */
   answered(): void {
     this.#answered = this.#count
   }
 
-  /** All commands so far have their replies, after a wait. */
+  /** Marks all commands as answered after a wait that ended at `nowMs`, and logs the slow ones. */
   answeredAt(nowMs: number): void {
     this.#searched = 0
     this.#logWaits(this.#answered, this.#count, nowMs)
     this.answered()
   }
 
-  /** The answered commands have waited for an fsync. */
+  /** Logs the answered commands that were slow, including their wait for an fsync. */
   synced(): void {
     this.#logWaits(this.#written, this.#answered, this.#node.monotonic())
   }
@@ -249,7 +269,7 @@ export class ReplyMeter {
     for (let row = first; row < end; row++) {
       const ms = nowMs - this.#rows[rowLength * row + startedAt]!
       if (Number.isNaN(ms)) continue
-      // Later commands have started later.
+      // Stop at the first fast command: later commands started later, so they are not slow either.
       if (!slowLog.isSlow(ms)) return
       const command = commands.numbered[this.#numberOf(row)]!
       const logged = this.#logged[row]
@@ -271,13 +291,16 @@ export class ReplyMeter {
     return node.slowLog.add(args, ms, node.clock(), link.address, name)
   }
 
-  /** The replies to the answered commands are on their way to the socket. */
+  /** Marks the answered commands as written: their replies may now be sent. */
   written(): void {
     this.#written = this.#answered
     this.#repeatable = -1
   }
 
-  /** The socket gets the written replies now. */
+  /**
+   * Records the latency of the written commands, and removes their rows. Call when their replies are passed to the
+   * socket.
+   */
   sent(): void {
     const written = this.#written
     if (written === 0) return
@@ -309,7 +332,10 @@ export class ReplyMeter {
       traffic.latencies.add(watched === 'read' ? kind.redisRead : kind.redisWrite, ms * 1000, count)
   }
 
-  /** Commands without a reply count with their time so far. Otherwise client timeouts would hide the slowest ones. */
+  /**
+   * Call when the connection has closed. Commands without a reply are recorded with their time so far, because client
+   * timeouts would otherwise hide the slowest commands.
+   */
   closed(): void {
     this.answered()
     this.synced()
@@ -318,7 +344,10 @@ export class ReplyMeter {
   }
 }
 
-/** As in Redis, the slow log has the commands of an EXEC instead of the EXEC. But a wait belongs to none of them. */
+/**
+ * Whether the slow log may record this command. As in Redis, it records the commands inside an EXEC instead of the
+ * EXEC, unless the EXEC has waited: a wait belongs to none of its commands.
+ */
 const isLogged = ({ name, flagNames }: Command, hasWaited: boolean): boolean =>
   name === 'exec' ? hasWaited : !flagNames.includes('skip_slowlog')
 

@@ -108,7 +108,7 @@ describe('memory is bounded', () => {
     await expect.poll(kept, { timeout: 10_000 }).toBeLessThan(20 * mib)
   })
 
-  /** The heap and the buffers of this process that are in use. */
+  /** Returns the heap and buffer bytes that this process still uses after garbage collection. */
   function retainedBytes(): number {
     setFlagsFromString('--expose-gc')
     const collect = runInNewContext('gc')
@@ -257,7 +257,7 @@ describe('memory is bounded', () => {
       await other.call('PING')
       turns++
     }
-    // At most 1024 commands run at once, and a PING takes a few turns of the event loop.
+    // At most 1024 commands run in a row, and a PING takes a few event loop turns.
     expect(turns).toBeGreaterThan(commands / 1024 / 20)
     expect(await busy.replies(commands)).toHaveLength(commands)
   })

@@ -18,32 +18,34 @@ import { Redirects } from './redirects.js'
 import { ReplyMeter } from './reply-meter.js'
 import { RespParser } from './resp-parser.js'
 
-/** After so many commands of one connection, others are served. */
+/** Maximum number of commands that one connection runs before it yields to other connections. */
 const commandsInARowMax = 1024
-/** While replies of other nodes are missing, so many bytes of further commands are received. */
+/** Number of bytes of further commands that a waiting connection buffers before it pauses its socket. */
 const receivedAheadMax = 64 * 1024
-/** Commands that run at leaders, and their replies, take about so much memory for each connection. */
+/** Approximate memory limit per connection for submitted commands and their replies. */
 const submittedBytesMax = 8 * 1024 * 1024
-/** A postponed command runs again after so long. */
+/** Delay before a postponed command runs again. */
 const postponedMs = 5
-/** After a command that is too long, the client may send its rest for so long. */
+/** How long the client may keep sending after an oversized argument was rejected, before the socket is destroyed. */
 const lingerMs = 10_000
 /** All connections read into this buffer. */
 const shared = Buffer.allocUnsafeSlow(receiveBytes)
 const batch = new CommandBatch()
 
-/** Whether a wait of this command is one that the client has asked for. */
+/** Whether the command waits at the client's own request, as BLPOP does. */
 const isLongPoll = ({ blocking, pollsChanges }: Command): boolean => blocking !== undefined || pollsChanges === true
 
 const formatAddress = (host: string | undefined, port: number | undefined) =>
   host?.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
 /**
- * A client's connection: parses the received bytes, runs the commands and sends the replies.
+ * One Redis client connection: parses the received bytes, runs the commands and sends the replies. `RespServer` creates
+ * one per socket. On a standalone node, commands run one after another; in a cluster, pipelined commands with keys are
+ * submitted concurrently.
  *
- * Sometimes the next command must wait: for a long command, for durability, for the store's backpressure, for the
- * client to read its replies, or because other connections are to be served. Then the connection keeps the rest of
- * the chunk, and reads little or nothing more. Nothing else of this connection runs meanwhile, so replies stay in order.
+ * The next command may have to wait: for a long command, for durability, for the store's backpressure, for the client
+ * to read its replies, or to yield to other connections. The connection then keeps the rest of the chunk, and reads
+ * little or nothing more. None of its other commands runs meanwhile, so replies stay in order.
  */
 export class RespConnection implements SessionLink {
   readonly address: string
@@ -59,29 +61,35 @@ export class RespConnection implements SessionLink {
   readonly #received = new ReceiveBuffer()
   readonly #arrivals = new Arrivals()
   readonly #redirects: Redirects | undefined
-  /** When it was opened, or last seen authenticated (`monotonic`). */
+  /** The monotonic time at which the connection was opened, or was last seen to be authenticated. */
   #authenticatedAt: number
   #receivedCounted = 0
-  /** The longest record that it has loaded beyond the limit of values. Its commands may be longer by so much. */
+  /**
+   * Size of the longest CASKADE.LOAD argument that exceeded the value limit. The query buffer limit is raised by this
+   * much.
+   */
   #loadedBytes = 0
   #waiting = false
-  /** No more commands will run. */
+  /** Whether the connection has ended, so that no more commands will run. */
   #ended = false
   isClosing = false
-  /** When the incomplete command began (`monotonic`); 0: there is none. */
+  /** The monotonic time at which the incomplete command began to arrive, or 0 if there is none. */
   #frameSince = 0
-  /** Of commands that run at leaders of partitions. */
+  /** The reorder buffer for the replies to submitted commands. Used only in a cluster. */
   #replies: PartitionReplies | undefined
-  /** So many commands are submitted at once: few until the size of their replies is known. */
+  /** Maximum number of commands in flight. It starts small, until the size of their replies is known. */
   #submittedMax = 4
-  /** When they were submitted (`monotonic`). */
+  /** The monotonic time at which the commands in flight were submitted. */
   #submittedAt = 0
   #submittedWrites = 0
-  /** They were all answered at once, and more commands wait. Other connections are served before those. */
+  /**
+   * Whether to yield to other connections before the next commands. Set if all submitted commands were answered
+   * immediately and more are waiting.
+   */
   #yields = false
-  /** A command has got no answer from its leader since the client last had all its replies. */
+  /** Whether a command has had no response from its leader since the client last received all its replies. */
   #hasMissedLeader = false
-  /** The latest read filled the buffer, so more of a pipeline is on its way. */
+  /** Whether the latest read filled the buffer, which means that more of a pipeline is probably coming. */
   #wasReadFull = false
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
@@ -107,9 +115,9 @@ export class RespConnection implements SessionLink {
     this.#meter = new ReplyMeter(this.session, this.#received, out)
     this.#output = new ConnectionOutput(this.session, socket, out, this.#meter, () => this.#endClientPause())
     receiveInto(socket, shared, (bytes, length) => this.#onBytes(bytes, length))
-    // The client sends nothing more, but may still read.
+    // The client has stopped sending, but may still read replies.
     socket.on('end', () => this.shutDown())
-    // 'close' follows.
+    // Ignore errors, because a 'close' event follows.
     socket.on('error', () => {})
     socket.on('close', () => this.#closed())
   }
@@ -154,17 +162,20 @@ export class RespConnection implements SessionLink {
     this.#meter.ranInExec(queued, replyStart, runMs)
   }
 
-  /** Runs the received commands, sends the replies and closes. */
+  /** Closes the connection after running the received commands and sending their replies. */
   shutDown(): void {
     this.isClosing = true
     this.session.waiter?.wake()
     if (!this.#waiting) this.#end()
   }
 
-  /** Called once a second. Closes connections that stay without a password, idle, or inside a command for too long. */
+  /**
+   * Closes the connection if it has been unauthenticated, idle, or in the middle of a command for too long. Called once
+   * per second.
+   */
   sweep(now: number): void {
     const { limits, counters } = this.#node
-    // If only few bytes wait, the socket sends them without emitting 'drain'.
+    // Recount, because the socket sends a small queue without emitting 'drain'.
     this.#output.recountUnsent()
     this.#meter.shrink()
     if (this.session.authenticated) this.#authenticatedAt = now
@@ -214,15 +225,16 @@ export class RespConnection implements SessionLink {
     }
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
-    // After a full read more bytes are ready. They would be read before those of other connections.
+    // After a full read, more bytes are ready. Unless this connection yields, they are read before those of other
+    // connections.
     this.#wasReadFull = length >= receiveBytes
     if (!this.#waiting) this.#process(this.#wasReadFull)
     else if (this.#received.end > receivedAheadMax) this.#socket.pause()
-    // The next connection will use the shared buffer.
+    // Copy the remaining bytes out of the shared buffer, which the next connection will overwrite.
     if (this.#received.end > 0 && this.#received.capacity === 0) this.#compact()
   }
 
-  /** Whether the received bytes are within the limits; else the connection is closed. */
+  /** Returns whether the received bytes are within the memory limits. If they are not, closes the connection. */
   #withinLimits(latest: number): boolean {
     const { limits } = this.#node
     this.#countReceived()
@@ -236,7 +248,7 @@ export class RespConnection implements SessionLink {
     return false
   }
 
-  /** What follows of the received bytes cannot be understood. */
+  /** Replies with a protocol error and closes the connection, because the remaining bytes cannot be parsed. */
   #endWithProtocolError(reason: string): void {
     this.#meter.protocolError()
     this.#out.error(`ERR ${reason}`)
@@ -327,14 +339,14 @@ export class RespConnection implements SessionLink {
     }
     this.#compact()
     const wait = this.#output.emit()
-    // Commands that arrive during an fsync or a write stall must get their time of arrival.
+    // Keep reading during an fsync or a write stall, so that new commands get their true arrival time.
     if (wait !== undefined) this.#waitReading(wait)
     else if (moreIsReady && ran > 0) this.#wait(nextTurn())
   }
 
   /**
-   * As `#run`, for a cluster: commands over keys are submitted to the leaders of their partitions, and run at the same time.
-   * Any other command waits for their replies.
+   * The cluster version of `#run`. Commands with keys are submitted to the leaders of their partitions, and run
+   * concurrently. Any other command first waits for their replies.
    */
   #runOnPartitions(moreIsReady: boolean): void {
     const { session } = this
@@ -369,7 +381,7 @@ export class RespConnection implements SessionLink {
         const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
         const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
         if (grouped > 0 || (maySubmit && this.#submit(i, now))) {
-          // If it was evicted, its replies in `out` must not reach the next connection.
+          // If this connection was evicted, its replies in the shared `out` must not reach the next connection.
           if (this.#ended) return void out.clear()
           ran += Math.max(0, grouped - 1)
           i += Math.max(0, grouped - 1)
@@ -388,7 +400,7 @@ export class RespConnection implements SessionLink {
             this.#end()
             return
           }
-          // Only replies to commands over keys wait for later ones.
+          // Do not hold this reply: only replies to commands with keys wait for later replies.
           replies.heldFrom = out.length
         }
         const wait = out.length >= flushBytes ? this.#holdAndEmit() : undefined
@@ -396,7 +408,7 @@ export class RespConnection implements SessionLink {
         if (wait === undefined) continue
         parser.rewind(batch.ends[i]!)
         if (replies.count === 0) return void this.#wait(wait)
-        // The connection goes on when the replies have come, and must not do so twice.
+        // Do not call `#wait`: the connection resumes when the pending replies arrive, and must not resume twice.
         isStopped = true
         break
       }
@@ -414,7 +426,7 @@ export class RespConnection implements SessionLink {
     const wait = this.#holdAndEmit()
     const hasMore = isStopped || (moreIsReady && ran > 0)
     this.#yields = hasMore && replies.areComplete
-    // The socket goes on reading meanwhile: usually the client waits for the replies.
+    // Wait without pausing the socket, because the client usually waits for the replies anyway.
     if (replies.count > 0) this.#waiting = true
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
@@ -467,7 +479,7 @@ export class RespConnection implements SessionLink {
     return undefined
   }
 
-  /** Returns how many commands have run as a write group. */
+  /** Tries to run a write group from command `first`, and returns the number of commands that ran. */
   #runGroup(first: number): number {
     const start = this.#out.length
     const startedMs = this.#node.lastMonotonicMs
@@ -482,7 +494,7 @@ export class RespConnection implements SessionLink {
     return count
   }
 
-  /** Returns whether the command was submitted. */
+  /** Tries to submit command `index` of the batch in a cluster, and returns whether it was submitted. */
   #submit(index: number, now: Now): boolean {
     const node = this.#node
     const replies = this.#replies!
@@ -499,7 +511,7 @@ export class RespConnection implements SessionLink {
     return true
   }
 
-  /** Returns how many commands were submitted as a write group. */
+  /** Tries to submit a write group from command `first`, and returns the number of commands that were submitted. */
   #submitGroup(first: number, now: Now): number {
     const replies = this.#replies!
     const slot = replies.nextSlot
@@ -522,7 +534,10 @@ export class RespConnection implements SessionLink {
 
   readonly #onComplete = (): void => queueMicrotask(() => this.#sendReplies())
 
-  /** The replies of all submitted commands have come. */
+  /**
+   * Once all submitted commands have their replies, sends these replies, adjusts `#submittedMax` and resumes the
+   * connection.
+   */
   #sendReplies(): void {
     const replies = this.#replies!
     const out = this.#out
@@ -531,9 +546,10 @@ export class RespConnection implements SessionLink {
     const nowMs = this.#node.monotonic()
     const elapsedMs = this.#recordReplies(replies.hasFailed, nowMs)
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
-    // A few short replies say little about the next thousand.
+    // Raise the limit gradually, because a few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
-    // Commands that are submitted together wait for each other. In a busy cluster they must not use up their time so.
+    // Commands that are submitted together wait for each other. Limit them to an eighth of the request timeout, so that
+    // they do not time out in a busy cluster.
     const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / elapsedMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
@@ -544,13 +560,15 @@ export class RespConnection implements SessionLink {
     const pause = this.#submittedWrites > 0 ? this.#node.store.backpressure() : undefined
     wait = this.#output.emit() ?? wait
     if (wait !== undefined) this.#wait(wait)
-    // A write stall counts for the latency of the next commands, but not for their deadlines.
+    // A write stall counts towards the latency of the next commands, but not towards their deadlines.
     else if (pause !== undefined) this.#waitReading(pause.then(() => this.#arrivals.answered(this.#node.monotonic())))
     else if (this.#yields) this.#wait(nextTurn())
     else this.#resume()
   }
 
-  /** Returns how long the answers to the submitted commands have taken; 0 if one is missing. */
+  /**
+   * Records the outcome of the submitted commands. Returns how long their responses took, or 0 if one got no response.
+   */
   #recordReplies(hasFailed: boolean, nowMs: number): number {
     if (hasFailed) {
       this.#recordNoReply()
@@ -560,13 +578,17 @@ export class RespConnection implements SessionLink {
     return nowMs - this.#submittedAt
   }
 
-  /** A command has got no answer from its leader. Those behind it must not wait again and again. */
+  /**
+   * Records that a command got no response from its leader, so that the commands behind it do not each wait for a full
+   * timeout.
+   */
   #recordNoReply(): void {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
     this.#hasMissedLeader = true
-    // After `hasTimedOutAgain`, commands are refused at once. If that extended the backlog, a busy client would never be served again.
+    // Once `hasTimedOutAgain` is set, commands are rejected immediately. Those rejections must not extend the backlog
+    // period, or a busy client would never be served again.
     if (partitions === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
@@ -574,10 +596,10 @@ export class RespConnection implements SessionLink {
     if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 
-  /** Sends the earlier replies, then that of the long command. */
+  /** Sends the earlier replies, then awaits the long-running command and sends its reply. */
   async #finishAsync(pending: Promise<Reply>): Promise<void> {
     const earlier = this.#output.emit()
-    // Avoids an unhandled rejection: it may fail before it is awaited.
+    // Avoid an unhandled rejection if `earlier` fails before it is awaited.
     earlier?.catch(() => {})
     const reply = await pending
     await earlier
@@ -599,7 +621,10 @@ export class RespConnection implements SessionLink {
     await this.#output.emit()
   }
 
-  /** A pause that the client has caused counts neither for the deadlines of its later commands, nor for their latency. */
+  /**
+   * Restarts the clocks of the buffered commands. A pause that the client has caused counts towards neither their
+   * deadlines nor their latency.
+   */
   #endClientPause(): void {
     const nowMs = this.#node.monotonic()
     this.#arrivals.begin(nowMs)
@@ -611,13 +636,16 @@ export class RespConnection implements SessionLink {
     this.#waitReading(until)
   }
 
-  /** The socket goes on reading meanwhile, to see when further commands arrive, and whether the client leaves. */
+  /**
+   * Suspends commands until `until` resolves. The socket keeps reading, to record when further commands arrive and to
+   * detect a disconnect.
+   */
   #waitReading(until: Promise<void>): void {
     this.#waiting = true
     until.then(
       () => this.#resume(),
       (error: unknown) => {
-        // Its writes may be lost or not, so no reply would be correct.
+        // It is unknown whether the client's writes are durable, so no reply would be correct.
         const reason = error instanceof Error ? error.message : String(error)
         this.#node.onEvent('error', 'connection closed: its writes may not be durable', {
           client: this.address,
@@ -651,8 +679,9 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Sentinel clients ask for the master again only when their connection ends. So a node that is cut off closes it, once all
-   * received commands are answered. Cluster clients and Caskade's own client choose a node for each command.
+   * Whether to close the connection because this node is cut off from the majority. Sentinel clients rediscover the
+   * master only after a disconnect, so the node closes the connection once all received commands are answered. Cluster
+   * clients and the Caskade client are exempt, because they choose a node for each command.
    */
   #shouldDisconnect(): boolean {
     const { isClusterClient, lastCommand, transaction } = this.session
@@ -663,14 +692,14 @@ export class RespConnection implements SessionLink {
 
   #resumeSocket(): void {
     if (!this.#socket.isPaused() || this.#output.backlogBytes > 0) return
-    // The pause does not count as silence of the client.
+    // The time for which the socket was paused does not count as client inactivity.
     this.session.lastSeenAt = this.#node.monotonic()
     this.#socket.resume()
   }
 
   #compact(): void {
     const { bytes, end, capacity } = this.#received
-    // The rest will overwrite the commands before it.
+    // Compaction will overwrite the parsed commands, so copy those that the slow log may need.
     if (capacity !== 0 && this.#parser.frameStart < end) this.#meter.copyArguments(bytes)
     const moved = this.#received.compact(this.#parser)
     if (this.#received.end === 0) this.#frameSince = 0
@@ -713,7 +742,10 @@ export class RespConnection implements SessionLink {
     this.#wait(wait)
   }
 
-  /** A blocking client reads the error only when it has sent the whole value. If the socket were closed, it would get a reset. */
+  /**
+   * Half-closes the socket, and discards input for up to `lingerMs`. A blocking client reads the error only after
+   * sending its entire value, and would get a TCP reset if the socket were closed.
+   */
   #linger(): void {
     const socket = this.#socket
     const timer = setTimeout(() => socket.destroy(), lingerMs).unref()

@@ -9,7 +9,9 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Clients of a node of the cluster: by default the one that leads nothing. The records of earlier tests are gone. */
+/**
+ * Flushes the cluster, and returns a way to connect to one of its nodes: by default the one that leads no partition.
+ */
 async function startClustered(node = 2) {
   const connect = () => connectTo(cluster.nodes[node]!.resp.port)
   expect(await (await connect()).call('FLUSHALL')).toBe('+OK\r\n')

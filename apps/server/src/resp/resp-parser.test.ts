@@ -7,8 +7,8 @@ import { RespParser } from './resp-parser.js'
 const limits = { argumentsMax: 1000, bulkBytesMax: 100_000 }
 
 /**
- * Feeds the chunks as a connection does; commands as latin1 words. With `commandsMax` only so many commands are parsed
- * before the next chunk comes, as when the connection must wait.
+ * Feeds chunks to the parser as a connection does, and returns the commands as latin1 arguments. At most `commandsMax`
+ * commands are parsed before the next chunk arrives, as when the connection must wait.
  */
 function parseChunks(
   chunks: Buffer[],

@@ -1,25 +1,29 @@
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import { splitInline } from './inline-arguments.js'
 
-/** Longest inline command or length. As in Redis. */
+/** Maximum length of an inline command or a length line, as in Redis. */
 const lineBytesMax = 64 * 1024
-/** Redis takes no longer argument either. */
+/** Redis's own limit on the length of an argument. */
 const redisBulkBytesMax = 512 * 1024 * 1024
-/** Before AUTH, enough for AUTH and HELLO. As in Redis. */
+/** Limits before authentication, as in Redis. They are enough for AUTH and HELLO. */
 const unauthenticatedArgumentsMax = 10
 const unauthenticatedBulkBytesMax = 16_384
 
 export interface ParserLimits {
   argumentsMax: number
-  /** Longest argument. */
+  /** Maximum length of an argument. */
   bulkBytesMax: number
-  /** Whether the command that begins with `args` may have a longer one, of this length. */
+  /**
+   * Whether the command that begins with `args` may have an argument of this `length`, although it exceeds
+   * `bulkBytesMax`.
+   */
   allowsLong?: (args: CommandArguments, length: number) => boolean
 }
 
 /**
- * `command`: it is in `args`. `more`: the bytes end inside a command. `broken`: `error` says why; the stream is
- * unusable.
+ * - `command`: a complete command is in `args`.
+ * - `more`: more bytes are needed.
+ * - `broken`: the stream is unusable, and `error` gives the reason.
  */
 export type ParseResult = 'command' | 'more' | 'broken'
 
@@ -27,27 +31,29 @@ const crMissing = -1
 const notNumber = -2
 
 /**
- * Parses RESP commands without copying them. When more bytes of an incomplete command arrive, it continues where it
- * stopped. A length above the limit is refused at once. Accepted forms and error texts are those of Redis 7
+ * Incremental, zero-copy parser for RESP commands. Each connection has its own parser.
+ *
+ * When more bytes of an incomplete command arrive, the parser continues where it stopped. A length above the limit is
+ * rejected immediately, before its data arrives. The accepted forms and error texts are those of Redis 7
  * (networking.c).
  */
 export class RespParser {
-  /** The latest command. To keep it, replace it with another object. */
+  /** The arguments of the latest command. To keep them past the next call, assign another object to this field. */
   args = new CommandArguments()
   position = 0
-  /** Start of the first command that is not complete. */
+  /** Offset of the first command that has not been parsed completely. */
   frameStart = 0
   error = ''
-  /** The error is that an argument is longer than the limit. */
+  /** Whether the error was an argument that exceeds `bulkBytesMax`. */
   isTooLong = false
-  /** Lower limits apply. */
+  /** Whether the lower limits for unauthenticated clients apply. */
   unauthenticated = false
   readonly #limits: ParserLimits
-  /** Arguments of the command that are still missing. */
+  /** Number of arguments of the current command that are still missing. */
   #remaining = 0
-  /** Length of the next argument; -1: not known yet. */
+  /** Length of the next argument, or -1 if it is not known yet. */
   #bulkLength = -1
-  /** There is no line end before this position. */
+  /** Offset up to which the current line has been searched without finding its end. */
   #searched = 0
   #lengthEnd = 0
 
@@ -60,7 +66,7 @@ export class RespParser {
     return this.position - this.frameStart + (this.#bulkLength < 0 ? 0 : this.#bulkLength + 2)
   }
 
-  /** The bytes from `frameStart` are now at the beginning of a buffer. */
+  /** Adjusts the offsets after the bytes from `frameStart` onwards have been moved to the start of a buffer. */
   moved(): void {
     const distance = this.frameStart
     this.args.release(this.#remaining > 0)
@@ -72,7 +78,7 @@ export class RespParser {
     }
   }
 
-  /** Goes back to the start of a command. */
+  /** Resets the parser to the command that begins at offset `frameStart`. */
   rewind(frameStart: number): void {
     this.frameStart = frameStart
     this.position = frameStart
@@ -167,7 +173,7 @@ export class RespParser {
     return end - this.position > lineBytesMax ? this.#protocolError(problem) : 'more'
   }
 
-  /** `undefined`: an empty line. */
+  /** Parses an inline command. Returns `undefined` for an empty line. */
   #inline(bytes: Buffer, end: number): ParseResult | undefined {
     const { args, position } = this
     const from = Math.max(position, this.#searched)
@@ -178,7 +184,8 @@ export class RespParser {
       return this.#lineMissing(end, 'too big inline request')
     }
     const lineEnd = found > position && bytes[found - 1] === 13 ? found - 1 : found
-    // Redis checks this only while the line end is missing. Here the answer must not depend on how the bytes arrive.
+    // Redis checks this length only while the line is incomplete. Here the reply must not depend on how the bytes are
+    // split into chunks.
     if (found - position > lineBytesMax) return this.#protocolError('too big inline request')
     const words = splitInline(bytes.subarray(position, lineEnd))
     if (words === undefined) return this.#protocolError('unbalanced quotes in request')

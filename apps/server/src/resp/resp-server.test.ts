@@ -187,7 +187,7 @@ describe('the client commands', () => {
     const waiting = await fields('unfinished')
     expect(waiting).toMatchObject({ qbuf: String(part.length), omem: '0', events: 'r' })
     expect(Number(waiting['tot-mem'])).toBe(Number(waiting.qbuf) + Number(waiting['qbuf-free']))
-    // The node goes on receiving from a client that does not read.
+    // The node keeps receiving from a client that does not read.
     await expect.poll(() => fields('unread'), { timeout: 60_000 }).toMatchObject({ qbuf: '0', oll: '1', events: 'rw' })
     const slow = await fields('unread')
     expect(Number(slow.omem)).toBeGreaterThan(1024 * 1024)

@@ -50,47 +50,59 @@ import type { NodeCertificate } from '../tls/node-certificate.js'
 import { RespConnection } from './resp-connection.js'
 
 const sweepMs = 1000
-/** Subscribers are disconnected when the node has been cut off for so many sweeps in a row. */
+/**
+ * Number of consecutive sweeps for which the node must be cut off from the majority before it disconnects subscribers.
+ */
 const cutOffSweepsMax = 5
 const defaultDrainMs = 5000
 const outputBytesSoftMin = 128 * 1024
-/** It never changes, so the nodes of a process share it. */
+/** The command table is immutable, so all nodes in a process share it. */
 const commands = new CommandTable()
 
 export interface RespServerOptions {
   store: Store
-  /** Over `store`. Default: that of a node which can have no others. */
+  /** The router for `store`. Defaults to a standalone router, which cannot join a cluster. */
   router?: Router
-  /** Shared with whatever else makes backups of the store. */
+  /** The store's backup manager, shared with the other interfaces that start backups. */
   backups?: Backups
-  /** Milliseconds since the epoch; default `Date.now`. Must be the clock of the store. */
+  /** Returns the Unix time in milliseconds, and must be the store's clock. Defaults to the runtime's wall clock. */
   clock?: () => number
-  /** If the store reads `clock` through it, no key expires while a script runs. */
+  /**
+   * A wrapper of `clock` that scripts can freeze. If the store reads the time through it, no key expires while a script
+   * runs.
+   */
   storeClock?: StoreClock
-  /** Gets what many partitions refuse or make far slower. */
+  /** Records usage patterns that a cluster with several partitions rejects or makes far slower. */
   partitionNotes?: PartitionNotes | undefined
   /** Password of the user `default`. Without one, clients need not authenticate. */
   password?: string
   users?: Omit<UsersOptions, 'password'>
-  /** Longest value and longest argument, 64 KiB to 256 MiB; default 8 MiB. */
+  /** Maximum length of a value or argument, from 64 KiB to 256 MiB. Default: 8 MiB. */
   valueBytesMax?: number
-  /** Size of the cache for pages of collections; default 64 MiB. */
+  /** Size of the cache for collection pages. Default: 64 MiB. */
   collectionCacheBytes?: number
   limits?: Partial<RespLimits>
-  /** The letters of Redis's `notify-keyspace-events`; default none. */
+  /** The enabled event classes, in the letters of Redis's `notify-keyspace-events`. Default: none. */
   keyspaceEvents?: string
-  /** Clients of Redis Sentinel ask for a master of this name; default `mymaster`. */
+  /** The master name that Redis Sentinel clients ask for. Default: `mymaster`. */
   sentinelName?: string
   onEvent?: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
-  /** Fields of the section `Caskade` in INFO. */
+  /** Returns the fields of the `Caskade` section of INFO. */
   info?: () => Record<string, string | number>
-  /** In [0, 1); default `Math.random`. */
+  /** Returns a random number in [0, 1). Defaults to the runtime's generator. */
   random?: () => number
 }
 
-/** Serves a store over the Redis protocol. */
+/**
+ * Serves a store over the Redis protocol. node.ts creates one server per node.
+ *
+ * The server owns the listening sockets, the connections, and the `RespNode` state that all commands share. It
+ * registers the handlers with which this node runs Redis commands as a partition leader. It also enforces the limits
+ * across connections: it evicts the largest when clients use too much memory, and checks their timeouts once per
+ * second.
+ */
 export class RespServer {
-  /** Where clients reach this node. Absent: at the port of `listen`. */
+  /** The addresses at which clients reach this node. If undefined, the address given to `listen` is used. */
   addresses: ClientAddresses | undefined
   readonly #node: RespNode
   readonly #servers: Server[] = []
@@ -112,11 +124,11 @@ export class RespServer {
     const limits: RespLimits = { ...defaultLimits, ...options.limits }
     limits.queryBytesMax = Math.max(limits.queryBytesMax, 2 * valueBytesMax)
     limits.outputBytesMax = Math.max(limits.outputBytesMax, 2 * valueBytesMax)
-    // With less, the socket would never emit 'drain'.
+    // With a lower limit, the socket would never emit 'drain'.
     limits.outputBytesSoft = Math.max(limits.outputBytesSoft, outputBytesSoftMin)
     const random = options.random ?? (() => router.runtime.random())
     const machineClock = options.clock ?? (() => router.runtime.wallMs())
-    // Commands count a time to live from it, so it must not go back either.
+    // Use the store's clock, which never goes backwards, because commands compute expiry times from it.
     const clock = store.clock.now
     const slowLog = new SlowLog()
     const latency = new LatencyEvents()
@@ -236,7 +248,7 @@ export class RespServer {
     return this.#node.counters
   }
 
-  /** For all ports. */
+  /** The node's users, which all ports share. */
   get users(): Users {
     return this.#node.users
   }
@@ -262,7 +274,7 @@ export class RespServer {
     return this.#node.replyStatistics.errorsByCode
   }
 
-  /** Totals of each command that this node has run or replied to. */
+  /** Yields the statistics of each command that this node has run or replied to. */
   *commandStats(): Generator<CommandStats> {
     const { commands, statistics, replyStatistics } = this.#node
     for (const [number, command] of [...commands.numbered, undefined].entries()) {
@@ -284,7 +296,10 @@ export class RespServer {
     }
   }
 
-  /** The times of all commands, for the kinds of Redis: see `CommandStatistics.addBuckets`. */
+  /**
+   * Returns run time histograms for Redis reads, writes and other commands, indexed by `kind`: see
+   * `CommandStatistics.addBuckets`.
+   */
   bucketsByKind(): number[][] {
     const { commands, statistics } = this.#node
     const byKind: number[][] = [[], [], []]
@@ -298,7 +313,7 @@ export class RespServer {
     return byKind
   }
 
-  /** Port 0 takes a free one. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
+  /** Opens a Redis port. Port 0 selects a free port. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
   async listen(port: number, host: string, tls?: NodeCertificate): Promise<{ port: number; host: string }> {
     const opened = await this.#listen(port, host, false, tls)
     if (tls === undefined) this.#node.port = opened
@@ -307,7 +322,9 @@ export class RespServer {
     return { port: opened, host }
   }
 
-  /** After `listen`, on the same host. Returns the port. */
+  /**
+   * Opens the cluster client port on the host given to `listen`, which must be called first. Returns the port number.
+   */
   listenForClusterClients(port: number, tls?: NodeCertificate): Promise<number> {
     return this.#listen(port, this.#node.host, true, tls)
   }
@@ -315,7 +332,8 @@ export class RespServer {
   async #listen(port: number, host: string, isClusterClient: boolean, tls?: NodeCertificate): Promise<number> {
     const connected = (socket: Socket) => {
       if (socket.destroyed) return
-      // Only now: during a TLS handshake, the end of the client's bytes must close the connection.
+      // Allow half-open sockets only from here on: during the TLS handshake, the client's FIN must close the
+      // connection.
       socket.allowHalfOpen = true
       this.#connected(socket, isClusterClient)
     }
@@ -330,7 +348,7 @@ export class RespServer {
 
   /**
    * Stops accepting connections, runs the received commands, sends their replies and closes. Connections that have not
-   * read their replies after `drainMs` are closed anyway. A second call with 0 closes all at once.
+   * read their replies after `drainMs` are closed anyway. A second call with 0 closes all connections immediately.
    */
   async close(drainMs: number = defaultDrainMs): Promise<void> {
     this.#cancelSweeper?.()
@@ -343,7 +361,7 @@ export class RespServer {
       return
     }
     const closed = Promise.all(this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve))))
-    // Reads what the kernel has already received.
+    // Wait two event loop turns, so that the connections read what the kernel has already received.
     await router.runtime.nextTurn()
     await router.runtime.nextTurn()
     for (const connection of [...this.#connections.values()]) connection.shutDown()
@@ -354,7 +372,10 @@ export class RespServer {
     this.#largeRunner.close()
   }
 
-  /** Commands get an error with this reason, and subscribers must look for another node. `undefined`: they run again. */
+  /**
+   * Makes commands fail with `reason`, and disconnects subscribers so that they move to another node. Pass `undefined`
+   * to serve clients again.
+   */
   refuseClients(reason: string | undefined): void {
     this.#node.config.refusal = reason && `MISCONF ${reason}`
     if (reason === undefined) return
@@ -373,7 +394,7 @@ export class RespServer {
       socket.destroySoon()
       return
     }
-    // The client may have closed it already.
+    // The client may already have closed the socket.
     if (socket.remoteAddress === undefined) {
       socket.on('error', () => {})
       socket.destroy()
@@ -408,7 +429,10 @@ export class RespServer {
     if (this.#cutOffSweeps === cutOffSweepsMax) this.#disconnectSubscribers()
   }
 
-  /** Subscribers send no command that could fail, so they would stay here and miss the messages of the other nodes. */
+  /**
+   * Disconnects the subscribers of a node that is cut off. They send no commands that could fail, so they would
+   * otherwise stay and miss the messages published on other nodes.
+   */
   #disconnectSubscribers(): void {
     for (const connection of [...this.#connections.values()]) {
       const { session } = connection

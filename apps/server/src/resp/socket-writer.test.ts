@@ -2,7 +2,7 @@ import { Writable } from 'node:stream'
 import { expect, test } from 'vitest'
 import { SocketWriter } from './socket-writer.js'
 
-/** A socket whose writes end only with `drain`. */
+/** Returns a socket whose writes complete only when `drain` is called. */
 function slowSocket() {
   const written: Buffer[] = []
   const pending: (() => void)[] = []

@@ -2,8 +2,9 @@ import type { Writable } from 'node:stream'
 import { joinedChunkBytes, pushChunk } from '@caskade/engine/internal'
 
 /**
- * Writes replies to a socket, and joins short ones while it is busy. A socket keeps several objects for each write, and
- * the limits count only bytes. Less than 4 KiB are held here, and only while `writableLength` is not 0.
+ * Writes replies to a socket, and coalesces short ones while the socket is busy. A socket keeps several objects per
+ * write, which the byte-based memory limits would not count. This class holds less than 4 KiB, and only while
+ * `writableLength` is not 0.
  */
 export class SocketWriter {
   readonly #socket: Writable
@@ -14,12 +15,12 @@ export class SocketWriter {
     this.#socket = socket
   }
 
-  /** Whether the kernel has taken all that was written. */
+  /** Whether the kernel has accepted all written bytes. */
   get isIdle(): boolean {
     return this.#heldBytes === 0 && this.#socket.writableLength === 0
   }
 
-  /** The bytes must not change afterwards. */
+  /** Writes or buffers `bytes`, which the caller must not change afterwards. */
   write(bytes: Buffer): void {
     if (bytes.length >= joinedChunkBytes || this.#socket.writableLength === 0) {
       this.flush()
@@ -31,7 +32,7 @@ export class SocketWriter {
     if (this.#heldBytes >= joinedChunkBytes) this.flush()
   }
 
-  /** Call it before the socket is ended. */
+  /** Passes the buffered bytes to the socket. Call before ending the socket. */
   readonly flush = (): void => {
     if (this.#heldBytes === 0) return
     const bytes = Buffer.concat(this.#held.splice(0), this.#heldBytes)

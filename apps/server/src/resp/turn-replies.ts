@@ -2,18 +2,18 @@ import { viewOf, wideBytes } from '@caskade/engine'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 
 export interface ReplySender {
-  /** The bytes are valid until it returns. */
+  /** Sends `bytes[start, end)`. The bytes are valid only during the call. */
   send(bytes: Buffer, start: number, end: number): void
 }
 
 const turnBytes = 1024 * 1024
-/** Larger replies are not copied. */
+/** Maximum size of the replies that `add` copies. Larger replies are sent directly. */
 const replyBytesMax = 16 * 1024
 
 /**
- * Collects the replies of one turn of the event loop and sends them together at its end, as Redis does. A write to a
- * sleeping client wakes it, which costs several microseconds; with all writes together only the first one pays (50
- * clients on one core with pipeline 16: 25 % more commands per second).
+ * Collects the replies of all connections during one event loop turn, and sends them at its end, as Redis does. A write
+ * to a sleeping client wakes that client, which takes several microseconds. With batched writes, only the first incurs
+ * this cost (25 % more commands per second for 50 clients on one core with pipeline 16).
  */
 export class TurnReplies {
   readonly #bytes = Buffer.allocUnsafeSlow(turnBytes + wideBytes)
@@ -22,7 +22,9 @@ export class TurnReplies {
   #senders: ReplySender[] = []
   #ends: number[] = []
 
-  /** Copies the replies. False: they are too long; send them now. */
+  /**
+   * Queues a copy of the replies in `out`. Returns false if they are too long, in which case the caller must send them.
+   */
   add(sender: ReplySender, out: ReplyWriter): boolean {
     const { length } = out
     if (length > replyBytesMax) return false

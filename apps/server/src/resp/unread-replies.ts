@@ -3,28 +3,29 @@ import { queuedBytes, receiveBytes } from '@caskade/cluster'
 import { pushChunk } from '@caskade/engine/internal'
 import type { RespNode } from '../redis/sessions/session.js'
 
-/** So often it is checked whether the client has read something. */
+/** Interval at which to check whether the client has read any replies. */
 const checkEveryMs = 50
-/** A client with the longest backlog is closed when it has read nothing for so long. */
+/** A client whose command backlog is full is disconnected after reading nothing for this long. */
 const fullMs = 2000
 
 export interface UnreadRepliesHost {
-  /** Commands wait until the client has read. */
+  /** Whether commands are waiting for the client to read its replies. */
   isBlocked(): boolean
-  /** `creditBytes` has risen: run more commands. */
+  /** Resumes the commands, after `creditBytes` has increased. */
   unblock(): void
   disconnect(): void
 }
 
 /**
- * Watches a client while its replies pile up. If it reads, however slowly, its commands wait in the network.
+ * Applies backpressure to a client whose unsent replies pile up. `ConnectionOutput` creates this object on demand. As
+ * long as the client reads, however slowly, its further commands wait in the network.
  *
- * But a blocking client writes its whole pipeline before it reads, so the node must not wait for it. When it has read
- * nothing for a moment, the node goes on receiving. It runs commands while their replies take about as much memory as they
- * would themselves, and keeps the others in a backlog.
+ * A blocking client, however, writes its entire pipeline before it reads, so waiting for it would deadlock. Once a
+ * client has read nothing for a moment, the node therefore resumes receiving. It runs commands while their replies need
+ * about as much memory as the commands themselves, and keeps the other commands in a backlog.
  */
 export class UnreadReplies {
-  /** So many more bytes of replies than usual may be unsent. */
+  /** Number of reply bytes that may be unsent in addition to `outputBytesSoft`. */
   creditBytes = 0
   backlogBytes = 0
   #backlog: Buffer[] = []
@@ -33,7 +34,7 @@ export class UnreadReplies {
   readonly #host: UnreadRepliesHost
   #timer: NodeJS.Timeout | undefined
   #progress = ''
-  /** For so long the client has read nothing. Time in which this process was held up does not count. */
+  /** How long the client has read nothing. It is counted in timer ticks, so stalls of this process do not count. */
   #stalledMs = 0
 
   constructor(socket: Socket, node: RespNode, host: UnreadRepliesHost) {
@@ -42,7 +43,7 @@ export class UnreadReplies {
     this.#host = host
   }
 
-  /** Until `drained`. */
+  /** Starts checking the client's progress periodically, until `drained` is called. */
   watch(): void {
     if (this.#timer !== undefined) return
     this.#progress = this.#progressNow()
@@ -56,7 +57,10 @@ export class UnreadReplies {
     this.creditBytes = 0
   }
 
-  /** Call it with all received bytes. True: they are in the backlog, and `next` returns them. */
+  /**
+   * Call for every received chunk. Returns true if the chunk was added to the backlog, from which `next` returns it
+   * later.
+   */
   tryBuffer(bytes: Buffer, length: number): boolean {
     const { limits } = this.#node
     const isBlocked = this.#host.isBlocked()
@@ -71,7 +75,7 @@ export class UnreadReplies {
     return true
   }
 
-  /** The oldest bytes of the backlog. */
+  /** Removes and returns the oldest chunk of the backlog. */
   next(): Buffer | undefined {
     const chunk = this.#backlog.shift()
     if (chunk === undefined) return undefined
@@ -96,7 +100,7 @@ export class UnreadReplies {
       this.creditBytes = Math.min(this.creditBytes + 2 * commandBytes, this.#node.limits.queryBytesMax)
   }
 
-  /** Changes when the system has taken bytes. */
+  /** Returns a value that changes whenever the kernel accepts bytes from the socket. */
   #progressNow(): string {
     const socket = this.#socket
     return `${socket.bytesWritten - socket.writableLength} ${queuedBytes(socket)}`
@@ -117,7 +121,7 @@ export class UnreadReplies {
       this.#host.disconnect()
     } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {
-      // Enough for the rest of the bytes that are being run.
+      // Grant enough credit for the rest of the chunk that is being processed.
       this.creditBytes = 4 * receiveBytes
       this.#host.unblock()
     } else if (!isFull && this.#host.isBlocked()) this.#socket.resume()

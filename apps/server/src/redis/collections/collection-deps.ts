@@ -7,19 +7,19 @@ import { CollectionPool } from './collection-pool.js'
 import { LeaderBudget } from './leader-budget.js'
 import { WriteGroup } from './write-group.js'
 
-/** What commands over collections need of their node. */
+/** The dependencies that a node provides to collection commands (hashes, lists, sets, sorted sets and streams). */
 export interface CollectionDeps {
   readonly pageBytes: number
   readonly random: () => number
   readonly cache: PageCache
   readonly pool: CollectionPool
   readonly group: WriteGroup
-  /** Absent in the thread for large commands. */
+  /** Limits how long a request may block its leader. Undefined in the worker thread for large commands. */
   readonly budget: LeaderBudget | undefined
   newId(): Buffer
-  /** A collection is about to be created. It throws if none may be written. */
+  /** Call before creating a collection. Throws if the cluster protocol does not allow collections yet. */
   admit(): void
-  /** A command has left pages behind that no head reaches any more. */
+  /** Wakes the garbage collector, after a command has left pages that no collection head references. */
   reportGarbage(): void
 }
 
@@ -30,7 +30,7 @@ export const collectionDeps = (random: () => number, router: Router, cacheBytes 
   reportGarbage: () => router.garbage.wake(),
 })
 
-/** The rules that need no node. */
+/** Creates the collection dependencies that need no router, so that the thread for large commands can use them too. */
 export function localCollectionDeps(
   random: () => number,
   cacheBytes: number,

@@ -9,21 +9,26 @@ import {
 } from '@caskade/engine'
 import type { PageCache } from '@caskade/engine/internal'
 
-/** So many closed ones of each type are kept for later commands. */
+/** Maximum number of closed collections of each type that are kept for reuse. */
 const pooledMax = 64
 const sharedKeyBytesMax = 128
 
-/** A collection that a command has opened. The object serves other keys after it is closed. */
+/** A collection that a command has opened. After it is closed, the object is reused for other keys. */
 export class OpenCollection extends Collection {
   database = 0
-  /** Whether the store has its head. In a group, `exists` tells what commands see. */
+  /**
+   * Whether the collection's head record is in the store. In a write group this may differ from `exists`, which is the
+   * state that commands see.
+   */
   isStored = false
-  /** A command of the group has changed it. */
+  /** Whether a command in the write group has changed the collection. */
   isDirty = false
-  /** Memory for keys, by their length. */
+  /** Reusable key buffers, indexed by key length. */
   readonly #keys: Buffer[] = []
 
-  /** It keeps a copy of the key: the arguments of a script's next command take the place of these. */
+  /**
+   * Opens the collection at a key. The key is copied, because a script's next command overwrites the argument bytes.
+   */
   openKey(
     place: CollectionPlace,
     source: Uint8Array,
@@ -43,16 +48,16 @@ export class OpenCollection extends Collection {
   hasKey(source: Uint8Array, start: number, end: number): boolean {
     const { key } = this
     if (key.length !== end - start) return false
-    // Keys mostly differ at their end.
+    // Compare backwards, because keys usually differ at the end.
     for (let i = key.length - 1; i >= 0; i--) if (key[i] !== source[start + i]) return false
     return true
   }
 }
 
-/** Lends collections to commands, and owns the cache of their pages. */
+/** Pool of reusable `OpenCollection` objects. Also owns the page cache, and shrinks it when no collection is open. */
 export class CollectionPool {
   readonly cache: PageCache
-  /** By tag. */
+  /** Closed collections, indexed by value tag. */
   #pooled: OpenCollection[][] = []
   #inUse = 0
 
@@ -60,7 +65,7 @@ export class CollectionPool {
     this.cache = cache
   }
 
-  /** A closed one. `close` must follow. */
+  /** Returns a closed collection for the caller to open. The caller must pass it to `close` afterwards. */
   acquire(place: CollectionPlace, type: CollectionType): OpenCollection {
     const collection = this.#pooled[valueTag[type]]?.pop() ?? new OpenCollection(place, noPage, type, undefined)
     this.#inUse++

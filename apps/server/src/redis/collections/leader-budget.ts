@@ -4,23 +4,32 @@ import { LimitError } from '@caskade/engine'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { Router } from '../../routing/router.js'
 
-/** Other nodes would take a leader for dead that works for much longer. */
+/** Maximum time that a request may block its leader. If it were much longer, peers would consider the leader dead. */
 const leaderMsMax = 200
-/** A request with fewer pages is never stopped: if it is late, the process has waited for a processor. */
+/** A request with at most this many pages is never timed out: if it is slow, the process was waiting for a CPU. */
 const untimedPages = 1024
-/** Requests with more, besides those for their arguments, share the time of a turn. */
+/**
+ * Requests that use more pages than this, plus `pagesPerArgument` per argument, share one time limit per event loop
+ * turn.
+ */
 const manyPages = 4096
 const pagesPerArgument = 4
 const pagesPerCheck = 64
-/** For work that cannot be stopped, such as sorting. */
+/** Maximum number of members that a leader processes in work that cannot be interrupted, such as sorting. */
 const membersMax = 50_000
 
-/** Ends a request at its leader. No client sees it: the request runs again as a large command. */
+/** Aborts a request at its leader, so that it runs again as a large command. Clients never see this error. */
 export class OffloadError extends LimitError {}
 
-/** Watches how long a request holds up its leader: docs/cluster/transactions.md#large-commands. Its methods may throw. */
+/**
+ * Limits how long a request blocks its leader's event loop: docs/cluster/transactions.md#large-commands.
+ *
+ * `LeaderContext` calls `begin` for each request, and collection commands and key listings report their work in pages.
+ * Over the limit, these reporting methods throw `OffloadError`, and the request runs again as a large command in a
+ * worker thread. If the request cannot be offloaded, they may throw `LimitError` instead.
+ */
 export class LeaderBudget {
-  /** Whether only a leader can run the request. */
+  /** Returns whether the current request can run only at a leader, and therefore cannot be offloaded. */
   needsLeader: (() => boolean) | undefined
   readonly #router: Router
   readonly #pagesMax: number
@@ -29,23 +38,23 @@ export class LeaderBudget {
   #earlierPages = 0
   #pagesAtLastCheck = 0
   #startMs = 0
-  /** When the first request with many pages began in this turn. */
+  /** Start time of the first request in this event loop turn that exceeded `manyPages`, or 0 if there is none. */
   #turnStartMs = 0
 
-  /** `pagesMax`: for tests. A request with more is large, however fast it is. */
+  /** `pagesMax` is for tests: a request that uses more pages is offloaded, however fast it is. */
   constructor(router: Router, pagesMax = Number(process.env.CASKADE_TEST_LEADER_PAGES ?? 2 ** 30)) {
     this.#router = router
     this.#pagesMax = pagesMax
   }
 
-  /** A command, a script or an EXEC begins. */
+  /** Resets the budget at the start of a command, script or EXEC. */
   begin(store: CommandStore): void {
     this.#store = store
     this.needsLeader = undefined
     this.#pages = this.#earlierPages = this.#pagesAtLastCheck = 0
   }
 
-  /** The next of the `count` commands of an EXEC begins. */
+  /** Call before each command of an EXEC that has `count` commands. */
   nextCommand(count: number): void {
     this.#earlierPages = this.#pages
     this.add(1, count)
@@ -58,18 +67,18 @@ export class LeaderBudget {
     )
   }
 
-  /** Throw the result. */
+  /** Marks the current request as a large command, and returns the error that the caller must throw. */
   offload(): OffloadError {
     deferAsLarge(baseStoreOf(this.#store!))
     return new OffloadError('the command is too large for its leader')
   }
 
-  /** It is about to work on so many members. */
+  /** Call before uninterruptible work on `members` members. Offloads the request if there are too many. */
   expectMembers(members: number): void {
     if (members > membersMax && this.mayOffload) throw this.offload()
   }
 
-  /** It has done the work of so many pages, in a command with so many arguments. */
+  /** Charges `pages` pages of work to the current request, and throws if that exceeds the budget. */
   add(pages: number, argumentCount: number): void {
     this.#pages += pages
     if (this.#pages > this.#pagesMax) throw this.offload()

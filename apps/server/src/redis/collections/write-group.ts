@@ -3,11 +3,14 @@ import { noPage, type Store } from '@caskade/engine'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { CollectionPool, OpenCollection } from './collection-pool.js'
 
-/** A group is full with so many collections, or so many changed bytes. */
+/** A write group is full when it reaches this many collections, or exceeds `changedBytesMax`. */
 const collectionsMax = 32
 const changedBytesMax = 256 << 10
 
-/** The history has one change for each write, and keyspace events come from the writes too. */
+/**
+ * Whether commands may be combined in a write group. They may not while the history or keyspace notifications are on,
+ * because both are derived from the individual writes.
+ */
 export function mayGroup(
   { notifications }: { readonly notifications: { readonly isOn: boolean } },
   store: CommandStore,
@@ -18,14 +21,16 @@ export function mayGroup(
 }
 
 /**
- * Keeps collections open from one command to the next, so that each changed page and head is written once:
- * docs/engine/collections.md#write-groups. Only commands with `joinsGroup` see its changes before they are written. It must end
- * in the event in which it has begun.
+ * Coalesces the writes of consecutive collection commands: docs/engine/collections.md#write-groups.
+ *
+ * Collections stay open from one command to the next, so each changed page and head is written only once.
+ * `PipelineGroup` and scripts use the group. Only commands with `joinsGroup` see its changes before they are written. A
+ * group must begin and end within one event loop callback.
  */
 export class WriteGroup {
   isOpen = false
   readonly #pool: CollectionPool
-  /** The oldest first. A key that was emptied and filled again has several. */
+  /** The open collections, oldest first. A key that was emptied and filled again appears more than once. */
   readonly #collections: OpenCollection[] = []
   #failure: unknown
 
@@ -38,7 +43,7 @@ export class WriteGroup {
     this.#pool.cache.changedBytes = 0
   }
 
-  /** What is not written by now is dropped. */
+  /** Ends the group, and discards the changes that have not been written. */
   end(): void {
     this.#closeAll()
     this.isOpen = false
@@ -66,13 +71,19 @@ export class WriteGroup {
     return undefined
   }
 
-  /** A command has failed in the middle of a change, which cannot be told from those before it. So `write` throws the error too. */
+  /**
+   * Fails the group after a command has thrown in the middle of a change. The partial change cannot be separated from
+   * earlier ones, so `write` throws the same error.
+   */
   fail(error: unknown): void {
     this.#failure ??= error
     this.#closeAll()
   }
 
-  /** Call it inside `atomic`. If it throws, all commands of the group must be undone. */
+  /**
+   * Writes all changed collections. Call inside `atomic`. If this throws, the caller must roll back all commands of the
+   * group.
+   */
   readonly write = (): void => {
     if (this.#failure !== undefined) throw this.#failure
     for (let i = 0; i < this.#collections.length; i++) this.#write(this.#collections[i]!)
@@ -82,13 +93,13 @@ export class WriteGroup {
   #write(collection: OpenCollection): void {
     if (!collection.isDirty) return
     const { key, place, tag, exists, isStored } = collection
-    // It was created and emptied again, which a WATCH of the key must notice.
+    // The collection was created and emptied within the group. Write its head anyway, so that WATCH sees a change.
     if (!exists && !isStored) place.heads.putFrom(key, 0, key.length, noPage, 0, 0, 0, tag, 0)
     collection.exists = true
     collection.save()
   }
 
-  /** Runs a script with a group, and writes that. Inside `atomic` if the script may write. */
+  /** Runs a script in a write group, and then writes the group. Call inside `atomic` if the script may write. */
   runScript(script: () => void): void {
     this.begin()
     try {
@@ -99,7 +110,7 @@ export class WriteGroup {
     }
   }
 
-  /** Whether collections wait to be written. Throws if an earlier write of the group has failed. */
+  /** Whether any collection is waiting to be written. Throws if the group has failed. */
   hasUnwritten(): boolean {
     if (this.#failure !== undefined) throw this.#failure
     return this.#collections.length > 0

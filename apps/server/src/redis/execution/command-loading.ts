@@ -9,7 +9,10 @@ import type { CommandHost } from '../host/command-host.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
 
-/** Loads the keys that a command reads: see `key-loading.ts`. Of a script, those that it declares. */
+/**
+ * Starts loading the keys that a command reads from disk: see `key-loading.ts`. Of a script's keys, only the declared
+ * ones are loaded. Returns `undefined` if the command can run now.
+ */
 export function loadCommand(
   loader: RecordLoader,
   command: Command,
@@ -25,7 +28,7 @@ export function loadCommand(
     : loadArguments(loader, command, database, args)
 }
 
-/** A function of its own, so that a command with one key allocates nothing. */
+/** Loads several keys. This function is separate so that single-key commands do not allocate its closure. */
 function loadArguments(
   loader: RecordLoader,
   command: Command,
@@ -53,7 +56,10 @@ function loadArgument(
   return loader.load(key, 0, key.length)
 }
 
-/** The same for the next command of a connection to a node alone. That may be an EXEC. */
+/**
+ * Like `loadCommand`, for a connection's next command on a standalone node. For EXEC, loads the watched keys and those
+ * of all queued commands.
+ */
 export function loadNext(
   loader: RecordLoader,
   { transaction, watched, database }: Session,
@@ -70,7 +76,10 @@ export function loadNext(
   )
 }
 
-/** As `runOnKeys`, at a leader. The command runs again if its keys, or pages of its collections, are on their way from the disk. */
+/**
+ * Like `runOnKeys`, but at a leader. If the command's keys or collection pages must first be read from disk, the leader
+ * runs the command again later.
+ */
 export function runLoaded(
   node: CommandHost,
   command: Command,
@@ -86,7 +95,10 @@ export function runLoaded(
     withPageLoads(node, loader, runOnKeys.bind(undefined, node, command, context, database, args, out, started))
 }
 
-/** At a leader, whose `loader` makes the request run again. A call within another one is a part of its request. */
+/**
+ * Calls `run` at a leader with asynchronous page loads: after a cache miss, `loader` makes the request run again. A
+ * nested call belongs to the outer request.
+ */
 export function withPageLoads<T>(node: CommandHost, loader: RecordLoader | undefined, run: () => T): T {
   const { loads } = node.collections.cache
   if (loader === undefined || loads.hasBegun) return run()

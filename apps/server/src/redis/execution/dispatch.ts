@@ -13,17 +13,24 @@ import { audit, runCommand } from '../sessions/session-run.js'
 import { blockingMs, isNullReply } from './blocking/waiter.js'
 import { loadCommand, loadNext } from './command-loading.js'
 
-/** Estimated memory of a queued command besides its bytes. */
+/** Estimated memory that a command queued by MULTI needs, besides its bytes. */
 const queuedCommandBytes = 300
-/** If pages leave the memory as fast as they come, a command reads them itself after so many waits. */
+/**
+ * Maximum number of times that a command waits for pages. After that it reads them synchronously, in case pages are
+ * evicted as fast as they are loaded.
+ */
 const pageWaitsMax = 256
 
-/** A postponed command has had no effect and no reply. In the other cases, the reply is written. */
+/**
+ * The result of `dispatch`. A postponed command has had no effect and has no reply. In all other cases, the reply has
+ * been written.
+ */
 type Outcome = 'ran' | 'queued' | 'rejected' | 'postponed'
 
 /**
- * Runs, queues or rejects one command, with checks in the same order as in Redis. If it returns a promise, the reply comes
- * later, and further commands of this connection must wait. For an unknown subcommand, `command` is its parent.
+ * Runs, queues or rejects one command, making the checks in the same order as Redis. If it returns a promise, the reply
+ * comes later, and the connection's further commands must wait. For an unknown subcommand, `command` is the parent
+ * command.
  */
 export function dispatch(
   session: Session,
@@ -76,7 +83,7 @@ function runAccepted(
   return undefined
 }
 
-/** Postpones the command while its keys, or pages of its collections, are on their way from the disk. */
+/** Runs the command, or postpones it while its keys or collection pages are being read from disk. */
 function runOrLoad(
   loader: RecordLoader,
   session: Session,
@@ -108,7 +115,7 @@ const block = (session: Session, command: Command, args: CommandArguments, timeo
     .wait(session, command, args.clone(), timeoutMs)
     .catch((error: unknown) => failure(session, command, error))
 
-/** While a command of a pipeline waits for the disk, the keys of a later one can be loaded too. */
+/** Starts loading the keys of a later pipelined command, while an earlier command waits for the disk. */
 export function loadAhead(session: Session, args: CommandArguments): void {
   const { node, database } = session
   const command = findCommand(node, args)
@@ -183,7 +190,7 @@ function runAsync(
     session.runningRead = { command, args: own }
   return pending.catch(fail).then((reply) => (later) => {
     session.runningRead = undefined
-    // Includes the time in which other clients were served, because this client waited for it.
+    // The recorded run time includes the time spent serving other clients, because this client had to wait meanwhile.
     addRunTime(node, command, started)
     const at = later.length
     try {
@@ -195,7 +202,10 @@ function runAsync(
   })
 }
 
-/** A web page may make a browser send HTTP requests to this port. Redis closes the connection on the same words. */
+/**
+ * Detects an HTTP request, which a web page can make a browser send to this port. Redis closes the connection on the
+ * same two words.
+ */
 function isCrossProtocol(args: CommandArguments): boolean {
   return args.is(0, 'host:') || args.is(0, 'post')
 }

@@ -17,7 +17,10 @@ export interface ForwardedRequest {
   readonly watched: readonly string[]
 }
 
-/** A Redis command or an EXEC, as its leader gets it. `undefined`: it is something else, or only a leader can run it. */
+/**
+ * Decodes a Redis command or EXEC that was forwarded to a leader. Returns `undefined` for other kinds of request, and
+ * for commands that only a leader can run.
+ */
 export function forwardedRequest(node: CommandHost, bytes: Uint8Array): ForwardedRequest | undefined {
   if (bytes[0] === commandKind.inLane) return forwardedRequest(node, decodeLaneCommand(bytes).command)
   const isExec = bytes[0] === commandKind.transaction
@@ -28,14 +31,17 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
     const args = new CommandArguments()
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
-    // The commands of the client tell the versions of their writes.
+    // Commands with a `recordSpec` need a leader, because their replies contain the versions of their writes.
     if (command === undefined || !isForwarded(node, command) || command.recordSpec !== undefined) return undefined
     commands.push({ command, args, database })
   }
   return { commands, watched: watched.map(({ key }) => keyName(key)) }
 }
 
-/** See `LargeRunner`. */
+/**
+ * Returns the keys that a forwarded request declares, or `undefined` if it cannot run as a large command. Implements
+ * `LargeRunner.keysOf`.
+ */
 export function forwardedKeys(node: CommandHost, bytes: Uint8Array): Uint8Array[] | undefined {
   const request = forwardedRequest(node, bytes)
   return request && lockedKeys(request.commands, request.watched).map(({ key }) => key)

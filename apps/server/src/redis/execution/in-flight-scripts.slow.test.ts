@@ -81,7 +81,7 @@ test('a script is not sent again after a later command of its pipeline may have 
 
 test('a script that runs as a transaction is sent again if it has not reached its leader', async () => {
   const cluster = await threeNodes()
-  // Without keys, it runs in the partition of this one.
+  // A script without declared keys runs in the partition of the key `script`.
   const leader = cluster.leaderOf('script')
   const client = await redisClient(cluster.nodes.find((node) => node !== leader)!.server)
   const script = "EVAL return(redis.call('incr','script')) 0"
@@ -104,7 +104,7 @@ test('a lane tells the reply of its latest command, and a command that is asked 
   expect([...(await send(2))]).toEqual([laneState.notRun])
   expect(`${await send(2, 'INCR', 'a')}`).toMatch(/^-ERR/)
   expect([...(await send(1))]).toEqual([laneState.unknown])
-  // One that only reads may run again.
+  // A command that only reads is reported as not run, so it may run again.
   expect(`${await send(3, 'GET', 'a')}`).toBe('$1\r\n1\r\n')
   expect([...(await send(3))]).toEqual([laneState.notRun])
   await client.last(`SET a ${'x'.repeat(70_000)}`)

@@ -5,10 +5,10 @@ import { laneState } from '../../routing/reply-lanes.js'
 import { severalPartitions } from '../../routing/request.js'
 
 /*
- * docs/server/scripts.md#when-a-leader-dies
+ * Failover for scripts that write: docs/server/scripts.md#when-a-leader-dies
  *
- * Libraries for job queues take an error of a script for a failure of the job. So if the leader of a script dies, its node asks
- * the next one for the reply, and sends the script again if it has not run.
+ * Job queue libraries treat a script error as a failure of the job. So if a script's leader dies, the client's node
+ * queries the new leader for the reply, and resends the script if it has not run.
  */
 
 interface InFlightScript {
@@ -18,24 +18,39 @@ interface InFlightScript {
   readonly command: Uint8Array
   readonly deadlineMs: number
   token: LaneToken
-  /** `asked`: the leader is asked what has become of it. `unavailable`: it has not run. `over`: its asker has the answer. */
+  /**
+   * - `sent`: the script is in flight.
+   * - `asked`: a query for the script's outcome is in flight.
+   * - `uncertain`: the outcome is unknown.
+   * - `unavailable`: the script has not run.
+   * - `over`: `asker` has received the result.
+   */
   state: 'sent' | 'asked' | 'uncertain' | 'unavailable' | 'over'
-  /** A later command of the pipeline may have run in its partition, so it must not be sent again. */
+  /** Whether a later pipelined command may have run in the same partition. If so, the script must not be resent. */
   isOvertaken: boolean
 }
 
 const noBytes = new Uint8Array()
 
-/** The scripts that may write, of the commands that a connection has submitted together. */
+/**
+ * Tracks the scripts that may write among the commands that one connection has submitted together.
+ *
+ * `submitCommand` sends each such script through this class, with an idempotency token. After a leader failure, it
+ * queries the outcome of uncertain scripts, and resends those that have not run, in pipeline order. No script takes
+ * effect twice, and none is resent once a later command may have run in its partition.
+ */
 export class InFlightScripts implements Asker {
   readonly client: number
   readonly #partitions: Partitions
   readonly #scripts: InFlightScript[] = []
-  /** By partition, the answers that have not come. Scripts of one partition may be held back until those of another are over. */
+  /**
+   * Number of outstanding responses per partition. Partitions are counted separately, because one partition's scripts
+   * may be held back until another's have finished.
+   */
   readonly #pendingCounts = new Map<number, number>()
-  /** Partitions in which an answer has left a script open. */
+  /** Partitions in which a response has left a script unfinished. */
   readonly #unsettled = new Set<number>()
-  /** Partitions in which a script was uncertain, since the scripts were last sent. */
+  /** Partitions in which a script's outcome has been uncertain since the scripts were last sent. */
   readonly #interrupted = new Set<number>()
 
   constructor(client: number, partitions: Partitions) {
@@ -43,7 +58,7 @@ export class InFlightScripts implements Asker {
     this.#partitions = partitions
   }
 
-  /** As `Partitions.submit`. */
+  /** Like `Partitions.submit`, but adds an idempotency token and recovers the reply after a failover. */
   submit(asker: Asker, slot: number, partition: number, command: Uint8Array): void {
     const partitions = this.#partitions
     const token = partitions.lanes.acquire(partition)
@@ -62,7 +77,7 @@ export class InFlightScripts implements Asker {
     partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
   }
 
-  /** Another command follows the scripts, at this site. */
+  /** Records that a later command is being sent to `destination`, so earlier scripts for it must not be resent. */
   overtake(destination: number): void {
     for (const script of this.#scripts)
       script.isOvertaken ||= destination === severalPartitions || script.partition === destination
@@ -85,7 +100,10 @@ export class InFlightScripts implements Asker {
     if (pendingCount === 0 && this.#unsettled.has(partition)) queueMicrotask(() => this.#resume(partition))
   }
 
-  /** First it asks about the uncertain scripts of the partition. Then it sends those again that have not run, in their order. */
+  /**
+   * Recovers a partition's scripts. First queries the outcome of the uncertain ones. Once there are none, resends the
+   * scripts that have not run, in their original order.
+   */
   #resume(partition: number): void {
     if (this.#pendingCounts.get(partition)! > 0) return
     const scripts = this.#scripts.filter((script) => script.partition === partition)

@@ -31,7 +31,7 @@ import type { Users } from '../users/users.js'
 import { runLoaded, withPageLoads } from './command-loading.js'
 import { forwardedRequest } from './forwarded-request.js'
 
-/** Of a command that is postponed. */
+/** Placeholder reply for a postponed command. */
 const noReply = new Uint8Array()
 
 export interface LeaderHost extends CommandHost {
@@ -39,7 +39,10 @@ export interface LeaderHost extends CommandHost {
   readonly users: Pick<Users, 'unrestricted' | 'named'>
 }
 
-/** Runs Redis commands and transactions at the leader. With `fetches`, it asks other nodes for scripts that it lacks. */
+/**
+ * Creates the functions that run encoded Redis commands, WATCH requests and EXECs at a leader. If `fetches` is given,
+ * unknown scripts are fetched from other nodes.
+ */
 export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<CommandServices, 'run' | 'runInPlace'> {
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
@@ -110,7 +113,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
         return scripts.scheduler.runExec(() => withPageLoads(node, store.loader, () => transaction(bytes)))
     } catch (error) {
       if (error instanceof ReplyError) return encodeFailure({ code: 'CASKADE_TOO_LARGE', message: error.message })
-      // The store has failed before a command has run.
+      // The store failed before any command had run.
       if (error instanceof CaskadeError || error instanceof RequestError) return encodeFailure(error)
       throw error
     }
@@ -129,7 +132,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
   return { run: runAny, runInPlace }
 }
 
-/** What a node does with the commands for the partitions that it leads. */
+/** Creates the services with which a node runs and prefetches Redis commands for the partitions that it leads. */
 export function leaderServices(node: RespNode): Pick<CommandServices, 'run' | 'runInPlace' | 'prefetch'> {
   const args = new CommandArguments()
   const pipeline = new PipelinePrefetch()

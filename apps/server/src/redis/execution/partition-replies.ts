@@ -8,10 +8,10 @@ import type { InFlightScripts } from './in-flight-scripts.js'
 
 interface SplitCommand {
   readonly merge: Merge
-  /** By part: which keys of the command it has. */
+  /** For each part, the indexes of the command's keys that the part contains. */
   readonly parts: readonly (readonly number[])[]
   readonly writes: boolean
-  /** The place of the first part. */
+  /** The reply slot of the first part. */
   readonly first: number
 }
 
@@ -22,66 +22,81 @@ const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   'too long': `-ERR ${tooLongMessage}\r\n`,
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
 }
-/** Errors of commands that have got no answer from their leaders. */
+/** The error codes of commands that received no response from their leaders. */
 export const noReplyCodes = ['TRYAGAIN', 'UNCERTAIN']
 const partialFailureReply = Buffer.from(
   '-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n',
 )
-/** Transactions of one connection that run at the same time have about so many keys. */
+/** Approximate limit on the total number of keys in one connection's concurrent transactions. */
 const reservedMax = 1024
-/** An idle connection keeps the memory for so many places. */
+/** Maximum number of reply slots whose memory an idle connection keeps. */
 const retainedSlotsMax = 128
 const minus = 0x2d
 const empty = new Uint8Array()
-/** In the place of a reply that has not come. */
+/** Marks a reply slot whose reply has not arrived. */
 const pendingReply = new Uint8Array()
 
-/** Connections share the memory for held replies: few of them wait at the same time. */
+/** Buffers for held replies. All connections share them, because few connections wait at the same time. */
 const pool: ByteWriter[] = []
 const pooledMax = 256
 const pooledBytesMax = 32 << 10
 
 /**
- * The replies to commands of one connection, which come in any order and are sent in that of the commands. Those of commands
- * that have run here are held as one piece. Each reply that must be waited for has a place. If it arrives later, it
- * replaces its range of the held bytes, which may be empty.
+ * Reorder buffer for one connection's replies in a cluster. Replies arrive in any order, and are sent in command order.
+ *
+ * `RespConnection` owns the buffer, and `submitCommand` reserves a reply slot for each command that must wait. Commands
+ * that ran locally write their replies to `out`, from where `hold` moves them into one held buffer. A reply that
+ * arrives later replaces its slot's range of that buffer, which may be empty. When every slot is filled, `writeAll`
+ * emits all replies and resets the state.
  */
 export class PartitionReplies implements Asker {
   readonly client: number
   readonly #node: ClientMemory
   readonly #complete: () => void
-  /** Of commands and replies; a part of the node's `clientBytes`. */
+  /** Memory used by the commands and replies. It counts towards the node's `clientBytes`. */
   #bytes = 0
   readonly #out: ReplyWriter
-  /** Where the bytes begin in `out` that `hold` takes. */
+  /** Offset in `out` from which `hold` takes bytes. */
   heldFrom = 0
   #held: ByteWriter | undefined
-  /** By place. Empty: the held bytes are the reply. The lists keep their memory, and may be longer than `nextSlot`. */
+  /**
+   * The reply in each slot. An empty reply means that the slot's held bytes are the reply. This array and `#bounds` are
+   * reused, so they may have entries beyond `nextSlot`.
+   */
   readonly #replies: Uint8Array[] = []
-  /** Four numbers for each place: the held bytes that it stands for, and which part of its own bytes is the reply. */
+  /**
+   * Four numbers per slot: the start and end of its range in `#held`, and the start and end of its reply in `#replies`.
+   */
   readonly #bounds: number[] = []
   nextSlot = 0
-  /** Replies without a place. */
+  /** Number of replies that were written immediately and have no slot. */
   #immediateCount = 0
-  /** By the place of the merged reply. */
+  /** Commands that were split across partitions, by the slot of their merged reply. */
   readonly #splits = new Map<number, SplitCommand>()
+  /** Slots whose replies CLIENT REPLY suppresses. */
   readonly #silent = new Set<number>()
+  /** Keys of the transactions in flight: see `reserve`. */
   readonly #reserved = new Set<string>()
   #pendingCount = 0
-  /** By the hash of a key in a multi-master bucket: the latest command with it. */
+  /** The latest command for each key in a multi-master bucket, by the key's hash. */
   readonly lastByKey = new Map<number, QuorumRun>()
-  /** Later commands must wait until these replies have come. */
+  /** Whether later commands must wait until all pending replies have arrived. */
   hasBarrier = false
-  /** Only commands for this partition may follow. -1: any. */
+  /** The only partition to which further commands may be submitted, or -1 for any. */
   onlyPartition = -1
   #deferred: { readonly slot: number; readonly begin: () => void } | undefined
-  /** One of the commands has got no answer from its leader. */
+  /** Whether any command has received no response from its leader. */
   hasFailed = false
   scripts: InFlightScripts | undefined
-  /** They are replies to PUBLISH. */
+  /**
+   * Whether the pending commands are PUBLISH or SPUBLISH, which are never in flight together with commands with keys.
+   */
   arePublishes = false
 
-  /** `client`: the number of the connection, whose commands write to `out`. `complete` is called when no reply is missing any more. */
+  /**
+   * `client` is the connection's id, and `out` is the writer that its commands use. `complete` is called when the last
+   * pending reply has arrived.
+   */
   constructor(client: number, node: ClientMemory, out: ReplyWriter, complete: () => void) {
     this.#out = out
     this.client = client
@@ -101,14 +116,16 @@ export class PartitionReplies implements Asker {
     return this.#pendingCount === 0
   }
 
-  /** Only commands that `reserve` their keys may follow. */
+  /**
+   * Whether transactions with reserved keys are in flight. If so, only commands that `reserve` their keys may follow.
+   */
   get hasReserved(): boolean {
     return this.#reserved.size > 0
   }
 
   /**
-   * Whether a transaction with these keys may begin now. It has no order with other commands, so all that run beside it
-   * must have reserved other keys.
+   * Reserves keys for a transaction, and returns whether that transaction may start now. Transactions are not ordered
+   * with other commands, so all commands in flight must have reserved different keys.
    */
   reserve(keys: readonly string[]): boolean {
     const reserved = this.#reserved
@@ -118,7 +135,10 @@ export class PartitionReplies implements Asker {
     return true
   }
 
-  /** The place of the next reply, that to a command of `bytes`. `start`: it has run, and `out` has its reply from there to `end`. */
+  /**
+   * Reserves and returns the reply slot for a command of `bytes` bytes. If the command has already run locally, `start`
+   * and `end` delimit its reply in `out`.
+   */
   add(bytes: number, isSilent: boolean, start = this.#out.length, end = this.#out.length): number {
     const slot = this.nextSlot++
     const before = (this.#held?.length ?? 0) - this.heldFrom
@@ -133,12 +153,15 @@ export class PartitionReplies implements Asker {
     return slot
   }
 
-  /** The next reply is in `out` already. `complete` is not called for it. */
+  /** Counts a reply that is already final in `out`. It needs no slot, and does not trigger `complete`. */
   addImmediate(): void {
     this.#immediateCount++
   }
 
-  /** Call it before `out` is sent. If any reply has a place, it takes those of this node out, so that all are sent together. */
+  /**
+   * Call before sending `out`. If any slot is in use, moves the local replies from `out` to the held buffer, so that
+   * all replies are sent together.
+   */
   hold(): void {
     const out = this.#out
     const start = this.heldFrom
@@ -163,20 +186,22 @@ export class PartitionReplies implements Asker {
     this.#bytes = 0
   }
 
-  /** The next replies are those of the parts of one command. Together they are sent in the place `replaced`. */
+  /**
+   * Declares that the next slots belong to the parts of one split command. The merged reply is sent in slot `replaced`.
+   */
   split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextSlot): void {
     this.#splits.set(replaced, { merge, parts, writes, first: this.nextSlot })
   }
 
   answered(slot: number, outcome: CommandOutcome, reply: Uint8Array): void {
-    // The connection has been closed meanwhile.
+    // The connection was closed meanwhile.
     if (this.#pendingCount === 0) return
     this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
     const bytes = outcome === 'ok' ? reply : Buffer.from(failureReplies[outcome], 'latin1')
     this.#setReply(slot, bytes, 0, bytes.length)
   }
 
-  /** Not for the parts of a `split`. */
+  /** Like `answered`, but the reply is a range of a larger buffer. Must not be used for the parts of a `split`. */
   answeredIn(slot: number, { bytes, start, end }: EncodedCommand): void {
     if (this.#pendingCount > 0) this.#setReply(slot, start === end ? empty : bytes, start, end)
   }
@@ -191,7 +216,7 @@ export class PartitionReplies implements Asker {
     if (this.#pendingCount === 0 && this.nextSlot > 0) this.#complete()
   }
 
-  /** Calls `begin` in a microtask, when the commands before this place have their replies. For one place at a time. */
+  /** Calls `begin` in a microtask once all slots before `slot` have their replies. Only one slot can wait at a time. */
   afterEarlier(slot: number, begin: () => void): void {
     this.#deferred = { slot, begin }
     this.#runDeferred()
@@ -205,13 +230,13 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Writes the replies to `out`, and forgets them. `written` is called after each that was not held. `errors` gets the error
-   * replies, including those that CLIENT REPLY drops.
+   * Writes all replies to `out` in order, and clears the slots. `written` is called after each reply that was not held.
+   * `errors` receives the error replies, including those that CLIENT REPLY suppresses.
    */
   writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out
     const replies = this.#replies
-    // The socket counts them from now on.
+    // From here on, the connection's output accounts for the memory of the replies.
     this.#releaseBytes()
     let heldAt = 0
     for (let slot = 0; slot < this.nextSlot; slot++) {
@@ -290,10 +315,10 @@ function writeMerged(out: ReplyWriter, { merge, parts, writes }: SplitCommand, r
   }
 }
 
-/** After the line that begins at `at`. */
+/** Returns the offset after the line that begins at `at`. */
 const lineEnd = (reply: Uint8Array, at: number) => reply.indexOf(10, at) + 1
 
-/** After the value or null that begins at `at`. */
+/** Returns the offset after the bulk string or null that begins at `at`. */
 function elementEnd(reply: Uint8Array, at: number): number {
   const end = lineEnd(reply, at)
   const length = Number(Buffer.from(reply.subarray(at + 1, end - 2)).toString('latin1'))

@@ -8,34 +8,37 @@ import { commandRefusal } from '../sessions/command-refusal.js'
 import type { Session } from '../sessions/session.js'
 import { loadCommand } from './command-loading.js'
 
-/** Commands of one connection that have been received together. */
+/** A batch of commands that were received together on one connection. */
 export interface Pipeline {
   readonly args: readonly CommandArguments[]
   readonly count: number
-  /** A group of them has failed, so each of the others runs by itself. */
+  /** Whether a write group in this batch has failed. If so, the remaining commands run individually. */
   hasFailedGroup: boolean
 }
 
-/** A group ends after so many bytes of replies. */
+/** A write group ends once its replies exceed this size. */
 const replyBytesMax = 64 << 10
 
 /**
- * Runs neighbouring commands of a pipeline in one write group. A command that fails ends the group, and is no part of it. If the
- * group itself fails, it has no effect and no replies. So whatever goes wrong happens again to one command, which gets its own error.
+ * Runs adjacent collection commands of a pipeline in one write group, for `runGroup` and `submitGroup`.
+ *
+ * A command that throws ends the group, and is left out of it. If the group itself fails, it has no effect and no
+ * replies. Either way the commands then run individually, so a failure recurs in a single command, which gets its own
+ * error reply.
  */
 export class PipelineGroup {
-  /** Of those that have run. The lists may be longer. */
+  /** Number of commands that have run in the group. The arrays below are reused, and may be longer. */
   count = 0
   writes = 0
   readonly commands: Command[] = []
-  /** Where their replies end. */
+  /** The offset in `out` at which each command's reply ends. */
   readonly ends: number[] = []
-  /** When each command ended, by `monotonic`. */
+  /** The monotonic time at which each command ended. */
   readonly endMs: number[] = []
   #hits = 0
   #misses = 0
 
-  /** Whether it is worth a try, for a command with `joinsGroup`. */
+  /** Whether to try a write group that starts at command `first`, which must have `joinsGroup`. */
   static mayBegin(session: Session, pipeline: Pipeline, first: number): boolean {
     if (first + 1 >= pipeline.count || pipeline.hasFailedGroup) return false
     if (session.transaction !== undefined || session.subscriber !== undefined || session.replyMode !== 'on')
@@ -43,7 +46,10 @@ export class PipelineGroup {
     return findCommand(session.node, pipeline.args[first + 1]!)?.joinsGroup === true
   }
 
-  /** Runs and writes up to `countMax` commands from `first` on, while they are `accepts`. False: there are none. */
+  /**
+   * Runs up to `countMax` commands from index `first`, as long as `accepts` allows them, and writes their changes.
+   * Returns false if no command has run.
+   */
   run(
     session: Session,
     context: CommandContext,
@@ -68,7 +74,7 @@ export class PipelineGroup {
         if (accepts?.(command, args) === false || !this.#runOne(session, context, command, args, out)) break
         this.#hits = node.counters.keyspaceHits - keyspaceHits
         this.#misses = node.counters.keyspaceMisses - keyspaceMisses
-        // A waiter gets its element before the next command runs.
+        // Ready keys end the group, because a blocked client must get its element before the next command runs.
         if (group.isFull || out.length - length > replyBytesMax || node.waiters.hasReadyKeys) break
       }
       if (this.writes > 0) context.store.atomic(group.write)
@@ -114,7 +120,10 @@ export class PipelineGroup {
     return true
   }
 
-  /** Call it when the commands will not run again here. The last one gets the time of the write. */
+  /**
+   * Records the group's statistics and MONITOR lines. Call once it is certain that the commands will not run again on
+   * this node. The time for the group's write is charged to the last command.
+   */
   account(session: Session, pipeline: Pipeline, first: number): void {
     const { node } = session
     const { count, commands } = this

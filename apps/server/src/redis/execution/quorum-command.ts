@@ -11,15 +11,16 @@ import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
 
-/* These are shared by all commands, and used only during one call. */
+/* Scratch objects that all commands share. Their contents are valid only during one call. */
 const args = new CommandArguments()
 const request = new CommandRequest()
-/** Twice what a command may read. */
+/** Shared reply buffer, limited to twice the 12 MiB that a multi-master command may read. */
 const out = new ReplyWriter(24 << 20)
 
 /**
- * For a command whose keys are all in multi-master buckets. `bytes`: from `encodeRedisCommand`. Its reply will be at `slot`.
- * `undefined`: it is there already.
+ * Prepares the quorum request for a command whose keys are all in multi-master buckets. `bytes` comes from
+ * `encodeRedisCommand`, and the reply goes to `slot`. Returns `undefined` if the command was rejected and the slot is
+ * already filled.
  */
 export function prepareAtQuorum(
   session: Session,
@@ -44,7 +45,7 @@ export function prepareAtQuorum(
   return body && node.router.multiMaster!.prepare(request, body)
 }
 
-/** A Redis command runs with the same code as in a strong bucket. */
+/** Runs a Redis command as a quorum request in a multi-master bucket, with the same handler as in a strong bucket. */
 class QuorumCommand implements QuorumRequest {
   readonly access: QuorumAccess
   readonly #node: RespNode

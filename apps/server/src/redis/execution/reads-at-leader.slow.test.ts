@@ -4,7 +4,7 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
 
-/** Three nodes, and a client at the leader of the key `a`, which has the value 1. */
+/** Starts three nodes, sets the key `a` to 1, and connects a client to that key's leader. */
 async function atLeader(config = {}) {
   const cluster = await createTestCluster({ nodes: 3, partitions: 8, config })
   const leader = cluster.leaderOf('a')
@@ -17,7 +17,7 @@ test('a leader answers a read of one key without submitting it, and counts it on
   await using of = await atLeader({ requestTimeoutMs: 30_000 })
   const submit = vi.spyOn(of.leader.server.partitions!.node, 'submit')
   const pass = vi.spyOn(of.leader.server.partitions!.node, 'pass')
-  // On a busy machine, leases may have ended for a moment.
+  // Retry, because the leader's leases may expire briefly on a busy machine.
   await vi.waitFor(async () => {
     await of.client.last('CONFIG RESETSTAT')
     submit.mockClear()

@@ -20,17 +20,21 @@ import type { PartitionReplies } from './partition-replies.js'
 import { prepareAtQuorum } from './quorum-command.js'
 import { mayFollow, submitAsTransaction, withTransactionFallback } from './submit-script.js'
 
-/* The router tells where a command runs. This file keeps the order of the commands in a pipeline. */
+/*
+ * Submits a connection's commands in a cluster. The router decides where each command runs, and this file preserves the
+ * order of pipelined commands.
+ */
 
 const scratchRequest = new CommandRequest()
 const errorPrefix = 0x2d
 
 /**
- * In a cluster: submits a command over keys to its route, or a message to all nodes. Its reply will be the next one in
- * `replies`. False: it is no such command, or it is refused, or is to be queued, or must wait for earlier replies.
+ * Submits a command with keys to its route, or publishes a message to all nodes. Used only in a cluster. The reply
+ * becomes the next one in `replies`. Returns false for other commands, and for a command that is rejected, must be
+ * queued by MULTI, or must wait for earlier replies.
  *
- * If this node leads the partition, most commands run here, and their replies are written to `out`: see
- * `PartitionReplies.hold`. `now` must be read after the command has arrived.
+ * If this node leads the partition, most commands run locally and write their replies to `out`: see
+ * `PartitionReplies.hold`. `now` must have been read after the command arrived.
  */
 export function submitCommand(
   session: Session,
@@ -45,7 +49,7 @@ export function submitCommand(
   if (command.blocking !== undefined && blockingMs(command, args) !== undefined) return false
   const isMessage = command.runOnKeys === undefined
   if (isMessage && command.publishes !== true) return false
-  // Who gets a message must see the writes before it.
+  // Never mix messages and key commands in flight: a subscriber must see the writes that preceded a message.
   if (replies.count > 0 && replies.arePublishes !== isMessage) return false
   replies.arePublishes = isMessage
   if (commandRefusal(session, command, args, false) !== undefined) return false
@@ -102,7 +106,7 @@ export function submitCommand(
   return true
 }
 
-/** Publishes a message. The reply will be the next one in `replies`, when the other nodes have the message. */
+/** Publishes a message. The next slot in `replies` receives the reply once the other nodes have the message. */
 function submitMessage(node: RespNode, args: CommandArguments, replies: PartitionReplies, isSilent: boolean): void {
   const message = messageOf(args)
   const slot = replies.add(messageBytes(message), isSilent)
@@ -115,7 +119,10 @@ function submitMessage(node: RespNode, args: CommandArguments, replies: Partitio
 const askerOf = ({ command, args }: CommandRequest, replies: PartitionReplies): Asker =>
   command.recordSpec?.repliesWithVersion(args) === true ? withVersions(replies) : replies
 
-/** For sessions: makes a pair of each reply and the version up to which the client has then seen the partition. */
+/**
+ * Wraps `replies` to pair each successful reply with the partition version that the client has seen, for `session`
+ * reads.
+ */
 const withVersions = (replies: PartitionReplies): Asker => ({
   client: replies.client,
   answered: (slot, outcome, reply, version) =>
@@ -126,7 +133,9 @@ const withVersions = (replies: PartitionReplies): Asker => ({
     ),
 })
 
-/** Runs a read of one key, if this node leads the partition and may answer at once. */
+/**
+ * Runs a single-key read locally, if this node leads the partition and may reply immediately. Returns whether it did.
+ */
 function readAtLeader(
   { node }: Session,
   request: CommandRequest,
@@ -135,10 +144,11 @@ function readAtLeader(
   out: ReplyWriter,
   now: Now,
 ): boolean {
-  // Other databases store their keys with a prefix, and notifications wait for the leader's answer.
+  // Use the normal path for other databases, whose keys are prefixed, and for keyspace notifications, which wait for
+  // the leader's response.
   if (request.database !== 0 || node.notifications.isOn) return false
   if (request.keyStart(0) === request.keyEnd(0)) return false
-  // Such a read cannot wait for pages.
+  // This fast path cannot wait for collection pages to be read from disk.
   if (request.command.usesPages === true && node.store.loader?.isNeeded === true) return false
   const strong = node.router.strong!
   const store = strong.storeAtLeader(request, partition, now)
@@ -153,7 +163,7 @@ function readAtLeader(
     out,
     node.lastMonotonicMs,
   )
-  // Without a reply, it is too large for this.
+  // Fall back if the read found corrupt data, or wrote no reply because it is too large for this path.
   if (strong.isHealing || out.length === start) {
     out.length = start
     return false
@@ -162,7 +172,10 @@ function readAtLeader(
   return true
 }
 
-/** Runs a command here, if this node leads the partition. Its reply waits for the commit. */
+/**
+ * Runs a command locally if this node leads the partition, and returns whether it did. The reply is held until the
+ * commit.
+ */
 function runAtLeader(
   { node, protocol }: Session,
   { command, args, database, writes }: CommandRequest,
@@ -190,7 +203,10 @@ function runAtLeader(
   return true
 }
 
-/** Runs a read of one key, if the client lets the copy of this node answer. `out` is as before afterwards. */
+/**
+ * Runs a single-key read on the local replica, if the client allows that, and returns whether it did. The reply goes to
+ * `asker`, and `out` is left unchanged.
+ */
 function readLocalReplica(
   { node }: Session,
   { command, args, database }: CommandRequest,
@@ -205,7 +221,7 @@ function readLocalReplica(
   if (loader?.isNeeded === true && loadCommand(loader, command, database, args) !== undefined) return false
   const read = node.router.strong!.readLocalReplica(partition, since, (records) => {
     const { clock, now, valueBytesMax, counters, scripts, collections } = node
-    // The command only reads.
+    // The cast is safe, because the command only reads.
     const store = records as CommandStore
     const start = out.length
     runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, database, args, out)
@@ -216,8 +232,9 @@ function readLocalReplica(
 }
 
 /**
- * For keys of several partitions. Transactions have no order among each other. Those of the client and of commands with
- * `merge` run side by side if their keys differ, and any other runs alone. With too many keys for one, a command runs in parts.
+ * Submits a command with keys in several partitions as a transaction, or in parts if it has too many keys for one.
+ * Transactions are not ordered with each other. So CASKADE.READ, CASKADE.WRITE and commands with `merge` run
+ * concurrently only if their keys differ, and any other command runs alone.
  */
 function submitMultiPartition(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { router } = session.node
@@ -250,7 +267,10 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
 const keyNames = (request: CommandRequest) =>
   Array.from({ length: request.keyCount }, (_, i) => request.args.text(request.argumentOf(i)))
 
-/** If the values are too long for a transaction, it has done nothing, and the command runs in parts. */
+/**
+ * Returns an `Asker` that resubmits the command in parts if its values are too long for a transaction. The failed
+ * transaction has had no effect.
+ */
 const splitIfTooLong = (
   session: Session,
   request: CommandRequest,
@@ -267,7 +287,10 @@ const splitIfTooLong = (
   },
 })
 
-/** One command for each partition, and one for all keys of multi-master buckets. `replaced`: see `PartitionReplies.split`. */
+/**
+ * Splits a command into one part per partition, plus one part for all keys in multi-master buckets, and submits the
+ * parts. For `replaced`, see `PartitionReplies.split`.
+ */
 function submitParts(
   session: Session,
   request: CommandRequest,
@@ -296,15 +319,15 @@ function submitParts(
 }
 
 /**
- * For keys of multi-master buckets. No leader orders them, so the connection does: a command with one key waits for the one
- * before it with the same key, and a command with several keys runs alone.
+ * Submits a command with keys in multi-master buckets. No leader orders such commands, so the connection does: a
+ * single-key command waits for the previous command on the same key, and a multi-key command runs alone.
  */
 function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { command, args, keyCount } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
   const isSilent = session.beginSubmitted(command, args)
   if (keyCount > 1) replies.hasBarrier = true
-  // MGET, DEL and the like may also have keys of strong buckets.
+  // Split commands such as MGET and DEL, because they may also have keys in strong buckets.
   if (keyCount > 1 && command.merge !== undefined) {
     submitParts(session, request, replies, isSilent)
     return true
@@ -318,7 +341,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   return true
 }
 
-/** FNV-1a. Different keys with the same hash only wait for each other. */
+/** Returns the FNV-1a hash of an argument. A collision is harmless: it only serialises commands on different keys. */
 function hashOf(args: CommandArguments, index: number): number {
   let hash = 0x811c9dc5
   for (let at = args.start(index), end = args.end(index); at < end; at++)

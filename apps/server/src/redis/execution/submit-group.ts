@@ -14,10 +14,10 @@ const group = new PipelineGroup()
 const request = new CommandRequest()
 const noReply = new Uint8Array()
 
-/** The arguments of a group have at most so many bytes, so that it can always be sent to another leader. */
+/** Maximum total size of a write group's arguments, so that the group can always be forwarded to another leader. */
 const argumentBytesMax = 256 << 10
 
-/** -1: the command cannot be in a group. */
+/** Returns the partition of a command, or a negative number if the command cannot join a write group. */
 function partitionOf(session: Session, args: CommandArguments): number {
   const command = findCommand(session.node, args)
   if (command?.joinsGroup !== true || commandRefusal(session, command, args, false) !== undefined) return -1
@@ -25,8 +25,9 @@ function partitionOf(session: Session, args: CommandArguments): number {
 }
 
 /**
- * In a cluster: runs up to `countMax` neighbouring commands, the first of which writes, as one entry of a partition that this node leads.
- * If another node becomes the leader before the commit, they run there as an EXEC does. `undefined`: none has run.
+ * Runs up to `countMax` adjacent commands as one journal entry of a partition that this node leads. The first command
+ * must be a write. If the leader changes before the commit, the commands run at the new leader like an EXEC. Returns
+ * `undefined` if no command has run.
  */
 export function submitGroup(
   session: Session,
@@ -72,7 +73,7 @@ export function submitGroup(
   return group
 }
 
-/** Gives the one answer to the place of each command. */
+/** Returns an `Asker` that distributes a write group's single response to the reply slots of its commands. */
 const fanOutReplies = (node: RespNode, replies: PartitionReplies, commands: readonly Command[]): Asker => ({
   client: replies.client,
   answered(slot, outcome, reply) {

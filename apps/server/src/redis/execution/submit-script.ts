@@ -12,14 +12,20 @@ import type { PartitionReplies } from './partition-replies.js'
 
 /* Submits scripts that may use undeclared keys: see scripts/undeclared-keys.ts. */
 
-/** Commands that are sent together with such a script. Each of them may be handed back with all behind it. */
+/**
+ * Maximum number of commands in flight together with a script that may use undeclared keys. The leader may hand back
+ * any such script unexecuted, along with all commands behind it.
+ */
 const pipelinedMax = 256
 
-/** Whether a command for this site may be sent behind a script that may be handed back. */
+/** Whether a command for `destination` may be sent behind a script that the leader may hand back unexecuted. */
 export const mayFollow = ({ onlyPartition, count }: PartitionReplies, destination: number): boolean =>
   destination === onlyPartition && count < pipelinedMax
 
-/** Within its deadline, the node finds out the reply also if the leader dies. */
+/**
+ * Submits a script as a transaction. If the script writes and its leader dies, this node recovers the reply within the
+ * request timeout.
+ */
 export function submitAsTransaction(
   session: Session,
   request: CommandRequest,
@@ -34,7 +40,7 @@ export function submitAsTransaction(
   }
   const { runtime, timeoutMs } = partitions
   let deadlineMs: number | undefined
-  // A large script may have run for long when its leader dies.
+  // Start the timeout only after a failure, because a large script may already have run for a long time by then.
   const shouldGiveUp = (): boolean => {
     deadlineMs ??= runtime.nowMs() + timeoutMs
     return session.closed || runtime.nowMs() >= deadlineMs
@@ -46,8 +52,12 @@ export function submitAsTransaction(
 }
 
 /**
- * The asker of a script that is submitted as an ordinary command with these bytes. It limits what may follow. It is needed with
- * any protocol, and without a topology: the leader may have a later one when the script runs.
+ * Returns the `Asker` for a script that is submitted as an ordinary command, encoded in `bytes`. If the leader hands
+ * the script back because it uses other partitions, the `Asker` resubmits it as a transaction. Also restricts which
+ * commands may follow the script.
+ *
+ * This fallback is needed at every cluster protocol, and even without a topology, because the leader may have a newer
+ * topology when the script runs.
  */
 export function withTransactionFallback(
   session: Session,
@@ -63,7 +73,7 @@ export function withTransactionFallback(
   const keepsOrder = mayUseOtherPartitions(node, script, command, args)
   if (keepsOrder) {
     replies.onlyPartition = partition
-    // Leaders with an older protocol would run the later commands.
+    // Under an older protocol, leaders would run the later commands instead of handing them back, so send none.
     replies.hasBarrier = protocolOf(member.topology ?? {}) < gates.handBack.protocol
   }
   const request = new CommandRequest().reset(session, command, args)
@@ -72,9 +82,9 @@ export function withTransactionFallback(
     answered(slot, outcome, reply) {
       if (outcome !== 'ok' || !needsTransactionReply.equals(reply)) return replies.answered(slot, outcome, reply)
       if (script !== undefined) node.scripts.cache.spanning.add(script)
-      // Its source was misread. Later commands may have run, so it must not.
+      // Static analysis missed an undeclared key. Later commands may have run, so the script must not run after them.
       if (!keepsOrder) return replies.answered(slot, 'unavailable', reply)
-      // The connection has reused its arguments.
+      // Decode the arguments again, because the connection has reused the original object.
       request.args = new CommandArguments()
       readRedisCommand(bytes, request.args)
       if (request.writes) session.trackUndeclaredWrites(request)

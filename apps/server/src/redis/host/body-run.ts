@@ -12,7 +12,9 @@ import { failureMessage } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { CommandHost } from './command-host.js'
 
-/** Runs a command over keys. `context` has the whole store. */
+/**
+ * Runs a command with keys in one database. `context.store` must be the unprefixed store, which contains all databases.
+ */
 export function runInDatabase(
   node: CommandHost,
   command: Command,
@@ -29,7 +31,8 @@ export function runInDatabase(
   if (listed > 1)
     prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
   const before = reads.arePlain
-  // A script may write what it reads, and the commands of a write group share the collections that they open.
+  // Skip checksum reverification only if the data cannot be stored again. A script may write what it reads, and the
+  // commands of a write group share their open collections.
   reads.arePlain =
     command.isPlainRead && !node.scripts.isRunning && !(command.joinsGroup === true && context.collections.group.isOpen)
   try {
@@ -47,7 +50,10 @@ function mayReadEmptyKey(command: Command, args: CommandArguments): boolean {
   return false
 }
 
-/** A function of its own, so that other commands allocate nothing for its closure. */
+/**
+ * Runs a command on a view that adds the database prefix and keyspace events. This function is separate so that other
+ * commands do not allocate its closure.
+ */
 function runInView(
   node: CommandHost,
   command: Command,
@@ -74,12 +80,15 @@ function runInView(
       args,
       out,
     )
-  // Each command of a script has its own notifications.
+  // Do not observe a script as a whole: each command that it calls emits its own keyspace events.
   if (command.script !== undefined) run(context.store)
   else node.notifications.observe(context.store, run, { command, args })
 }
 
-/** What `runAtomically` is about to run. A closure for each write would be a tenth of all that a cluster allocates. */
+/**
+ * The arguments of `runNext`, set by `runAtomically`. A closure per write would account for a tenth of a cluster's
+ * allocations.
+ */
 const next = {} as {
   node: CommandHost
   command: Command
@@ -107,7 +116,10 @@ function runAtomically(
   context.store.atomic(runNext)
 }
 
-/** Runs the command in a partition. If it fails, it has written nothing. */
+/**
+ * Runs a command with keys atomically, turns errors into its reply, and records its run time. A command that throws has
+ * written nothing.
+ */
 export function runOnKeys(
   node: CommandHost,
   command: Command,
@@ -125,10 +137,10 @@ export function runOnKeys(
   } catch (error) {
     out.length = start
     if (error === postponed) return void (context.store as PartitionStore).postpone()
-    // A script may go on after these errors, but it has no effect and runs again anyway.
+    // A script may continue after the next two errors, but its run has no effect and is repeated anyway.
     if (error === notLent) return void out.error('ERR the key is in another partition')
     if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
-    // The command has met damage, and runs again at another owner.
+    // The command read corrupt data, and will run again on another replica.
     if (node.router.strong?.isHealing === true) return
     if (out.canRollBack && isCaskadeFailure(error)) throw error
     if (error instanceof OffloadError) return
@@ -137,7 +149,7 @@ export function runOnKeys(
   addRunTime(node, command, started)
 }
 
-/** Runs a command that has `runWithoutSession`. Errors become its reply, unless they undo an EXEC or a script. */
+/** Runs a command that has `runWithoutSession`. Errors become its reply, unless they roll back an EXEC or a script. */
 export function runKeyless(
   node: CommandHost,
   command: Command,
@@ -157,7 +169,10 @@ export function runKeyless(
   addRunTime(node, command, started)
 }
 
-/** Counts one run of a body. Errors, latency and the slow log are counted per reply, by resp/reply-meter.ts. */
+/**
+ * Records the run time of one execution of a command. resp/reply-meter.ts records errors, client latency and the slow
+ * log, once per reply.
+ */
 export function addRunTime(node: CommandHost, command: Command, started: number, now = node.monotonic()): void {
   node.lastMonotonicMs = now
   const microseconds = ((now - started) * 1000) | 0

@@ -15,8 +15,8 @@ import type { RespCounters } from '../statistics/resp-counters.js'
 import type { User } from '../users/user.js'
 
 /**
- * What it takes to run command bodies and scripts. It has no connections and no routes. A node implements it on its event loop,
- * and `ThreadNode` in the thread for large commands.
+ * The environment that command handlers and scripts run in, without connections or routes. `RespNode` provides it on
+ * the main thread, and `ThreadNode` in the worker thread for large commands.
  */
 export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext, 'store' | 'now' | 'partition'> {
   readonly commands: Commands
@@ -35,27 +35,27 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
         readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
       })
     | undefined
-  /** Blocked clients of a standalone node, which must learn of each write. */
+  /** The blocked clients of a standalone node, which must be notified of each write. */
   readonly waiters?: {
     readonly standaloneCount: number
     signalKeysAsReady(command: Command, args: CommandArguments, database: number): void
   }
   readonly traffic?: Traffic
-  /** Run times of the bodies that have run here. */
+  /** Call counts and run times of the commands that have been executed on this node. */
   readonly statistics: CommandStatistics
   readonly latency: LatencyEvents
   /** The latest DBSIZE of each database, and the sequence at which it was correct. */
   readonly dbsizeCache: Map<number, { sequence: number; keys: number }>
-  /** `monotonic` at the end of the latest command, which is the start of the next. */
+  /** The monotonic time at which the latest command ended. It also serves as the next command's start time. */
   lastMonotonicMs: number
   newScriptCaller(): ScriptCaller
 }
 
-/** Takes the place of a connection for the commands that scripts call. */
+/** Stands in for the client's connection when a script calls commands. */
 export interface ScriptCaller extends KeylessContext {
   readonly node: CommandHost
   user: User
-  /** The error reply if the command must not run. A missing right is logged. */
+  /** Returns the error reply if the command must not run. Logs ACL denials. */
   refusal(command: Command, args: CommandArguments): string | undefined
   hasPermission(command: Command, args: CommandArguments): boolean
   /** Runs a command without keys. */

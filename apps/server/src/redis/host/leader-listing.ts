@@ -9,26 +9,30 @@ import { runKeyless } from './body-run.js'
 import type { CommandHost } from './command-host.js'
 
 /*
- * In a cluster with one partition, the leader has all keys. So KEYS, SCAN, DBSIZE and RANDOMKEY can run there in the middle of a
- * script or an EXEC. If that is a large command, the store of its thread asks the leader for the keys.
+ * Key listings at a leader. In a cluster with one partition, the leader has all keys, so KEYS, SCAN, DBSIZE and
+ * RANDOMKEY can run there inside a script or an EXEC. If the script or EXEC is a large command, the worker thread's
+ * store fetches the keys from the leader.
  */
 
-/** To pass so many keys takes as long as the work on a page. */
+/** Number of scanned keys that the leader's budget counts as one page, because they take about as long. */
 const keysPerPage = 32
 
-/** Whether a command over all keys can be a part of a script or an EXEC in this cluster: see leader-listing.ts. */
+/**
+ * Whether this whole-keyspace command can run inside a script or an EXEC: it must be a read, in a cluster with one
+ * partition.
+ */
 export const listsAtLeader = ({ partitionCount }: CommandHost, { isWholeKeyspace, isWrite }: Command): boolean =>
   isWholeKeyspace === true && !isWrite && partitionCount === 1
 
-/** Whether the command goes to the leader with an EXEC. */
+/** Whether a queued command is forwarded to the leader as part of its EXEC. */
 export const isForwarded = (node: CommandHost, command: Command): boolean =>
   command.runOnKeys !== undefined || listsAtLeader(node, command)
 
-/** The error of a command over all keys inside MULTI, in a cluster. */
+/** Returns the error for a whole-keyspace command inside MULTI in a cluster. */
 export const wholeKeyspaceInMultiError = ({ name, isWrite }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes: send it by itself${isWrite ? '' : ', or use a cluster with --partitions 1'}`
 
-/** Runs a command of `listsAtLeader` as a part of the command that the leader is running. */
+/** Runs a command that satisfies `listsAtLeader`, inside the script or EXEC that the leader is running. */
 export function listAtLeader(
   node: CommandHost,
   command: Command,
@@ -41,7 +45,7 @@ export function listAtLeader(
   runKeyless(node, command, { node: { ...node, store }, database, inExecOrScript: true }, args, out)
 }
 
-/** Those within the range, in its order. */
+/** Yields the keys of `sorted` that lie in `range`, in the range's direction. */
 function* within(sorted: readonly Uint8Array[], range: ScanOptions): Generator<Uint8Array, undefined> {
   const { lower, upper } = scanRange(range)
   const start = firstIndex(sorted, (key) => lower !== undefined && compareBytes(key, lower) < 0)
@@ -49,7 +53,10 @@ function* within(sorted: readonly Uint8Array[], range: ScanOptions): Generator<U
   for (let i = 0; i < end - start; i++) yield sorted[range.reverse === true ? end - 1 - i : start + i]!
 }
 
-/** Scans the store with the writes that it does not have yet: those of the running command, and those before it. */
+/**
+ * Returns a scan function that merges the store with the writes not yet applied to it: those of the running command and
+ * of earlier commands.
+ */
 function scanWithPendingWrites({ store, collections }: CommandHost, view: PartitionStore) {
   const written = unappliedKeys(view)
   const budget = collections.budget?.mayOffload ? collections.budget : undefined
@@ -57,7 +64,9 @@ function scanWithPendingWrites({ store, collections }: CommandHost, view: Partit
   count(written.length)
   const isLive = ({ expiresAt }: Entry) => expiresAt === 0 || expiresAt > view.nowMs
 
-  /** Reading a written key also makes the reply wait until it is committed. */
+  /**
+   * Merges stored and pending records. Reading a pending key also makes the reply wait until that write is committed.
+   */
   function* merged(range: ScanOptions): Generator<Entry | undefined> {
     const direction = range.reverse === true ? -1 : 1
     const newer = within(written, range)

@@ -1,7 +1,7 @@
 import type { PartitionNote } from './partition-notes-format.js'
 
 export interface NodeNotes {
-  /** The cluster has begun, so the number of its partitions cannot change. */
+  /** Whether the cluster has been formed, so that its partition count cannot change any more. */
   readonly isFixed: boolean
   readonly notes: readonly PartitionNote[]
 }
@@ -16,7 +16,10 @@ const listed = (names: readonly string[]): string => [...new Set(names)].sort().
 const commandsIn = (notes: readonly PartitionNote[]): string =>
   listed(notes.map(({ kind, name }) => `${name} in ${kind === 'script' ? 'a script' : 'MULTI'}`))
 
-/** Prefixes are in double quotes, so that the log of a node with encrypted files hides them. */
+/**
+ * Turns partition notes into warnings with advice. Key prefixes are put in double quotes, so that the log of a node
+ * with encrypted files redacts them.
+ */
 export function partitionWarnings({ isFixed, notes }: NodeNotes): PartitionWarning[] {
   const warnings: PartitionWarning[] = []
   const warn = (about: readonly PartitionNote[], text: string, advice: string): void => {

@@ -1,14 +1,20 @@
-/* docs/server/internals.md#partition-notes-format */
+/* The format of `partition-notes.json`: docs/server/internals.md#partition-notes-format */
 
 const kinds = ['spanning', 'script', 'multi'] as const
 
-/** Something that programs do, and that many partitions refuse or make far slower. */
+/** An observed usage pattern that a cluster with several partitions rejects or makes far slower. */
 export interface PartitionNote {
-  /** `spanning`: scripts use keys of several partitions. The others: a command over all keys is in a script, or in a MULTI. */
+  /**
+   * `spanning`: a script used keys in several partitions. `script` and `multi`: a whole-keyspace command was used
+   * inside a script or a MULTI.
+   */
   readonly kind: (typeof kinds)[number]
-  /** The prefix of the keys, or the command. Printable ASCII without `"`. Empty: there is no prefix, or it is not shown. */
+  /**
+   * The key prefix (for `spanning`) or the command name, in printable ASCII without `"`. Empty if there is no prefix,
+   * or the prefix is hidden.
+   */
   readonly name: string
-  /** Milliseconds since the epoch. It may have been seen again in the hour after. */
+  /** When the pattern was last seen, in Unix milliseconds. Updated at most once per hour. */
   readonly seenAt: number
 }
 
@@ -23,7 +29,7 @@ const isValid = ({ kind, name, seenAt }: PartitionNote): boolean =>
   /^[ !#-~]{0,160}$/.test(name) &&
   new Date(seenAt).getTime() === seenAt
 
-/** None if they are damaged, or of another version. */
+/** Parses the notes file. Returns no notes if it is corrupt or has another format version. */
 export function decodePartitionNotes(text: string): PartitionNote[] {
   try {
     const { version: found, notes } = JSON.parse(text)

@@ -2,11 +2,14 @@ import type { PartitionNote } from './partition-notes-format.js'
 
 const renewAfterMs = 3_600_000
 const forgetAfterMs = 7 * 24 * 3_600_000
-/** Of each kind. */
+/** Maximum number of notes of each kind. */
 const notesMax = 32
 const prefixBytesMax = 40
 
-/** Up to the first colon, or else up to another separator. The rest of a key may be a secret. */
+/**
+ * Returns a key's escaped prefix, through its first colon or else another separator. The rest of the key is dropped,
+ * because it may be a secret.
+ */
 export function prefixOf(key: Uint8Array): string {
   const start = String.fromCharCode(...key.subarray(0, prefixBytesMax))
   const [prefix = ''] = /^.+?:/s.exec(start) ?? /^.+?[-_./|#]/s.exec(start) ?? []
@@ -17,14 +20,17 @@ export const withoutPrefixes = (notes: readonly PartitionNote[]): PartitionNote[
   notes.map((note) => (note.kind === 'spanning' ? { ...note, name: '' } : note))
 
 export interface PartitionNotesOptions {
-  /** Those that the cluster has, or would have. */
+  /** The number of partitions that the cluster has, or would have if this node formed one. */
   readonly partitionCount: number
   readonly saved: readonly PartitionNote[]
   clock(): number
   onChange(note: PartitionNote, isNew: boolean): void
 }
 
-/** The notes of a node. They are forgotten after a week, so that a program which was changed is no longer named. */
+/**
+ * Records the usage patterns on this node that need a single partition, for the log and `caskade doctor`. A note
+ * expires a week after it was last seen, so a fixed application stops being reported.
+ */
 export class PartitionNotes {
   readonly partitionCount: number
   readonly #options: PartitionNotesOptions

@@ -13,8 +13,8 @@ function flagsOf(session: Session): string {
 }
 
 /**
- * One line of CLIENT LIST, with the fields of Redis 7. Always 0 here: `argv-mem` (arguments stay in the query buffer),
- * `rbs`, `rbp` and `obl` (connections have no reply buffer of their own).
+ * Formats one line of CLIENT LIST, with the fields of Redis 7. Four fields are always 0: `argv-mem`, because arguments
+ * stay in the query buffer, and `rbs`, `rbp` and `obl`, because connections have no reply buffer of their own.
  */
 export function clientLine(session: Session, id = session.id): string {
   const { link, node, subscriber } = session
@@ -60,13 +60,16 @@ export function clientLine(session: Session, id = session.id): string {
 
 export const typeOf = ({ isSubscribed }: Session): string => (isSubscribed ? 'pubsub' : 'normal')
 
-/** What one node asks the others for CLIENT LIST. */
+/** The request with which a node collects the CLIENT LIST lines of its peers. */
 export interface ClientListRequest {
-  /** Absent: all. */
+  /** The client type to list. If absent, all clients are listed. */
   readonly type?: string | undefined
 }
 
-/** Other nodes show an id plus the node's number times this, so that CLIENT KILL ID there ends no other connection. */
+/**
+ * On other nodes, a client's id is shown with its node's number times this constant added, so that CLIENT KILL ID there
+ * cannot close an unrelated connection.
+ */
 const idsPerNode = 1e10
 
 export function handleClientListRequest({ sessions, partitions }: RespNode, { type }: ClientListRequest): string {

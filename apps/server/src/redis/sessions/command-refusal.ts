@@ -9,7 +9,10 @@ const dataFreeCommands =
   /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config|sentinel)(?:\|.*)?)$/
 const noAuth = 'NOAUTH Authentication required.'
 
-/** The error if the command must not run. `isFinal`: no other call for this command follows. */
+/**
+ * Returns the error reply if the command must not run. An ACL denial is logged only if `isFinal`; pass false if a
+ * rejected command will be checked again.
+ */
 export function commandRefusal(
   session: Session,
   command: ServerCommand,
@@ -27,7 +30,10 @@ export function commandRefusal(
   return keyRefusal(session, command, args)
 }
 
-/** In RESP2 a client could not tell the replies of other commands from messages. */
+/**
+ * Returns the error for a command that a RESP2 subscriber may not send, because it could not distinguish the reply from
+ * a message.
+ */
 function subscriberRefusal({ protocol }: Session, { fullName, isSubscriptionCommand }: Command): string | undefined {
   if (protocol === 3 || isSubscriptionCommand === true || ['ping', 'quit', 'reset'].includes(fullName)) return undefined
   return `ERR Can't execute '${fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`

@@ -7,22 +7,22 @@ import type { LatencyEvents } from '../statistics/latency-events.js'
 import type { SlowLog } from '../statistics/slow-log.js'
 import type { AccessLog } from '../users/access-log.js'
 
-/** A parameter of CONFIG GET. Without `set` it cannot be changed. */
+/** A parameter of CONFIG GET. It is immutable unless it has `set`. */
 interface Parameter {
   name: string
   get: () => string
-  /** CONFIG SET to the present value is no error. */
+  /** Whether CONFIG SET accepts the current value of this otherwise immutable parameter. */
   keepable?: boolean
   set?: NumberSetter | Setter
 }
 
-/** Returns what makes the change, or what to store, or why the value is refused. */
+/** Parses a new value. Returns a function that applies it, eviction settings to persist, or an error message. */
 type Setter = (text: string) => (() => void) | Partial<EvictionSettings> | string
 
 export interface ConfigChange {
-  /** To be stored first, which may fail. */
+  /** Eviction settings to persist before calling `apply`. Persisting may fail. */
   readonly eviction: Partial<EvictionSettings> | undefined
-  /** Changes the other parameters. */
+  /** Applies the changes to all parameters other than the eviction settings. */
   apply(): void
 }
 
@@ -40,7 +40,10 @@ function setNumber({ min, max, apply }: NumberSetter, text: string): ReturnType<
 
 const int64Max = 2n ** 63n - 1n
 
-/** They choose between Redis's encodings of collections. Here there is only one. */
+/**
+ * Redis's thresholds between collection encodings. They can be set but have no effect, because Caskade has only one
+ * encoding.
+ */
 const encodingLimits = {
   'hash-max-listpack-entries': 128,
   'hash-max-ziplist-entries': 128,
@@ -66,9 +69,15 @@ function withoutEffect(name: string, first: number): Parameter {
   return { name, get: () => String(value), set: { min: -5, max: int64Max, apply } }
 }
 
-/** Redis's parameters that clients and tools ask for, and those that are limits here. */
+/**
+ * The parameters of CONFIG GET and CONFIG SET: those that Redis clients and tools query, and those that map to
+ * Caskade's limits and settings.
+ */
 export class ConfigParameters {
-  /** While the node must serve no client: the error of all commands but those that describe it or set up a connection. */
+  /**
+   * Set while the node must not serve clients. All commands get this error, except those that describe the node or set
+   * up a connection.
+   */
   refusal: string | undefined
   readonly #parameters: readonly Parameter[]
 
@@ -97,7 +106,7 @@ export class ConfigParameters {
       },
     })
     this.#parameters = [
-      // Every write goes to the log at once.
+      // Reported as `yes`, because every write goes to the write-ahead log immediately.
       kept('appendonly', 'yes'),
       kept('save', ''),
       fixed('databases', String(databaseCount)),
@@ -162,7 +171,7 @@ export class ConfigParameters {
         get: () => String(slowLog.entriesMax),
         set: {
           min: 0,
-          // An entry may need some kilobytes.
+          // The length is capped, because an entry may need several kilobytes.
           max: 10_000,
           apply: (value) => {
             slowLog.entriesMax = value
@@ -199,7 +208,7 @@ export class ConfigParameters {
     return this.#parameters.filter(({ name }) => matches(name)).map(({ name, get }) => [name, get()])
   }
 
-  /** Changes nothing yet. A text is the error. */
+  /** Validates the pairs of a CONFIG SET without applying them. Returns the change, or an error message. */
   prepare(pairs: readonly (readonly [name: string, value: string])[]): ConfigChange | string {
     let eviction: ConfigChange['eviction']
     const changes: (() => void)[] = []

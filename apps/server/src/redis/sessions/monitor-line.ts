@@ -14,7 +14,7 @@ export interface MonitoredClient {
   readonly link: { readonly address: string }
 }
 
-/** A status reply, such as `+1800000000.123000 [0 127.0.0.1:50000] "get" "a"`. */
+/** Formats a command as a MONITOR status reply, such as `+1800000000.123000 [0 127.0.0.1:50000] "get" "a"`. */
 export function monitorLine(
   { node, database, link }: MonitoredClient,
   { isSecret }: Command,

@@ -9,7 +9,7 @@ import { createTestCluster } from '../../testing/test-cluster.js'
 import { deployments, testNode } from '../../testing/test-node.js'
 import { loggedIn, withOwnSecret } from '../../testing/user-clients.js'
 
-/** The lines for these commands, without their times and ports. */
+/** Returns the MONITOR lines for these commands, without their timestamps and ports. */
 async function linesFor(server: { resp: { port: number } }, commands: string[], protocol = 2): Promise<string[]> {
   const [monitor, client] = [await redisClient(server), await redisClient(server)]
   expect(await monitor.last(`HELLO ${protocol}`, 'MONITOR')).toBe('+OK')

@@ -3,12 +3,15 @@ import type { Command, Reply } from '../command.js'
 import type { Receiver } from '../pubsub/channels.js'
 import { type MonitoredClient, monitorLine } from './monitor-line.js'
 
-/** The connections that have sent MONITOR. Their lines wait as the messages of a subscriber do, with the same bound. */
+/**
+ * Sends executed commands to the connections that have sent MONITOR. The lines are queued like a subscriber's messages,
+ * with the same size limit.
+ */
 export class Monitors {
-  /** There is a reader. Otherwise commands call neither `show` nor `watch`. */
+  /** Whether any connection is monitoring. Callers skip `show` and `watch` otherwise. */
   isOn = false
   readonly #readers = new Set<Receiver>()
-  /** While `watch` runs: the lines of the commands within a script or an EXEC. */
+  /** While `watch` runs, buffers the lines of the commands inside a script or an EXEC. */
   #held: Buffer[] | undefined
   #heldBytes = 0
 
@@ -25,7 +28,7 @@ export class Monitors {
     return this.#readers.has(reader)
   }
 
-  /** As in Redis, commands for administrators are left out. */
+  /** Shows a command to all monitors. As in Redis, admin commands are omitted. */
   show(session: MonitoredClient, command: Command, args: CommandArguments): void {
     if (command.flagNames.includes('admin')) return
     const line = monitorLine(session, command, args)
@@ -36,7 +39,10 @@ export class Monitors {
       for (const reader of this.#readers) reader.close('a script or a transaction has too many lines for MONITOR')
   }
 
-  /** Runs the command and shows it, unless it is postponed. A script comes before its commands, and an EXEC after them. */
+  /**
+   * Runs a command and shows it to the monitors, unless it is postponed. A script is shown before the commands that it
+   * calls, and an EXEC after its commands.
+   */
   watch(
     session: MonitoredClient & { readonly isPostponed: boolean },
     command: Command,

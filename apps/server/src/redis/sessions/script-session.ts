@@ -7,7 +7,7 @@ import { noConnection, type RespNode, Session } from './session.js'
 import { denialOf } from './session-acl.js'
 import { runCommand } from './session-run.js'
 
-/** The session of the commands that scripts call on the event loop. */
+/** The session in which scripts call commands on the main thread. */
 export class ScriptSession extends Session implements ScriptCaller {
   constructor(node: RespNode) {
     super(0, node, noConnection)

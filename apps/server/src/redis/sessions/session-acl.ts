@@ -5,7 +5,7 @@ import { type Denial, denialReply, type User } from '../users/user.js'
 import { clientLine } from './client-line.js'
 import type { ServerCommand, Session } from './session.js'
 
-/* The rights of Redis connections and scripts. */
+/* ACL enforcement for Redis connections and scripts. */
 
 const subscribeCommandNames = { channel: 'subscribe', pattern: 'psubscribe', shard: 'ssubscribe' } as const
 
@@ -15,7 +15,10 @@ export const originOf = (session: Session): Origin => ({
   describe: () => clientLine(session),
 })
 
-/** Why the user may not run the command, which has the right number of arguments, on this connection. */
+/**
+ * Returns the ACL denial if `user` may not run the command on this connection. The argument count must already have
+ * been checked.
+ */
 export function denialOf(
   user: User,
   session: Session,
@@ -30,7 +33,7 @@ export function denialOf(
   )
 }
 
-/** Rights may have changed since the commands were queued. */
+/** Checks the queued commands again at EXEC, because permissions may have changed since they were queued. */
 function queuedDenial(session: Session): Denial | undefined {
   for (const { command, args } of session.transaction?.queue ?? []) {
     const denial = denialOf(session.user, session, command, args)
@@ -39,7 +42,7 @@ function queuedDenial(session: Session): Denial | undefined {
   return undefined
 }
 
-/** The error if the user of the connection may not run the command now. */
+/** Returns the error reply if the connection's user may not run the command. Logs the denial if `isLogged`. */
 export function aclRefusal(
   session: Session,
   command: ServerCommand,
@@ -49,13 +52,13 @@ export function aclRefusal(
   const denial =
     denialOf(session.user, session, command, args) ?? (command.name === 'exec' ? queuedDenial(session) : undefined)
   if (denial === undefined) return undefined
-  // For the line of the client in the log.
+  // The ACL log entry includes the client's CLIENT LIST line, which must show this command.
   session.lastCommand = command
   if (isLogged) session.node.users.log.refused(session.user.name, denial, originOf(session))
   return denialReply(session.user, denial)
 }
 
-/** Whether the connection gets, or waits for, something that its user may not see. */
+/** Whether the connection is monitoring, subscribed to or waiting for data that its user may not see. */
 function exceedsPermissions(session: Session): boolean {
   const { user, runningRead, subscriber, node } = session
   if (!user.isRestricted) return false
@@ -69,11 +72,15 @@ function exceedsPermissions(session: Session): boolean {
   })
 }
 
-/** After a change of users: closes the connections that have lost a right which they use, or their user. */
+/**
+ * Call after users have changed. Closes the connections whose user is in `locked` (deleted or disabled), or has lost a
+ * permission that the connection is using.
+ */
 export function closeForbidden(sessions: Iterable<Session>, locked: ReadonlySet<User>): void {
   for (const session of [...sessions]) {
     const isLocked = session.authenticated && locked.has(session.user)
-    // The one that makes the change gets its reply. It can switch its own user on again.
+    // The connection that makes the change still gets its reply. It stays open unless its user was deleted, so it can
+    // enable that user again.
     if (isLocked && session.changesUsers) session.closeAfterReply ||= session.user.isDeleted
     else if (isLocked || exceedsPermissions(session)) session.link.kill()
   }

@@ -7,7 +7,7 @@ import { addRunTime, runInDatabase } from '../host/body-run.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { ServerCommand, Session } from './session.js'
 
-/** Runs a command of the session on this node. Errors it throws become its reply, unless they undo an EXEC or a script. */
+/** Runs a session's command on this node. Errors become its reply, unless they roll back an EXEC or a script. */
 export function runCommand(session: Session, command: ServerCommand, args: CommandArguments, out: ReplyWriter): void {
   const { node } = session
   const started = node.lastMonotonicMs

@@ -25,10 +25,10 @@ import type { Users } from '../users/users.js'
 import type { ConfigParameters } from './config-parameters.js'
 import type { Monitors } from './monitors.js'
 
-/** The whole node, as connections and the commands about connections and the server see it. */
+/** The state of a Redis server node, as used by connections and by commands such as CLIENT and INFO. */
 export interface RespNode extends CommandHost, ClientMemory {
   readonly router: Router
-  /** The local store. Commands over all keys use it directly only on a standalone node. */
+  /** The local store. Whole-keyspace commands use it directly only on a standalone node. */
   readonly store: Store
   readonly partitions: Partitions | undefined
   readonly backups: Backups
@@ -51,15 +51,15 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly runId: string
   port: number
   host: string
-  /** `clock` is read once for all commands of a received chunk. */
+  /** The timestamp for writes, read from `clock` once for all commands in a received chunk. */
   now: number
-  /** With the ports that a client with or without TLS can use. */
+  /** Returns the cluster's slot map, with the TLS ports or the plain ports. */
   slotMap(isTls: boolean): SlotMap
-  /** By database: the DBSIZE count that runs now. */
+  /** The DBSIZE count in progress for each database, and the sessions that wait for it. */
   readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
 }
 
-/** Implemented by execution/blocking/waiters.ts. */
+/** The node's blocked clients. Implemented by execution/blocking/waiters.ts. */
 export interface BlockedClients extends NonNullable<CommandHost['waiters']> {
   readonly blocked: { readonly size: number }
   readonly hasReadyKeys: boolean
@@ -67,58 +67,61 @@ export interface BlockedClients extends NonNullable<CommandHost['waiters']> {
   wait(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply>
 }
 
-/** Returns `undefined` if it has written the reply. */
+/** A command handler that may finish later. Returns `undefined` if it has already written the reply. */
 export type AsyncHandler = (session: Session, args: CommandArguments, out: ReplyWriter) => Promise<Reply> | undefined
 
-/** The parts of a command that need a connection. */
+/** The handlers and options of a command that need a connection. */
 export interface SessionHandlers {
-  /** Runs the command completely and writes one reply. EXEC uses it too. Default: `runAnywhere`. */
+  /** Runs the command completely and writes one reply. EXEC also uses this handler. Defaults to `runWithoutSession`. */
   run?: (session: Session, args: CommandArguments, out: ReplyWriter) => void
   /**
-   * For work that grows with the data, outside of transactions: other clients are served meanwhile. The promise gives a
-   * function that writes the reply.
+   * Handler for work that grows with the data, used outside transactions. Other clients are served while it runs. The
+   * promise resolves to a function that writes the reply.
    */
   runAsync?: AsyncHandler
   /** Replaces `runAsync` in a cluster of several nodes. */
   runInCluster?: AsyncHandler
-  /** Replaces `uses` if the required rights depend on the state of the connection or the node. */
+  /** Replaces `aclChecks` if the required permissions depend on the state of the connection or the node. */
   sessionAclChecks?: (args: CommandArguments, session: Session) => readonly AclCheck[]
-  /** The command runs at once, even inside MULTI. */
+  /** Whether the command runs immediately, even inside MULTI. */
   neverQueued?: boolean
 }
 
 export interface ServerCommand extends Command, SessionHandlers {}
 
-/** What CLIENT LIST shows of a connection. */
+/** The connection statistics that CLIENT LIST shows. */
 export interface ConnectionStats {
   /** File descriptor, -1 when the socket has none. */
   descriptor: number
-  /** Received bytes that are still in the buffer, those of the running command included. */
+  /** Received bytes that are still buffered, including those of the running command. */
   queryBytes: number
   queryBytesFree: number
-  /** Bytes of replies that the kernel has not taken yet. */
+  /** Reply bytes that the kernel has not accepted yet. */
   unsentBytes: number
   isReading: boolean
 }
 
-/** The connection of a session. */
+/** A session's interface to its network connection. */
 export interface SessionLink {
   readonly address: string
   readonly localAddress: string
   readonly isTls?: boolean
-  /** The client sends nothing more, or the server stops. */
+  /** Whether the client has closed its side of the connection, or the server is shutting down. */
   readonly isClosing?: boolean
   kill(): void
-  /** Messages wait for its subscriber. Not while a command runs. */
+  /** Sends the subscriber's queued messages. Must not be called while a command is running. */
   sendMessages(): void
   stats(): ConnectionStats
-  /** This connection's part of `clientBytes`. */
+  /** Returns this connection's share of `clientBytes`. */
   bytes(): number
-  /** A command of an EXEC has written its reply from `replyStart` on. `runMs` is undefined if it ran at a leader. */
+  /**
+   * Reports that a command inside an EXEC has written its reply at offset `replyStart`. `runMs` is undefined if the
+   * command ran at a leader.
+   */
   ranInExec?(queued: QueuedCommand, replyStart: number, runMs: number | undefined): void
 }
 
-/** The link of a session that has no client, such as that of scripts. */
+/** The link for a session without a client, such as a script's session. */
 export const noConnection: SessionLink = {
   address: 'lua',
   localAddress: '',
@@ -128,37 +131,46 @@ export const noConnection: SessionLink = {
   bytes: () => 0,
 }
 
-/** On the cluster client port, the connection decides which commands get MOVED. */
+/** Decides which commands get a MOVED redirect on the cluster client port. */
 export interface Redirector {
   shouldRedirect(command: Command, partition: number): boolean
   hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void
 }
 
-/** The ordered replies of a pipeline. `add` reserves the place of the next one. */
+/** The ordered replies of a pipeline. `add` reserves the slot for the next reply. */
 export interface ReplySlots extends Asker {
   add(bytes: number, isSilent: boolean): number
 }
 
-/** Between MULTI and EXEC. */
+/** A connection's state between MULTI and EXEC. */
 export interface Transaction {
   queue: QueuedCommand[]
   bytes: number
-  /** What will be selected after the queued commands. */
+  /** The database that will be selected once the queued commands have run. */
   database: number
-  /** A command was refused, so EXEC will be refused too. */
+  /** Whether a command was rejected while queuing, so that EXEC will be rejected too. */
   isAborted: boolean
 }
 
-/** What WAIT and WAITAOF have found out about the writes of a connection: all owners have them, or have synced them. */
+/**
+ * The known durability of a connection's writes to one partition, for WAIT and WAITAOF: only `acknowledged`,
+ * `replicated` to all replicas, or `synced` to disk on all replicas.
+ */
 export const writeState = { synced: 0, replicated: 1, acknowledged: 2 } as const
 
-/** State of one client. */
+/**
+ * The Redis state of one client: protocol, database, user, MULTI queue, watched keys and subscriptions.
+ *
+ * `RespConnection` creates one session per connection, and command handlers read and change it. The session does no I/O
+ * itself, and reaches its socket only through `link`. Its queued commands, watched keys and pending reply count towards
+ * the node's `clientBytes` until they are released.
+ */
 export class Session {
   readonly id: number
   readonly node: RespNode
   readonly link: SessionLink
   readonly createdAt: number
-  /** Time of `monotonic`. */
+  /** The monotonic time of the client's last activity. */
   lastSeenAt: number
   protocol: 2 | 3 = 2
   database = 0
@@ -167,45 +179,54 @@ export class Session {
   libraryVersion = ''
   authenticated: boolean
   user: User
-  /** While a blocking command waits. */
+  /** Set while a blocking command waits. */
   waiter: { readonly isDone: boolean; wake(): void; end(reply: Uint8Array | undefined): void } | undefined
-  /** Its running command changes users. */
+  /** Whether the running command is changing users. */
   changesUsers = false
-  /** Its running command, if that blocks or reads a range of keys, and others are served meanwhile. */
+  /**
+   * The running command, if it blocks or reads a key range while other clients are served. Its permissions are checked
+   * again when users change.
+   */
   runningRead: Pick<QueuedCommand, 'command' | 'args'> | undefined
   transaction: Transaction | undefined
-  /** For each watched key (as stored, latin1), its version then. Negative: see `watchedVersionIn`. */
+  /**
+   * The version of each watched key (as stored, in latin1) at the time of WATCH. A negative value marks a missing key:
+   * see `watchedVersionIn`.
+   */
   watched = new Map<string, number>()
   watchedBytes = 0
-  /** EXEC runs its commands now. */
+  /** Whether an EXEC or a script is running commands in this session. */
   inExecOrScript = false
-  /** CLIENT REPLY. `skip`: drop the reply to this command, then back to `on`. */
+  /** The CLIENT REPLY mode. `skip` suppresses the reply to the current command, and then reverts to `on`. */
   replyMode: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
-  /** It connected before the node began to refuse all clients, so the node may have named itself as the master to it. */
+  /**
+   * Whether the client connected before the node began to refuse all clients. The node may have announced itself as the
+   * master to that client, so the connection is closed after the first refusal.
+   */
   predatesRefusal = false
-  /** The latest command has had no effect and no reply. It must run again soon. */
+  /** Whether the latest command was postponed: it had no effect and no reply, and must run again soon. */
   isPostponed = false
-  /** How often its next command has waited for pages. */
+  /** Number of times that the next command has waited for collection pages. */
   pageWaits = 0
-  /** What the postponed command waits for, if that is the disk. */
+  /** The disk read that the postponed command waits for, if any. */
   loading: Promise<unknown> | undefined
-  /** Has written since its latest replies were sent. */
+  /** Whether the client has written since its last replies were sent. If so, the next replies wait for durability. */
   wrote = false
   noEvict = false
   noTouch = false
-  /** Bytes that a running KEYS or similar command has collected for its reply. */
+  /** Memory that a long-running command holds, such as the partial reply of KEYS or the state of a blocked command. */
   pendingBytes = 0
   closed = false
   lastCommand: Command | undefined
-  /** Since its first subscription or MONITOR. */
+  /** Set from the connection's first subscription or MONITOR onwards. */
   subscriber: Subscriber | undefined
-  /** Only on the cluster client port. */
+  /** Set only for connections to the cluster client port. */
   redirects: Redirector | undefined
   readonly #beganStandalone: boolean
   #writeStates: Uint8Array | undefined
 
-  /** `beganStandalone`: the node has no others yet. */
+  /** `beganStandalone` says whether the node was standalone when the client connected. */
   constructor(id: number, node: RespNode, link: SessionLink, beganStandalone = false) {
     this.id = id
     this.node = node
@@ -225,7 +246,10 @@ export class Session {
     return this.link.isTls === true
   }
 
-  /** What KEYS, SCAN and DBSIZE are about; `undefined`: all. A cluster client asks each node, and adds up the replies. */
+  /**
+   * Returns the partitions that KEYS, SCAN and DBSIZE cover, or `undefined` for all. A cluster client sees only this
+   * node's partitions, because it queries each node and combines the replies.
+   */
   listedPartitions(): ReadonlySet<number> | undefined {
     if (!this.isClusterClient) return undefined
     const { self, byPartition } = this.node.slotMap(this.isTls)
@@ -240,7 +264,10 @@ export class Session {
     return this.subscriber !== undefined && this.node.monitors.has(this.subscriber)
   }
 
-  /** In a cluster: the `writeState` of each partition. Writes of a node alone may be in any. */
+  /**
+   * The `writeState` of each partition in a cluster. If the session began on a standalone node, all partitions start as
+   * `acknowledged`, because its earlier writes may be in any of them.
+   */
   get writeStates(): Uint8Array {
     this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(
       this.#beganStandalone ? writeState.acknowledged : writeState.synced,
@@ -248,24 +275,30 @@ export class Session {
     return this.#writeStates
   }
 
-  /** A transaction may write these keys. */
+  /** Records for WAIT that a transaction may write these keys. */
   trackWrites(keys: readonly { readonly key: Uint8Array }[]): void {
     for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.acknowledged
   }
 
-  /** For a command in a transaction that writes. If its partitions are unknown, WAIT must ask about all of them. */
+  /**
+   * Call for each command of a transaction that writes. If the command may use undeclared keys, WAIT must check all
+   * partitions.
+   */
   trackUndeclaredWrites(queued: QueuedCommand): void {
     if (hasUnknownPartitions(this.node, queued)) this.writeStates.fill(writeState.acknowledged)
   }
 
-  /** The command will not run through `dispatch`. Returns whether CLIENT REPLY drops its reply. */
+  /**
+   * Does the bookkeeping for a command that is submitted without `dispatch`. Returns whether CLIENT REPLY suppresses
+   * its reply.
+   */
   beginSubmitted(command: Command, args: CommandArguments): boolean {
     if (this.node.monitors.isOn) this.node.monitors.show(this, command, args)
     this.lastCommand = command
     return this.dropsReply()
   }
 
-  /** Whether CLIENT REPLY drops the reply to the current command. Call it once for each command. */
+  /** Whether CLIENT REPLY suppresses the reply to the current command. Call exactly once per command. */
   dropsReply(): boolean {
     if (this.replyMode === 'on') return false
     if (this.replyMode !== 'off') this.replyMode = this.replyMode === 'skipNext' ? 'skip' : 'on'
@@ -288,7 +321,10 @@ export class Session {
     this.watched = new Map()
   }
 
-  /** Counts `bytes` for the reply of a long command. This may close connections, this one too. */
+  /**
+   * Sets the memory that a long-running command holds. Exceeding the node's limit may close connections, including this
+   * one.
+   */
   setPendingBytes(bytes: number): void {
     const { node } = this
     node.clientBytes += bytes - this.pendingBytes
@@ -296,7 +332,7 @@ export class Session {
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
-  /** RESET: back to the state of a new connection. */
+  /** Implements RESET: restores the state of a new connection. */
   reset(out: ReplyWriter): void {
     this.endTransaction()
     this.protocol = out.protocol = 2

@@ -10,9 +10,9 @@ export interface LatencyEvent {
   maxMs: number
 }
 
-/** The latest slow events of each kind, for LATENCY. As in Redis, one sample per second: the slowest. */
+/** The latest slow events of each kind, for LATENCY. As in Redis, only the slowest sample of each second is kept. */
 export class LatencyEvents {
-  /** Events that take so many milliseconds count as slow; 0: none. */
+  /** Minimum duration of a slow event, in milliseconds. 0 disables recording. */
   threshold = 0
   readonly events = new Map<string, LatencyEvent>()
 

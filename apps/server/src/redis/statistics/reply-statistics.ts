@@ -1,16 +1,21 @@
 import type { Command } from '../command.js'
 
-/** Upper bounds of the latency buckets, in milliseconds. One more bucket has the longer times. */
+/** Upper bounds of the latency buckets, in milliseconds. One further bucket counts all longer latencies. */
 const boundsMs = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 2500, 10_000]
-/** Each command has its buckets, and then the sum of its latencies. */
+/** Offset of the latency sum in a command's row, which begins with the bucket counts. */
 const sumAt = boundsMs.length + 1
 const rowLength = sumAt + 1
 /** Maximum number of distinct error codes. Scripts can reply with any code. */
 const errorCodesMax = 128
-/** These codes mean that the server has failed. They start at 0, so that Prometheus sees their first increase. */
+/**
+ * Error codes that indicate a server failure. Their counters start at 0, so that Prometheus sees the first increase.
+ */
 const serverErrorCodes = ['ERR', 'TRYAGAIN', 'UNCERTAIN', 'MISCONF']
 
-/** Only `read` and `write` are expected to be fast: the others wait on request, or may work on all keys. */
+/**
+ * Classifies a command for the latency metrics. Only `read` and `write` commands are expected to be fast: the others
+ * block at the client's request, or may work on all keys.
+ */
 export function latencyKindOf(command: Command | undefined): 'read' | 'write' | 'blocking' | 'other' {
   if (command?.blocking !== undefined) return 'blocking'
   if (command?.runOnKeys === undefined) return command?.name === 'exec' ? 'write' : 'other'

@@ -1,4 +1,4 @@
-/** Totals since the start or the latest CONFIG RESETSTAT. */
+/** The Redis port's counters since startup or the latest CONFIG RESETSTAT. */
 export class RespCounters {
   connectionsAccepted = 0
   connectionsRejected = 0
@@ -16,14 +16,14 @@ export class RespCounters {
   largeCommands = 0
   unfinishedFramesCut = 0
   idleClosed = 0
-  /** Closed because all clients together used too much memory. */
+  /** Number of connections that were closed because all clients together used too much memory. */
   clientsEvicted = 0
-  /** Between the last two calls of `sampleRate`. */
+  /** The command rate between the last two calls of `sampleRate`. */
   commandsPerSecond = 0
   #sampledCommands = 0
   #sampledAtMs: number | undefined
 
-  /** Call it once a second. */
+  /** Updates `commandsPerSecond`. Call once per second. */
   sampleRate(nowMs: number): void {
     const ms = nowMs - (this.#sampledAtMs ?? nowMs - 1000)
     this.commandsPerSecond = Math.round((1000 * (this.commands - this.#sampledCommands)) / ms)

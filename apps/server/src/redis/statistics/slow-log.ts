@@ -10,18 +10,21 @@ export interface SlowEntry {
   id: number
   timeSeconds: number
   microseconds: number
-  /** Returns the result of `shownArguments`. Most entries are never read, so the work is left to the reader. */
+  /**
+   * Returns the command's arguments, formatted by `shownArguments`. They are computed lazily, because most entries are
+   * never read.
+   */
   args: () => string[]
   address: string
   name: string
 }
 
-/** The latest commands that took at least `threshold` microseconds. */
+/** The SLOWLOG: the latest commands that took at least `threshold` microseconds. */
 export class SlowLog {
-  /** Negative: log nothing. */
+  /** Minimum duration of a logged command, in microseconds. A negative value disables the log. */
   threshold = 10_000
   entriesMax = 128
-  /** Oldest first. */
+  /** The logged commands, oldest first. */
   entries: SlowEntry[] = []
   #nextId = 0
   #window = { endMs: Number.NEGATIVE_INFINITY, waits: 0, longestMs: 0 }
@@ -31,8 +34,9 @@ export class SlowLog {
   }
 
   /**
-   * Whether to log a command that has waited for `ms`. Under overload all commands wait. Logging each would add to the load, and
-   * evict the command that has caused it. So once the waits of a window fill half of the log, only a new maximum is logged.
+   * Whether to log a command that has waited for `ms`. Under overload all commands wait, and logging each would add
+   * load and evict the command that caused the overload. So once the waits in one window have filled half the log, only
+   * a new maximum is logged.
    */
   admitsWait(ms: number, nowMs: number): boolean {
     if (nowMs >= this.#window.endMs) this.#window = { endMs: nowMs + windowMs, waits: 0, longestMs: 0 }
@@ -55,7 +59,7 @@ export class SlowLog {
   }
 }
 
-/** The arguments in latin1, shortened as in Redis, and without secrets. */
+/** Returns the arguments as the slow log shows them: in latin1, shortened as in Redis, and with secrets redacted. */
 export function shownArguments({ isSecret }: Command, args: CommandArguments): string[] {
   const texts: string[] = []
   for (let i = 0; i < Math.min(args.count, argumentsMax); i++) {

@@ -1,7 +1,7 @@
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import type { Partitions } from '../../routing/partitions.js'
 
-/** HOST:PORT of a node's Sentinel ports. */
+/** The HOST:PORT addresses of a node's Sentinel ports. */
 export interface SentinelAddresses {
   plain?: string
   tls?: string
@@ -19,8 +19,8 @@ const checkEveryMs = 250
 const refreshMs = 10_000
 
 /**
- * Exchanges the addresses of Sentinel ports with the other nodes in the background, so that `SENTINEL SENTINELS` never waits
- * for a node. Nodes without such a port, and those of earlier releases, give an empty answer.
+ * Exchanges Sentinel port addresses with the other nodes in the background, so that `SENTINEL SENTINELS` never waits
+ * for a peer. Nodes without a Sentinel port, and nodes of earlier releases, send an empty response.
  */
 export class SentinelAddressExchange {
   readonly #partitions: Partitions
@@ -58,7 +58,8 @@ export class SentinelAddressExchange {
     const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
     const response = await partitions.callNode<SentinelAddresses>(node, request)
     if (response !== undefined) this.#known.set(node, response)
-    // A dead node stays listed, and so does one whose own greeting has arrived meanwhile.
+    // Forget the addresses of a live node that sent none, unless its own request has updated them meanwhile. Dead nodes
+    // stay listed.
     else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
   }
 }

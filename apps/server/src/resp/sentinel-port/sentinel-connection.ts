@@ -12,10 +12,13 @@ import { SentinelSession, type SessionContext } from './sentinel-session.js'
 const commandBytesMax = 16 * 1024
 const unsentBytesMax = 64 * 1024
 const commandsPerTurn = 16
-/** Shared by all connections, and empty between their turns. */
+/** Reply buffer that all Sentinel connections share. It is empty between calls of `#send`. */
 const out = new ReplyWriter(Number.POSITIVE_INFINITY)
 
-/** A client of the Sentinel port. It may have no login, so its memory and its work in each turn are tightly bounded. */
+/**
+ * One connection to the Sentinel port. The client may be unauthenticated, so its memory and its work per event loop
+ * turn are tightly bounded.
+ */
 export class SentinelConnection implements SentinelListener {
   readonly isTls: boolean
   readonly localAddress: string
@@ -26,7 +29,9 @@ export class SentinelConnection implements SentinelListener {
   readonly #session: SentinelSession
   readonly #parser = new RespParser({ argumentsMax: 64, bulkBytesMax: commandBytesMax })
   readonly #received = new ReceiveBuffer()
-  /** When it was last logged in, and had either run a command or nothing pending. */
+  /**
+   * The last time at which the connection was authenticated, and had either just run a command or had nothing pending.
+   */
   #progressAtMs: number
 
   constructor(socket: Socket, sentinel: Sentinel, runtime: Runtime, context: Omit<SessionContext, 'onSubscribed'>) {
@@ -52,7 +57,7 @@ export class SentinelConnection implements SentinelListener {
     queueMicrotask(() => this.#send(() => this.#session.writeEvent(channel, text, out)))
   }
 
-  /** Answers commands until the connection ends. Rejects with the errors of the socket. */
+  /** Serves commands until the connection ends. Rejects if the socket fails. */
   async serve(): Promise<void> {
     const socket = this.#socket
     for await (const chunk of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
@@ -85,7 +90,8 @@ export class SentinelConnection implements SentinelListener {
   #runCommands(): 'continue' | 'read' | 'close' {
     const [parser, received, session] = [this.#parser, this.#received, this.#session]
     const view = this.#sentinel.refresh(this.isTls)
-    // Predis gives up after a null reply, and redis-rb after an error. Every client skips a Sentinel that hangs up.
+    // Close the connection if no master is known. Predis gives up after a null reply, and redis-rb after an error, but
+    // every client skips a Sentinel that disconnects.
     if (view.master === undefined && session.subscriptions === 0) return 'close'
     for (let i = 0; i < commandsPerTurn; i++) {
       const parsed = parser.next(received.bytes, received.end)
@@ -102,7 +108,7 @@ export class SentinelConnection implements SentinelListener {
     return 'continue'
   }
 
-  /** Sends what `write` puts into `out`. */
+  /** Calls `write`, and sends the bytes that it has put into `out`. */
   #send<Result>(write: () => Result): Result {
     const socket = this.#socket
     out.protocol = this.#session.protocol

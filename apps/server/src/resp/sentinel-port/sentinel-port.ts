@@ -15,12 +15,21 @@ import { SentinelAddressExchange, type SentinelAddresses } from './sentinel-addr
 import { SentinelConnection } from './sentinel-connection.js'
 
 const sweepMs = 1000
-/** The port takes one connection for so much of the node's memory. A connection buffers about half of it at worst. */
+/**
+ * The port accepts one connection per this many bytes of the node's memory limit. A connection buffers about half as
+ * much at worst.
+ */
 const memoryBytesPerConnection = 512 * 1024
 
 const digest = (password: string | Uint8Array): Buffer => createHash('sha256').update(password).digest()
 
-/** The ports that answer only as a Redis Sentinel. Their connections do not count against those of the Redis port. */
+/**
+ * The plain and TLS ports that speak only the Redis Sentinel protocol.
+ *
+ * node.ts opens them if they are configured. This class owns their listeners and connections, checks the Sentinel
+ * password, and exchanges the port addresses with peers. Its connections have no access to data, and do not count
+ * against the Redis port's connection limit.
+ */
 export class SentinelPort {
   readonly ports: { plain?: number; tls?: number } = {}
   readonly #config: NodeConfig
@@ -42,7 +51,10 @@ export class SentinelPort {
     })
   }
 
-  /** `advertised`: the node's other ports. Rejects with the errors of `net.Server`, such as `EADDRINUSE`. */
+  /**
+   * Opens the configured ports. `advertised` gives the addresses of the node's other ports. Rejects with the errors of
+   * `net.Server`, such as `EADDRINUSE`.
+   */
   async open(
     advertised: ClientAddresses,
     certificate: NodeCertificate | undefined,

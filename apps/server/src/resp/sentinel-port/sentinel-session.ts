@@ -19,12 +19,12 @@ const subscriptionsMax = 32
 const nameBytesMax = 256
 const noAuth = 'NOAUTH Authentication required.'
 
-/** Everything that a session can reach. It has no store, users or channels of the node. */
+/** Everything that a Sentinel session can access. This excludes the node's store, users and pub/sub channels. */
 export interface SessionContext extends SentinelClient {
   readonly id: number
-  /** Absent: the port has no password. */
+  /** Checks a user name and password. Undefined if the port has no password. */
   readonly checkLogin: ((user: string, password: Uint8Array) => boolean) | undefined
-  /** A new subscription matches these events. */
+  /** Called with the Sentinel events that a new subscription matches. */
   onSubscribed(events: readonly string[]): void
 }
 
@@ -34,7 +34,7 @@ export class SentinelSession {
   hasQuit = false
   protocol: 2 | 3 = 2
   readonly #context: SessionContext
-  /** Each subscription with the events that it matches. */
+  /** Maps each subscription to the Sentinel events that it matches. */
   readonly #channels = new Map<string, readonly string[]>()
   readonly #patterns = new Map<string, readonly string[]>()
   #name = ''
@@ -67,7 +67,7 @@ export class SentinelSession {
     } else out.error(`ERR unknown command '${args.printable(0, 128)}': this is the Sentinel port, which serves no data`)
   }
 
-  /** Writes one message for each subscription that matches. */
+  /** Writes an event as one message per matching subscription. */
   writeEvent(channel: string, text: string, out: ReplyWriter): void {
     const push = (...parts: string[]): void => {
       out.push(parts.length)
@@ -78,7 +78,10 @@ export class SentinelSession {
       if (events.includes(channel)) push('pmessage', pattern, channel, text)
   }
 
-  /** In RESP2 a subscriber could not tell ordinary replies from messages. */
+  /**
+   * Whether only subscription commands, PING and QUIT are allowed, because a RESP2 subscriber could not distinguish
+   * other replies from messages.
+   */
   get #isInSubscribedMode(): boolean {
     return this.protocol === 2 && this.subscriptions > 0
   }
@@ -98,7 +101,10 @@ export class SentinelSession {
     else subcommand.handle(args, out, view, this.#context)
   }
 
-  /** A port without a password accepts any login, because some clients send the master's to Sentinels too. */
+  /**
+   * Checks a login. A port without a password accepts any login, because some clients also send the master's
+   * credentials to Sentinels.
+   */
   #logIn(user: string, password: Uint8Array, out: ReplyWriter): boolean {
     const isAccepted = this.#context.checkLogin?.(user, password) ?? true
     if (isAccepted) this.isAuthenticated = true

@@ -12,7 +12,10 @@ import { loggedIn, withOwnSecret } from '../../../testing/user-clients.js'
 type Client = Awaited<ReturnType<typeof redisClient>>
 const pollOptions = { timeout: 30_000 }
 
-/** Resolves when the node has one more blocked client. `reply` is that to the command. */
+/**
+ * Sends a blocking command, and resolves once the node counts one more blocked client. `reply` is the command's pending
+ * reply.
+ */
 async function block(admin: Client, client: Client, command: string) {
   const count = async () => Number(/blocked_clients:(\d+)/.exec(await admin.last('INFO clients'))![1])
   const before = await count()
@@ -59,7 +62,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect(await admin.last('BLPOP a b c 0.001')).toBe('*2 c job')
     const calls = async () => Number(/cmdstat_brpop:calls=(\d+)/.exec(await admin.last('INFO commandstats'))?.[1] ?? 0)
     const before = await calls()
-    // In a cluster, the key must be known as empty. Otherwise the leader runs the command, and counts it.
+    // Poll until a cluster node knows that the key is empty. Until then, the leader runs the command and counts the
+    // call.
     await expect
       .poll(async () => [await admin.last('BRPOP b 0.001'), (await calls()) - before], pollOptions)
       .toEqual(['*-1', 1])

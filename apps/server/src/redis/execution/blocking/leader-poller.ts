@@ -13,20 +13,23 @@ import type { Command } from '../../command.js'
 import { lockedKeys } from '../../command-request.js'
 import { isNullReply, type Waiter } from './waiter.js'
 
-/** After a leader was not there. */
+/** Delay before a retry when a leader was unavailable or may have changed. */
 const pauseMs = 50
 
-/** The result of reading some keys of one partition: their versions, which are 0 without a record. */
+/** The result of reading some keys of one partition: their versions (0 for a missing key), or an error. */
 type KeysRead = { readonly versions: readonly number[] } | { readonly error: unknown }
 
 const isUnavailable = (error: unknown): boolean => error instanceof RequestError && error.code === 'CASKADE_UNAVAILABLE'
 
 /**
- * Runs the command of a waiter at the leaders of its keys, in the form that never waits: docs/server/blocking.md#how-it-works.
- * An attempt that finds nothing has checked each key at its leader after subscribing to it, or has woken the waiter again.
+ * Polls the leaders of a blocked client's keys, by running the non-blocking form of its command:
+ * docs/server/blocking.md#how-it-works.
+ *
+ * `Waiters` creates one poller per blocked command in a cluster. No write is missed: an attempt that finds nothing has
+ * either checked each key at its leader after subscribing to that key, or has woken the waiter for another attempt.
  */
 export class LeaderPoller {
-  /** False while the keys have only been read. */
+  /** Whether the command itself has been sent to a leader. False while its keys have only been read. */
   hasRunCommand = false
   readonly #waiter: Waiter
   readonly #keySubscriptions: KeySubscriptions
@@ -41,7 +44,7 @@ export class LeaderPoller {
     this.#keys = [...waiter.keys.keys()]
   }
 
-  /** Any error is the answer. It runs also if the time is over already. */
+  /** Makes the first attempt, even if the timeout has already expired. Any error reply is passed to the client. */
   async firstAttempt(): Promise<void> {
     const waiter = this.#waiter
     this.#isFirst = true
@@ -65,7 +68,10 @@ export class LeaderPoller {
     return this.#isFirst ? !this.#waiter.session.closed : !this.#waiter.isDone
   }
 
-  /** A stream exists also without new entries, so only the command itself can tell whether it has some. */
+  /**
+   * Runs the stream command itself. A read of the keys would not help, because a stream exists even without new
+   * entries.
+   */
   async #tryStreams(): Promise<void> {
     const isSubscribed = () => this.#keys.every((key) => this.#keySubscriptions.isSubscribed(key))
     const wasSubscribed = isSubscribed()
@@ -74,7 +80,10 @@ export class LeaderPoller {
     else this.#waiter.wake()
   }
 
-  /** The first key that probably has an element is popped without a read, so that a busy queue costs one transaction. */
+  /**
+   * Tries to pop from the keys in order. The first key that probably has an element is popped without reading it first,
+   * so a busy queue needs only one transaction per element.
+   */
   async #tryPops(): Promise<void> {
     const keys = this.#keys
     const keySubscriptions = this.#keySubscriptions
@@ -91,7 +100,10 @@ export class LeaderPoller {
     await this.#readAndPop(keys.slice(checked))
   }
 
-  /** A move to another partition writes a lock to the journal even if there is no element. */
+  /**
+   * Whether the command moves an element between partitions, and thus writes a lock to the journal even if there is no
+   * element.
+   */
   get #takesLocks(): boolean {
     const { command, args, database } = this.#waiter
     if (command.blocking!.keyCount === undefined) return false
@@ -99,27 +111,30 @@ export class LeaderPoller {
     return new Set(keys.map(({ key }) => this.#partitions.of(key, 0, key.length))).size > 1
   }
 
-  /** Subscribes to the keys, reads all of them at once, and pops from the first that has an element. True: the attempt is over. */
+  /**
+   * Subscribes to the keys, reads them concurrently, and pops from the first that has an element. Returns true if the
+   * attempt is finished.
+   */
   async #readAndPop(keys: readonly string[]): Promise<boolean> {
     if (!this.#mayRun) return true
     this.#keySubscriptions.subscribe(keys)
     const reads = this.#read(keys)
     let unavailable: unknown
-    // In the order of the keys, so that a pop waits only for the partitions of its own and earlier keys.
+    // Await the reads in key order, so that a pop waits only for the partitions of its own key and earlier keys.
     for (const [i, key] of keys.entries()) {
       const read = await reads[i]!.read
       if ('versions' in read && read.versions[reads[i]!.index] === 0) this.#keySubscriptions.expect(key, false)
       else if ('error' in read && isUnavailable(read.error)) unavailable = read.error
-      // The command itself reports a wrong type, or a failure of the store.
+      // Pop if the key exists or its read failed: the command itself reports a wrong type or a store failure.
       else if (await this.#pop(key)) return true
     }
     if (unavailable !== undefined) await this.#retryLater(unavailable)
-    // A new leader may have answered a read, although the subscription went to the old one.
+    // Retry if a subscription is lost: a new leader may have served a read, while the subscription went to the old one.
     else if (!keys.every((key) => this.#keySubscriptions.isSubscribed(key))) await this.#wakeLater()
     return false
   }
 
-  /** Sends one linearizable read to each partition. For each key: that read, and the place of the key in it. */
+  /** Sends one linearizable read to each partition. Returns, for each key, its read and its index in that read. */
   #read(keys: readonly string[]): { read: Promise<KeysRead>; index: number }[] {
     const partitions = this.#partitions
     const stored = keys.map((key) => Buffer.from(key, 'latin1'))
@@ -134,16 +149,17 @@ export class LeaderPoller {
     return reads
   }
 
-  /** As `#attempt`, and updates the prediction for the key. */
+  /** Like `#attempt`, but also updates the prediction of whether the key has an element. */
   async #pop(key: string): Promise<boolean> {
-    // A client that had to wait probably gets the only element. If others remain, the pop causes a notification.
+    // Predict an empty key: a client that had to wait probably gets the only element. If other elements remain, the pop
+    // causes a notification.
     if (!this.#isFirst) this.#keySubscriptions.expect(key, false)
     const isDone = await this.#attempt(key)
     if (this.#isFirst) this.#keySubscriptions.expect(key, isDone)
     return isDone
   }
 
-  /** Runs the command for this key. True: the attempt is over. */
+  /** Runs the command for this key. Returns true if the attempt is finished. */
   async #attempt(key: string): Promise<boolean> {
     if (!this.#mayRun) return true
     const waiter = this.#waiter
@@ -152,12 +168,14 @@ export class LeaderPoller {
     const reply = await this.#run(waiter.command, this.#isFirst ? waiter.argumentsFor(at) : waiter.retryArguments(at))
     if (reply === undefined || isNullReply(reply)) return false
     const clientReply = this.#isFirst ? reply : waiter.replyFor(reply)
-    // What was taken is the answer, also if CLIENT UNBLOCK or the end of the time has come meanwhile.
+    // The popped element must reach the client, even if CLIENT UNBLOCK or the timeout has ended the wait meanwhile.
     if (clientReply !== undefined) waiter.result = { reply: clientReply }
     return clientReply !== undefined
   }
 
-  /** `undefined`: it has not run, and never will. */
+  /**
+   * Runs a command at its leader and returns the reply. Returns `undefined` if the command has not run and never will.
+   */
   async #run(command: Command, args: CommandArguments): Promise<Uint8Array | undefined> {
     const { session, database } = this.#waiter
     const keys = lockedKeys([{ command, args, database }])
@@ -176,7 +194,8 @@ export class LeaderPoller {
   }
 
   async #retryLater(error: unknown): Promise<void> {
-    // A worker would otherwise wait here for as long as the cut lasts, while the other nodes have jobs.
+    // Fail if this node is cut off from the majority. Otherwise a queue worker would block here until the network
+    // heals, while other nodes have jobs for it.
     if (this.#partitions.isInMinority) throw error
     await this.#wakeLater()
   }

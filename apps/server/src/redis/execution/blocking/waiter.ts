@@ -4,36 +4,42 @@ import { keyName, storedKey } from '../../../keyspace/keys.js'
 import { type Command, keyIndexes } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
 
-/** Longer timers do not exist. */
+/** The longest delay that a timer supports. */
 const timerMsMax = 2 ** 31 - 1
 
-/** For how long the command waits if there is nothing. `undefined`: it does not, or its arguments are wrong. */
+/**
+ * Returns how long the command blocks if there is no data, or `undefined` if it does not block or its arguments are
+ * invalid.
+ */
 export function blockingMs(command: Command, args: CommandArguments): number | undefined {
   try {
     const ms = command.blocking?.timeoutMs(args)
     return ms === undefined || keyIndexes(command, args).length === 0 ? undefined : ms
   } catch {
-    // The command itself reports what is wrong.
+    // Running the command will report the invalid argument.
     return undefined
   }
 }
 
-/** Whether the reply from `start` on is null, in either protocol. */
+/** Whether the reply that begins at `start` is a RESP2 or RESP3 null. */
 export const isNullReply = (bytes: Uint8Array, start = 0): boolean =>
   bytes[start] === 0x5f || ((bytes[start] === 0x2a || bytes[start] === 0x24) && bytes[start + 1] === 0x2d)
 
 const argumentList = (args: CommandArguments, from = 0) =>
   Array.from({ length: args.count - from }, (_, i) => args.view(from + i))
 
-/** A connection whose blocking command has found nothing yet. */
+/** The state of one blocking command, such as BLPOP, that has found no data yet. `Waiters` creates and wakes it. */
 export class Waiter {
   readonly session: Session
   readonly command: Command
   readonly database: number
   args: CommandArguments
-  /** The keys that it waits for, each once and in their order: as stored, in latin1, with their argument. */
+  /**
+   * Maps each awaited key (as stored, in latin1) to its argument index. The keys are in argument order, without
+   * duplicates.
+   */
   readonly keys = new Map<string, number>()
-  /** Once it is set, nothing more is tried. `undefined` in it: the time is over. */
+  /** The outcome of the wait. Once it is set, no further attempt is made. An undefined `reply` means a timeout. */
   result: { readonly reply: Uint8Array | undefined } | undefined
   readonly #runtime: Runtime
   readonly #deadlineMs: number
@@ -41,7 +47,7 @@ export class Waiter {
   #isWoken = false
   #endSleep: (() => void) | undefined
 
-  /** `args` has its own bytes. */
+  /** `args` must own its bytes, because the waiter outlives the connection's receive buffer. */
   constructor(session: Session, command: Command, args: CommandArguments, timeoutMs: number) {
     this.session = session
     this.command = command
@@ -59,13 +65,16 @@ export class Waiter {
     return this.command.blocking!.type === 'stream'
   }
 
-  /** Nothing may be taken for it any more. */
+  /** Whether the wait has ended, so that no element may be popped for this client any more. */
   get isDone(): boolean {
     const { closed, link } = this.session
     return this.result !== undefined || closed || link.isClosing === true || this.#runtime.nowMs() >= this.#deadlineMs
   }
 
-  /** The command with only this one of its keys. One that moves an element, or reads streams, stays whole. */
+  /**
+   * Returns the command's arguments with only the key at argument `at`. Moves and stream reads keep all their
+   * arguments.
+   */
   argumentsFor(at: number): CommandArguments {
     const { command, args } = this
     const { keyCountAt, blocking } = command
@@ -76,8 +85,8 @@ export class Waiter {
   }
 
   /**
-   * The same for a later try. XREADGROUP must not bring back a consumer that was deleted meanwhile. A second BLOCK tells it so,
-   * which leaders of the release before accept too.
+   * Like `argumentsFor`, but for a retry. A retried XREADGROUP must not recreate a consumer that was deleted meanwhile.
+   * It is marked by a second BLOCK option, which leaders of the previous release also accept.
    */
   retryArguments(at: number): CommandArguments {
     if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
@@ -85,7 +94,7 @@ export class Waiter {
     return this.#retryArgs
   }
 
-  /** For each stream whose id is `$`: the command that asks for its last entry. */
+  /** The XREVRANGE commands that resolve the `$` ids of an XREAD, each with the argument index of its `$`. */
   get lastEntryRequests(): { at: number; args: CommandArguments }[] {
     if (this.command.name !== 'xread') return []
     const streams = keyIndexes(this.command, this.args)
@@ -97,7 +106,10 @@ export class Waiter {
       }))
   }
 
-  /** `reply`: to one of `lastEntryRequests`. After an error the `$` stays, and the command itself tells the error. */
+  /**
+   * Replaces the `$` at argument `at` with the id in `reply`, the reply to one of `lastEntryRequests`. After an error
+   * reply the `$` stays, and the command itself reports the error.
+   */
   resolveId(at: number, reply: Uint8Array): void {
     const start = keyName(reply, 0, Math.min(reply.length, 80))
     if (start.startsWith('-')) return
@@ -105,11 +117,12 @@ export class Waiter {
     this.args = argumentsOf(argumentList(this.args).map((argument, i) => (i === at ? id : argument)))
   }
 
-  /** What the client gets for the reply of a later try. `undefined`: it goes on waiting. */
+  /** Converts the reply of a retry to the client's reply. Returns `undefined` if the client must keep waiting. */
   replyFor(reply: Uint8Array): Uint8Array | undefined {
     if (isNullReply(reply)) return undefined
     if (this.command.name === 'xreadgroup' || this.command.blocking!.keyCount !== undefined) return reply
-    // A key that has got another type is as one without elements. The target of a move is not waited for.
+    // Treat a key whose type has changed as empty. Moves are exempt above, because they do not wait for their target
+    // key.
     return keyName(reply, 0, Math.min(reply.length, 10)) === '-WRONGTYPE' ? undefined : reply
   }
 
@@ -123,7 +136,7 @@ export class Waiter {
     this.#endSleep?.()
   }
 
-  /** Ends at once if it was woken since the last sleep. */
+  /** Sleeps until `wake`, the deadline or `msMax`. Returns immediately if `wake` was called since the last sleep. */
   async sleep(msMax: number): Promise<void> {
     if (!this.#isWoken && !this.isDone) {
       const ms = Math.min(msMax, Math.ceil(this.#deadlineMs - this.#runtime.nowMs()), timerMsMax)

@@ -9,29 +9,35 @@ import type { BlockedClients, RespNode, Session } from '../../sessions/session.j
 import { LeaderPoller } from './leader-poller.js'
 import { Waiter } from './waiter.js'
 
-/** A waiter tries again after so long without news: its leader may be another one, or FLUSHALL may have run. */
+/** Interval at which a waiter retries without a notification, in case its leader has changed or FLUSHALL has run. */
 const retryMs = 1000
-/** The same for one that has others before it. */
+/** Retry interval for a waiter that is queued behind other waiters on all its keys. */
 const queuedRetryMs = 5000
-/** Estimated memory of a waiter for each of its keys, besides the arguments. */
+/** Estimated memory that a waiter needs per key, besides its arguments. */
 const keyBytes = 300
 
 const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * args.bytes.length + keyBytes * keyCount
 
-/** The blocked connections of a node: docs/server/blocking.md. */
+/**
+ * Tracks and wakes a node's blocked clients: docs/server/blocking.md.
+ *
+ * `dispatch` passes blocking commands to `wait`. On a standalone node, writes mark their keys as ready, and the waiters
+ * on those keys are served, oldest first, before the next command runs. In a cluster, each waiter polls the leaders
+ * through a `LeaderPoller`, and key subscriptions wake it early.
+ */
 export class Waiters implements BlockedClients {
-  /** Those that have found nothing at their first try. */
+  /** The waiters whose first attempt has found no data. */
   readonly blocked = new Set<Waiter>()
-  /** So many wait for the store of a node alone. */
+  /** Number of waiters that wait on the local store of a standalone node. */
   standaloneCount = 0
-  /** Keys that commands of a node alone have written, and that somebody waits for. */
+  /** Keys that have been written and whose waiters have not been served yet. Used only on a standalone node. */
   readonly #readyKeys = new Set<string>()
-  /** By stored key, as latin1. The oldest first. */
+  /** The waiters on each key (as stored, in latin1), oldest first. */
   readonly #byKey = new Map<string, Set<Waiter>>()
   readonly #node: () => RespNode
   readonly #keySubscriptions: KeySubscriptions
   #out: ReplyWriter | undefined
-  /** A try that finds nothing is no news for other waiters. */
+  /** True while a waiter's command runs. An attempt that finds nothing must not mark its keys as ready. */
   #isAttempting = false
 
   constructor(node: () => RespNode, keySubscriptions: KeySubscriptions) {
@@ -40,9 +46,12 @@ export class Waiters implements BlockedClients {
     keySubscriptions.onWritten = (key) => this.#wake(key)
   }
 
-  /** At a node alone the command has just found nothing. In a cluster it has not run yet. */
+  /**
+   * Blocks a client until its command finds data or times out. On a standalone node the command has just run and found
+   * nothing. In a cluster it has not run yet.
+   */
   async wait(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
-    // Counted before it takes the memory, because that may close the connection.
+    // Charge the memory before allocating it, because exceeding the limit may close this connection.
     session.setPendingBytes(waiterBytes(args, keyIndexes(command, args).length))
     if (session.closed) return (out) => out.nullArray()
     const waiter = new Waiter(session, command, args, timeoutMs)
@@ -56,7 +65,7 @@ export class Waiters implements BlockedClients {
     }
     const { reply } = waiter.result ?? {}
     return (out) => {
-      // Not before: it makes the reply wait until the pop is durable.
+      // Set `wrote` only together with the reply, so that this reply waits until the pop is durable.
       session.wrote ||= command.isWrite
       if (reply === undefined) return out.nullArray()
       if (reply[0] !== 0x2d) return out.raw(reply)
@@ -83,12 +92,12 @@ export class Waiters implements BlockedClients {
       const others = this.#byKey.get(key)!
       others.delete(waiter)
       if (others.size === 0) this.#byKey.delete(key)
-      // There may be more elements.
+      // Wake the next waiter, because the key may have more elements.
       else if (!waiter.readsStreams && !this.#keySubscriptions.isLocal) this.#wake(key)
     }
   }
 
-  // A node alone
+  // Standalone node
 
   async #waitStandalone(waiter: Waiter): Promise<void> {
     this.standaloneCount++
@@ -106,7 +115,10 @@ export class Waiters implements BlockedClients {
     }
   }
 
-  /** Call it for each command that writes, while `standaloneCount` is not 0. */
+  /**
+   * Marks the command's keys as ready if they have waiters. Call for each write command while `standaloneCount` is not
+   * 0.
+   */
   signalKeysAsReady(command: Command, args: CommandArguments, database: number): void {
     if (this.#isAttempting || !this.#keySubscriptions.isLocal) return
     const target = command.targetDatabase?.(args)
@@ -121,7 +133,10 @@ export class Waiters implements BlockedClients {
     return this.standaloneCount !== 0 && this.#readyKeys.size > 0
   }
 
-  /** Call it between two commands, so that no other client comes first. Serving may write further keys. */
+  /**
+   * Serves the waiters on all ready keys, including keys that become ready meanwhile. Call between two commands, so
+   * that no other client takes an element first.
+   */
   serveReadyKeys(): void {
     for (const key of this.#readyKeys) {
       this.#readyKeys.delete(key)
@@ -130,7 +145,7 @@ export class Waiters implements BlockedClients {
     }
   }
 
-  /** False: the key has nothing for later waiters either. */
+  /** Tries to serve one waiter from `key`. Returns false if the key has nothing for later waiters either. */
   #serve(waiter: Waiter, key: string): boolean {
     if (waiter.isDone) return true
     const { command } = waiter
@@ -146,13 +161,16 @@ export class Waiters implements BlockedClients {
     if (reply !== undefined) {
       waiter.end(reply)
       this.#remove(waiter)
-      // It has moved an element to another key.
+      // The command has moved an element to another key, which may have waiters too.
       if (command.blocking!.keyCount !== undefined) this.signalKeysAsReady(command, waiter.args, waiter.database)
     }
     return tag !== -1 || waiter.readsStreams
   }
 
-  /** -1: there is no record. `undefined`: the store has failed, which the command will tell. */
+  /**
+   * Returns the record's value tag, -1 if there is no record, or `undefined` after a store failure, which running the
+   * command will report.
+   */
   #tagOf(key: Buffer): number | undefined {
     try {
       return this.#node().store.borrow(key, 0, key.length)?.tag ?? -1
@@ -175,7 +193,7 @@ export class Waiters implements BlockedClients {
     return this.#out.cut(0)
   }
 
-  // A cluster
+  // Cluster
 
   async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
     const poller = new LeaderPoller(waiter, this.#keySubscriptions)
@@ -188,11 +206,14 @@ export class Waiters implements BlockedClients {
       await waiter.sleep(isNext ? retryMs : queuedRetryMs)
       if (!waiter.isDone) await poller.retry()
     }
-    // Leaders count the runs of a command.
+    // Leaders count a command's calls when they run it. If this command never ran, count one call here.
     if (!poller.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
   }
 
-  /** All that read a stream, and the oldest waiter for each other type. That one wakes the next when it leaves. */
+  /**
+   * Wakes the key's stream readers, and its oldest waiter for each other type. That waiter wakes the next when it
+   * leaves.
+   */
   #wake(key: string): void {
     const woken = new Set<string>()
     for (const waiter of this.#byKey.get(key) ?? []) {

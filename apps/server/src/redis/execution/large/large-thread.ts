@@ -2,7 +2,7 @@ import { MessageChannel, Worker } from 'node:worker_threads'
 import { type Cancel, realRuntime } from '@caskade/engine/internal'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
-/** The thread ends, and so frees its memory, when it has had no work for so long. A start takes up to a second. */
+/** Idle time after which the thread is stopped to free its memory. Starting it again takes up to a second. */
 const idleMs = 60_000
 
 export interface ThreadListener {
@@ -10,7 +10,7 @@ export interface ThreadListener {
   onError(error: Error): void
 }
 
-/** The thread for large commands. It starts when it is needed. */
+/** Owns the worker thread for large commands, which it starts on demand and stops when idle. Runs one job at a time. */
 export class LargeThread {
   #running: (ThreadData & { readonly worker: Worker }) | undefined
   #listener: ThreadListener | undefined
@@ -39,14 +39,14 @@ export class LargeThread {
     return { ...workerData, port: port1, worker }
   }
 
-  /** Stops it, and tells its job. */
+  /** Stops the thread, and reports `error` to the current job. */
   fail(error: Error): void {
     const listener = this.#listener
     this.stop()
     listener?.onError(error)
   }
 
-  /** To the latest message. */
+  /** Responds to the thread's latest message, and wakes the blocked thread. */
   respond(response: unknown): void {
     if (this.#running === undefined) return
     const { port, responseFlag } = this.#running
@@ -55,7 +55,7 @@ export class LargeThread {
     Atomics.notify(responseFlag, 0)
   }
 
-  /** Its job is done. */
+  /** Call when the job has finished, to start the idle timer. */
   markIdle(): void {
     this.#listener = undefined
     this.#cancelIdle = realRuntime.after(idleMs, () => this.stop())

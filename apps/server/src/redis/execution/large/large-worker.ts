@@ -5,9 +5,15 @@ import type { NodeCalls, ThreadData, ThreadJob, ThreadMessage } from './thread-m
 import { ThreadNode } from './thread-node.js'
 import { WorkClock } from './work-clock.js'
 
-/** Longer memory is not shared with anything that this thread still needs, so it moves without a copy. */
+/**
+ * Results of at least this size are transferred instead of copied. Their buffers are not shared with anything that this
+ * thread still needs.
+ */
 const movedBytesMin = 256 << 10
-/** A record costs up to so much more here than on a node alone, with code that is not compiled yet. */
+/**
+ * Time per fetched record that does not count against a script's limit. A record takes up to this much longer here than
+ * on a standalone node, while the code is not yet JIT-compiled.
+ */
 const extraMsPerRecord = 0.2
 
 const { port, responseFlag } = workerData as ThreadData

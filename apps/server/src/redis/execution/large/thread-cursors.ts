@@ -2,10 +2,13 @@ import { realRuntime } from '@caskade/engine/internal'
 import { ScanCursors } from '../../scan-cursors.js'
 import type { NodeCalls } from './thread-messages.js'
 
-/** Only so many of the latest cursors outlive the command. A scan that goes on from an older one begins again. */
+/**
+ * Number of most recent cursors that remain valid after the command. A scan that continues from an older cursor
+ * restarts.
+ */
 const sharedMax = 256
 
-/** The cursors of SCAN in one large command. */
+/** The SCAN cursors of one large command. Unknown cursors are looked up on the main thread. */
 export class ThreadCursors implements Pick<ScanCursors, 'remember' | 'find' | 'restartsLeft'> {
   readonly #own: ScanCursors
   readonly #calls: NodeCalls
@@ -30,7 +33,7 @@ export class ThreadCursors implements Pick<ScanCursors, 'remember' | 'find' | 'r
     return this.#own.restartsLeft(cursor)
   }
 
-  /** Makes them work in later commands. */
+  /** Sends the most recent cursors to the main thread, so that later commands can use them. */
   share(): void {
     if (this.#latest.length > 0) this.#calls.keepCursors(this.#latest)
   }

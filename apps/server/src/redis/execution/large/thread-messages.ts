@@ -7,49 +7,57 @@ import type { EventLog } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
 import type { Denial } from '../../users/user.js'
 
-/* Between the event loop and the thread for large commands. */
+/* Messages between the main thread and the worker thread for large commands. */
 
-/** The thread waits for an answer until `responseFlag` is not 0, and takes it from `port`. */
+/**
+ * The worker's response channel. The worker blocks until `responseFlag` is non-zero, and then reads the response from
+ * `port`.
+ */
 export interface ThreadData {
   readonly port: MessagePort
   readonly responseFlag: Int32Array
 }
 
-/** With the settings of the node. */
+/** A large command, together with the node settings that the worker needs to run it. */
 export interface ThreadJob extends LargeJob {
   readonly limits: RespLimits
   readonly valueBytesMax: number
   readonly pageBytes: number
   readonly partitionCount: number
   readonly topology: Pick<Topology, 'prefixes' | 'buckets' | 'protocol'>
-  /** Of keyspace notifications. Empty: they are off. */
+  /** The enabled keyspace notification classes. Empty if notifications are off. */
   readonly eventClasses: string
-  /** Of the scripts that the command names by their SHA. */
+  /** The source code of the scripts that the command names by SHA. */
   readonly sources: readonly string[]
 }
 
-/** What only the event loop knows or can do. */
+/** Blocking calls from the worker, for state and actions that exist only on the main thread. */
 export interface NodeCalls {
   user(name: string): CatalogUser | undefined
   refused(user: string, denial: Omit<Denial, 'command'>, command: string): void
   hasTooManyMessages(): boolean
   receivers(message: PublishedMessage): number
-  /** The reply to an encoded command without keys. */
+  /** Runs an encoded keyless command, and returns its reply. */
   run(command: Uint8Array): Uint8Array
-  /** The place of a cursor of SCAN. */
+  /** Returns the scan position of a SCAN cursor, or `undefined` if the cursor is unknown. */
   findCursor(cursor: string): string | undefined
   keepCursors(positions: readonly (readonly [cursor: string, position: string])[]): void
   log: EventLog['onEvent']
 }
 
-/** The same on the event loop. The thread waits for a promise. */
+/**
+ * The main thread's implementation of `NodeCalls`. If a handler returns a promise, the worker blocks until it settles.
+ */
 export type NodeCallHandlers = {
   [Name in keyof NodeCalls]: (
     ...args: Parameters<NodeCalls[Name]>
   ) => ReturnType<NodeCalls[Name]> | Promise<ReturnType<NodeCalls[Name]>>
 }
 
-/** What the node does when the command is committed. */
+/**
+ * Side effects of a large command that the main thread applies after the run: messages to publish on commit, and
+ * whether to wake the garbage collector.
+ */
 export interface DeferredEffects {
   readonly messages: readonly PublishedMessage[]
   readonly leavesGarbage: boolean
@@ -59,6 +67,6 @@ export type ThreadMessage =
   | (LargeRunEvent & Partial<DeferredEffects>)
   | { readonly kind: 'call'; readonly name: keyof NodeCalls; readonly args: unknown[] }
 
-/** A message takes all the memory along that its bytes are a part of. */
+/** Copies `bytes` if they fill less than half of their buffer, because `postMessage` would copy that entire buffer. */
 export const compact = (bytes: Uint8Array): Uint8Array =>
   2 * bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes

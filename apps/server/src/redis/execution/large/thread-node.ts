@@ -56,16 +56,22 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
     },
     run(command, args, out) {
       if (command.runWithoutSession !== undefined) runKeyless(node, command, caller, args, out)
-      // Commands about the node, such as INFO, run on the event loop.
+      // Commands that need the node, such as INFO, run on the main thread.
       else out.raw(calls.run(encodeRedisCommand(out.protocol, caller.database, args)))
     },
   }
   return caller
 }
 
-/** Runs one job in the thread for large commands. */
+/**
+ * Runs one large command in the worker thread.
+ *
+ * It builds a `CommandHost` from the job's settings, so the same handlers run as at a leader. `runLarge` may call `run`
+ * several times, until all records have been fetched. Side effects are therefore collected in `deferred` instead of
+ * being applied. State that exists only on the main thread is reached through `NodeCalls`.
+ */
 export class ThreadNode {
-  /** Of the latest run. */
+  /** The deferred side effects of the latest run. */
   deferred: DeferredEffects = { messages: [], leavesGarbage: false }
   readonly newId: () => Buffer
   readonly cursors: ThreadCursors
@@ -93,7 +99,7 @@ export class ThreadNode {
     const node = this.#newNode(store)
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)
-      // As in an EXEC, a script has all its time in one attempt.
+      // Run as an EXEC, so that a script gets its full time limit in a single attempt.
       const reply = node.scripts.scheduler.runExec(() => {
         node.scripts.scheduler.admitExec()
         return commandRunner(node).run(view, bytes, partition)

@@ -15,7 +15,11 @@ import { compact, type DeferredEffects, type NodeCallHandlers, type ThreadMessag
 
 const killed: LargeRunEvent = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
 
-/** Runs the large commands of a node's clients in a thread: docs/cluster/transactions.md#large-commands */
+/**
+ * Runs the large commands of this node's clients in a worker thread: docs/cluster/transactions.md#large-commands
+ *
+ * `RespServer` creates this runner, and the cluster's transaction code calls it, for one command at a time.
+ */
 export class ThreadRunner implements LargeRunner {
   readonly #node: RespNode
   readonly #thread = new LargeThread()
@@ -37,12 +41,16 @@ export class ThreadRunner implements LargeRunner {
   }
 }
 
+/**
+ * The main thread's side of one large command: relays record requests, serves the worker's calls, and applies side
+ * effects.
+ */
 class ThreadRun implements LargeRun, ThreadListener {
   readonly #node: RespNode
   readonly #thread: LargeThread
   readonly #notify: (update: LargeRunEvent) => void
   readonly #addRunTime: () => void
-  /** It has told what it wants, and must not tell more before `supply`. */
+  /** Whether a request for records is outstanding. No further event may be reported until `supply` is called. */
   #isAwaitingRecords = false
   #result: (LargeRunEvent & Partial<DeferredEffects>) | undefined
 
@@ -81,7 +89,10 @@ class ThreadRun implements LargeRun, ThreadListener {
     }
   }
 
-  /** If this run ends meanwhile, the thread belongs to the next one. */
+  /**
+   * Serves a call from the worker. If this run ends meanwhile, the result is dropped, because the thread may already
+   * belong to the next run.
+   */
   async #handleCall(name: keyof NodeCallHandlers, args: unknown[]): Promise<void> {
     try {
       const response: unknown = await Reflect.apply(callHandlers(this.#node)[name], undefined, args)

@@ -4,7 +4,7 @@ import { realRuntime } from '@caskade/engine/internal'
 const readEveryMs = 20
 const msPerTick = 10
 
-/** `undefined`: the system does not tell it. */
+/** Returns this thread's CPU time, or `undefined` if the operating system does not report it. */
 function threadCpuMs(): number | undefined {
   try {
     const [user, system] = readFileSync('/proc/thread-self/stat', 'latin1').split(') ').at(-1)!.split(' ').slice(11)
@@ -14,7 +14,10 @@ function threadCpuMs(): number | undefined {
   }
 }
 
-/** The clock for the time limit of a large script. It stands still while the thread waits for the node, and on Linux also for a processor. */
+/**
+ * The clock for a large script's time limit. It stops while the worker waits for the main thread, and on Linux also
+ * while the worker waits for a CPU.
+ */
 export class WorkClock {
   #waitedMs = 0
   #freeMs = 0
@@ -36,7 +39,7 @@ export class WorkClock {
     this.#waitedMs += ms
   }
 
-  /** So much work does not count. */
+  /** Exempts `ms` milliseconds of work from the time limit. */
   allow(ms: number): void {
     this.#freeMs += ms
   }
