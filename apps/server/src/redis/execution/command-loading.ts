@@ -77,8 +77,8 @@ export function loadNext(
 }
 
 /**
- * Like `runOnKeys`, but at a leader. If the command's keys or collection pages must first be read from disk, the leader
- * runs the command again later.
+ * Like `runOnKeys`, but at a leader. If the command's keys or collection pages must first be read from disk, the
+ * command has no effect, and the leader runs it again later.
  */
 export function runLoaded(
   node: CommandHost,

@@ -33,11 +33,11 @@ interface InFlightScript {
 const noBytes = new Uint8Array()
 
 /**
- * Tracks the scripts that may write among the commands that one connection has submitted together.
+ * Tracks a connection's in-flight scripts that may write, so that they survive a leader failure.
  *
- * `submitCommand` sends each such script through this class, with an idempotency token. After a leader failure, it
- * queries the outcome of uncertain scripts, and resends those that have not run, in pipeline order. No script takes
- * effect twice, and none is resent once a later command may have run in its partition.
+ * `submitCommand` sends each such script through this class, with an idempotency token. After a leader failure, the
+ * class queries the outcome of uncertain scripts, and resends those that have not run, in pipeline order. No script
+ * takes effect twice, and none is resent once a later command may have run in its partition.
  */
 export class InFlightScripts implements Asker {
   readonly client: number

@@ -134,7 +134,8 @@ const withVersions = (replies: PartitionReplies): Asker => ({
 })
 
 /**
- * Runs a single-key read locally, if this node leads the partition and may reply immediately. Returns whether it did.
+ * Runs a single-key read locally, if this node leads the partition and may reply immediately. Returns whether the read
+ * was served.
  */
 function readAtLeader(
   { node }: Session,
@@ -173,8 +174,8 @@ function readAtLeader(
 }
 
 /**
- * Runs a command locally if this node leads the partition, and returns whether it did. The reply is held until the
- * commit.
+ * Runs a command locally if this node leads the partition. The reply is held until the commit. Returns false if the
+ * command must be submitted instead.
  */
 function runAtLeader(
   { node, protocol }: Session,
@@ -204,8 +205,8 @@ function runAtLeader(
 }
 
 /**
- * Runs a single-key read on the local replica, if the client allows that, and returns whether it did. The reply goes to
- * `asker`, and `out` is left unchanged.
+ * Runs a single-key read on the local replica, if the client allows that. The reply goes to `asker`, and `out` is left
+ * unchanged. Returns whether the read was served.
  */
 function readLocalReplica(
   { node }: Session,

@@ -117,8 +117,8 @@ function runAtomically(
 }
 
 /**
- * Runs a command with keys atomically, turns errors into its reply, and records its run time. A command that throws has
- * written nothing.
+ * Runs a command with keys, turns errors into its reply, and records its run time. Outside a write group, a write runs
+ * in its own atomic batch, so a command that throws has written nothing.
  */
 export function runOnKeys(
   node: CommandHost,

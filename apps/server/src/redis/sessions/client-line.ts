@@ -67,8 +67,8 @@ export interface ClientListRequest {
 }
 
 /**
- * On other nodes, a client's id is shown with its node's number times this constant added, so that CLIENT KILL ID there
- * cannot close an unrelated connection.
+ * When other nodes list this node's clients, each id is increased by the node's number times this constant. CLIENT KILL
+ * ID on those nodes then cannot close an unrelated connection.
  */
 const idsPerNode = 1e10
 

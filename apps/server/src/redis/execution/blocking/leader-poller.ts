@@ -25,8 +25,8 @@ const isUnavailable = (error: unknown): boolean => error instanceof RequestError
  * Polls the leaders of a blocked client's keys, by running the non-blocking form of its command:
  * docs/server/blocking.md#how-it-works.
  *
- * `Waiters` creates one poller per blocked command in a cluster. No write is missed: an attempt that finds nothing has
- * either checked each key at its leader after subscribing to that key, or has woken the waiter for another attempt.
+ * `Waiters` creates one poller per blocked command in a cluster. An attempt that finds nothing has either checked each
+ * key at its leader after subscribing to that key, or has woken the waiter for another attempt.
  */
 export class LeaderPoller {
   /** Whether the command itself has been sent to a leader. False while its keys have only been read. */
@@ -173,9 +173,7 @@ export class LeaderPoller {
     return clientReply !== undefined
   }
 
-  /**
-   * Runs a command at its leader and returns the reply. Returns `undefined` if the command has not run and never will.
-   */
+  /** Runs a command at its leader. Returns the reply, or `undefined` if the command has not run and never will. */
   async #run(command: Command, args: CommandArguments): Promise<Uint8Array | undefined> {
     const { session, database } = this.#waiter
     const keys = lockedKeys([{ command, args, database }])
