@@ -5,7 +5,7 @@ import { CollectionCall } from './collections/collection-call.js'
 
 const MiB = 1 << 20
 
-/** Redis runs each of them. */
+/** Commands that exceed a Caskade limit, but that Redis would run. */
 const beyondLimits: [command: string, error: string][] = [
   [`SETRANGE text ${8 * MiB} x`, 'exceeds maximum allowed size'],
   [`SETBIT bits ${64 * MiB} 1`, 'bit offset'],
@@ -68,7 +68,7 @@ test('a list whose read takes too long for a leader is deleted only with a whole
   onTestFinished(() => cluster.close())
   const redis = await redisClient(cluster.node(1).server)
   for (let i = 0; i < 10; i++) await redis.all(`RPUSH list${` ${'x'.repeat(600)}`.repeat(500)}`)
-  // Each page takes a tenth of a millisecond.
+  // Make each page appear to take a tenth of a millisecond.
   const [{ onPage }, now] = [CollectionCall.prototype, performance.now.bind(performance)]
   let pages = 0
   const slow = vi.spyOn(CollectionCall.prototype, 'onPage').mockImplementation(function (this: CollectionCall) {

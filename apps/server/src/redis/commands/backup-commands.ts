@@ -28,7 +28,7 @@ function save({ node }: Session, _: CommandArguments, out: ReplyWriter): Promise
   return undefined
 }
 
-/** Redis's names for what `caskade backup` does. */
+/** BGSAVE, SAVE and LASTSAVE, which expose the backups of `caskade backup` under Redis's command names. */
 export const backupCommands: readonly CommandSpec[] = [
   {
     name: 'bgsave',

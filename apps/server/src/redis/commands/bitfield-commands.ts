@@ -11,7 +11,7 @@ import { integerAt, syntaxError } from './collections/arguments.js'
 
 const overflows = ['wrap', 'sat', 'fail'] as const
 
-/** One GET, SET or INCRBY. */
+/** One GET, SET or INCRBY operation of a BITFIELD command. */
 interface Field {
   readonly action: 'get' | 'set' | 'incrby'
   readonly isSigned: boolean
@@ -69,7 +69,7 @@ function write(bytes: Uint8Array, { offset, bits }: Field, value: bigint): void 
   }
 }
 
-/** `undefined`: it does not fit, and the operation fails. */
+/** Returns the field's value after a SET or INCRBY, or `undefined` if the value overflows under OVERFLOW FAIL. */
 function newValue(field: Field, old: bigint): bigint | undefined {
   const { action, isSigned, bits, value, overflow } = field
   const exact = action === 'incrby' ? old + value : isSigned ? value : BigInt.asUintN(64, value)

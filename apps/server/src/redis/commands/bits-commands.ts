@@ -16,7 +16,9 @@ const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
   return count
 })
 
-/** Argument 2 as a bit offset (0 is the highest bit of the first byte), or NaN after an error reply. */
+/**
+ * Parses argument 2 as a bit offset (0 is the highest bit of the first byte). Returns NaN after writing an error reply.
+ */
 function bitOffset(context: CommandContext, args: CommandArguments, out: ReplyWriter): number {
   const offset = readInteger(args.bytes, args.start(2), args.end(2))
   if (offset >= 0 && offset < context.valueBytesMax * 8) return offset
@@ -59,13 +61,16 @@ function setbit(context: CommandContext, args: CommandArguments, out: ReplyWrite
   out.integer(old)
 }
 
-/** In bits; `to` is included. */
+/** An inclusive range of bit offsets. */
 interface BitRange {
   from: number
   to: number
 }
 
-/** `start` and `end` are in bytes or in bits; negative ones count from the end of the value. */
+/**
+ * Converts `start` and `end`, given in bytes or bits, to a bit range. Negative indexes count from the end of the value.
+ * Returns `undefined` for an empty range.
+ */
 function bitRange(start: number, end: number, length: number, inBits: boolean): BitRange | undefined {
   const total = inBits ? length * 8 : length
   const from = Math.max(0, start < 0 ? total + start : start)
@@ -74,7 +79,7 @@ function bitRange(start: number, end: number, length: number, inBits: boolean): 
   return inBits ? { from, to } : { from: from * 8, to: to * 8 + 7 }
 }
 
-/** Bit 0 is the first of `bytes[base]`. */
+/** Counts the set bits in the range. Bit 0 is the highest bit of `bytes[base]`. */
 function countOnes(bytes: Uint8Array, base: number, { from, to }: BitRange): number {
   const first = base + (from >>> 3)
   const last = base + (to >>> 3)
@@ -118,7 +123,7 @@ function bitcount(context: CommandContext, args: CommandArguments, out: ReplyWri
   out.integer(range === undefined ? 0 : countOnes(record.bytes, record.valueStart, range))
 }
 
-/** The first `bit` in the range, or -1. */
+/** Returns the offset of the first bit in the range that equals `bit`, or -1. */
 function findBit(bytes: Uint8Array, base: number, { from, to }: BitRange, bit: number): number {
   const skipped = bit === 1 ? 0 : 0xff
   for (let at = from; at <= to; ) {
@@ -174,7 +179,7 @@ function bitpos(context: CommandContext, args: CommandArguments, out: ReplyWrite
     return
   }
   const found = findBit(record.bytes, record.valueStart, range, bit)
-  // As in Redis, zeros follow the value unless an end is given.
+  // As in Redis, the value counts as padded with zeros unless an end is given.
   out.integer(found < 0 && bit === 0 && !endGiven ? range.to + 1 : found)
 }
 
@@ -185,7 +190,7 @@ const bitOperations: Record<string, (result: number, byte: number) => number> = 
   not: (_, byte) => ~byte,
 }
 
-/** The source keys of BITOP, each once. Otherwise a short command could read one long value a million times. */
+/** Deduplicates the source keys of BITOP. Otherwise a short command could read one long value a million times. */
 function distinctSources(args: CommandArguments): Iterable<{ index: number; times: number }> {
   const sources = new Map<string, { index: number; times: number }>()
   for (let index = 3; index < args.count; index++) {
@@ -197,7 +202,7 @@ function distinctSources(args: CommandArguments): Iterable<{ index: number; time
   return sources.values()
 }
 
-/** Shorter values count as filled up with zeros. */
+/** Runs BITOP. Shorter source values are padded with zeros. */
 function bitop(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const name = Object.keys(bitOperations).find((word) => args.is(1, word))
   if (name === undefined || (name === 'not' && args.count !== 4)) {
@@ -280,7 +285,7 @@ export const bitsCommands: readonly KeyCommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) where N is the length of all values.',
     summary: 'Combine values bit by bit, and store the result',
-    // Its flags are those of Redis, but it looks whether the destination has a record.
+    // The key flags match Redis's, but BITOP is not a blind write: it checks whether the destination exists.
     overwrites: () => false,
     runOnKeys: bitop,
   },

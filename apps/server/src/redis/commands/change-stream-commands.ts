@@ -28,11 +28,11 @@ const streamName = '__changes__:'
 const limitMax = 10_000
 const streamsMax = 100
 const sequenceMax = 2n ** 64n - 1n
-/** Roughly what an entry takes besides its key and value. */
+/** Approximate size of a stream entry, excluding its key and value. */
 const entryBytes = 200
 const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'reset' } as const
 
-/** The changes that the stream in this argument has. */
+/** Converts the change stream name in argument `at` to a history request for its database and key prefix. */
 function selectionOf({ database }: Session, args: CommandArguments, at: number): HistoryRequest {
   if (!args.text(at).startsWith(streamName))
     throw new RangeError(`one command cannot read both change streams (${streamName}PREFIX) and keys`)
@@ -45,7 +45,10 @@ function integerAt(args: CommandArguments, at: number): number {
   return value
 }
 
-/** The cursor before the first change that is kept. `undefined`: history is off, which the read will tell. */
+/**
+ * Returns the cursor before the oldest retained change, or `undefined` if history is off. The subsequent read reports
+ * that error.
+ */
 function oldestCursor({ node }: Session): string | undefined {
   const { catalog } = node.router.env
   return catalog?.history && cursorAfter(catalog, catalog.history.since)
@@ -106,13 +109,16 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
   }
 }
 
-/** After all commits so far. */
+/** Returns the cursor after the latest commit. */
 async function latestCursor(session: Session, selection: HistoryRequest): Promise<string> {
   const { id, end, latest } = await readHistory(session, selection)
   return cursorOf(id, end.time >= latest ? end : endOfTime(latest))
 }
 
-/** The highest id that is below a start, or not above an end. */
+/**
+ * Converts an XRANGE bound to a full stream id: the highest id before the range for a start, or the highest id within
+ * the range for an end.
+ */
 function boundOf(text: string, isStart: boolean): string {
   const [, open, ms, given] = /^(\(?)(\d{1,20})(?:-(\d{1,20}))?$/.exec(text) ?? []
   if (ms === undefined) throw new RangeError('Invalid stream ID specified as stream command argument')
@@ -129,7 +135,8 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const { id, latest } = await readHistory(session, selection)
   const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
   const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
-  // Only a cursor can be of another past. For any other id, the changes before it in its millisecond are passed over.
+  // Only a cursor can belong to another history lineage. For any other id, read from the start of its millisecond and
+  // skip the changes before the id.
   const from = start.replace('(', '')
   const isCursor = isCursorOf(id, from)
   let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
@@ -174,7 +181,10 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
   }
 }
 
-/** Each argument that names a stream, wherever it stands. With more than a command may have, it needs all keys. */
+/**
+ * Returns an ACL check for each argument that names a change stream, in any position. If there are more than a valid
+ * command can have, the user needs read access to all keys.
+ */
 function streamAclChecks(args: CommandArguments): AclCheck[] {
   const aclChecks: AclCheck[] = []
   for (let at = 1; at < args.count; at++)
@@ -198,7 +208,7 @@ const variant = (run: typeof xread, applies: Variant['applies']): Variant => ({
 const isChangeStream = (args: CommandArguments, at: number) =>
   at < args.count && args.bytes[args.start(at)] === 0x5f && args.text(at).startsWith(streamName)
 
-/** What XREAD and XRANGE do for the names of change streams, which are no keys. */
+/** The variants of XREAD and XRANGE that read change streams, whose names are not keys. */
 export const changeStreamVariants: Readonly<Record<string, Variant>> = {
   xread: {
     ...variant(xread, (args) => indexesFrom(1, args.count - 1).some((at) => isChangeStream(args, at))),

@@ -4,7 +4,7 @@ import type { SessionHandlers } from '../sessions/session.js'
 
 type Without<Fields> = { [Name in keyof Fields]?: undefined }
 
-/** A command of a connection or of the server, or one over all keys. */
+/** A command that acts on a connection, the server or the entire keyspace, rather than on named keys. */
 export interface SessionCommandSpec
   extends CommandDescription,
     KeylessFields,
@@ -13,13 +13,19 @@ export interface SessionCommandSpec
   subcommands?: readonly CommandSpec[]
 }
 
-/** What a command over keys does instead, with arguments that name no keys. */
+/**
+ * An alternative implementation of a key command, used when its arguments name something other than keys, such as
+ * change streams.
+ */
 export interface Variant
   extends Pick<SessionCommandSpec, 'flags' | 'actsAs' | 'aclChecks' | 'runAsync' | 'pollsChanges'> {
   applies(args: CommandArguments): boolean
 }
 
-/** A command over keys has `runInCluster` only to fetch its script from other nodes first. */
+/**
+ * The definition of any command. A command with keys sets `runInCluster` only to fetch its script from other nodes
+ * first.
+ */
 export type CommandSpec =
   | SessionCommandSpec
   | (KeyCommandSpec &

@@ -39,7 +39,7 @@ import { stringsCommands } from './strings-commands.js'
 import { transactionCommands } from './transaction-commands.js'
 import { waitCommands } from './wait-commands.js'
 
-/** In Redis's order. */
+/** ACL categories in the order in which Redis lists them. */
 const categoryOrder = [
   'keyspace',
   'read',
@@ -62,7 +62,10 @@ const categoryOrder = [
   .concat(['connection', 'transaction', 'scripting'])
   .map((name) => `@${name}`)
 
-/** Each command begins as this. So V8 sees one kind of object, and finds a field as fast whichever commands are used. */
+/**
+ * The initial shape of every command object. With a single hidden class, V8's property lookups stay monomorphic
+ * whichever commands are used.
+ */
 class AllFields {
   name: unknown
   arity: unknown
@@ -118,9 +121,14 @@ const variantOf = (command: ServerCommand, variant: Variant): ServerCommand & Va
     flagNames: variant.flags!.split(' '),
   })
 
-/** All commands of this server. */
+/**
+ * The table of all commands of this server, which every connection uses to look commands up by name.
+ *
+ * The constructor completes each command's definition with derived fields, such as its ACL categories, key positions
+ * and `number`. The table does not change afterwards.
+ */
 export class CommandTable extends CommandIndex<ServerCommand> implements Commands<ServerCommand> {
-  /** Commands and subcommands; the index is their `number`. */
+  /** All commands and subcommands, indexed by `number`. */
   readonly numbered: readonly ServerCommand[]
   readonly #byFullName: ReadonlyMap<string, ServerCommand>
 
@@ -213,7 +221,7 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
     this.#byFullName = new Map(numbered.map((command) => [command.fullName, command]))
   }
 
-  /** By its full name, in lower case. */
+  /** Finds a command by its full lower-case name, such as `client|list`. */
   named(fullName: string): ServerCommand | undefined {
     return this.#byFullName.get(fullName)
   }

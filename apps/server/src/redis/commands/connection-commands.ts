@@ -44,7 +44,7 @@ function auth(session: Session, args: CommandArguments, out: ReplyWriter): Promi
   )
 }
 
-/** Names are part of the lines of CLIENT LIST, so they may not contain blanks. */
+/** Checks that a name has only printable ASCII and no spaces, because names appear in the lines of CLIENT LIST. */
 const printable = (text: string) => /^[!-~]*$/.test(text)
 
 function hello(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
@@ -129,7 +129,7 @@ function clientSetinfo(session: Session, args: CommandArguments, out: ReplyWrite
 
 const clientTypes = ['normal', 'master', 'replica', 'slave', 'pubsub']
 
-/** `undefined` after an error reply. */
+/** Parses a client type. Returns `undefined` after writing an error reply. */
 function clientType(args: CommandArguments, index: number, out: ReplyWriter): string | undefined {
   const type = args.text(index).toLowerCase()
   if (clientTypes.includes(type)) return type
@@ -137,7 +137,7 @@ function clientType(args: CommandArguments, index: number, out: ReplyWriter): st
   return undefined
 }
 
-/** `remoteLines`: the lines of the other nodes. */
+/** Runs CLIENT LIST for this node's connections, and appends `remoteLines`, which describe those of other nodes. */
 function clientList(session: Session, args: CommandArguments, out: ReplyWriter, remoteLines = ''): void {
   const { sessions } = session.node
   let listed = [...sessions.values()]
@@ -160,7 +160,10 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter, 
   out.verbatim(listed.map((one) => `${clientLine(one)}\n`).join('') + remoteLines)
 }
 
-/** Job queues find their workers so. A cluster client asks each node itself. */
+/**
+ * Runs CLIENT LIST across all nodes, because job queues use it to find their workers. A cluster client gets only this
+ * node's list, since it queries each node itself.
+ */
 function clientListInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const type = args.count === 4 && args.is(2, 'type') ? args.text(3).toLowerCase() : undefined
   if (session.isClusterClient || (args.count > 2 && type === undefined)) return void clientList(session, args, out)
@@ -235,7 +238,7 @@ function clientKill(session: Session, args: CommandArguments, out: ReplyWriter):
     if (filter.localAddress !== undefined && other.link.localAddress !== filter.localAddress) continue
     if (other === session && filter.skipMe) continue
     killed++
-    // This client still gets its reply.
+    // A client that kills itself still receives the reply.
     if (other === session) session.closeAfterReply = true
     else other.link.kill()
   }

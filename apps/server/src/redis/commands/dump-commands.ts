@@ -32,7 +32,7 @@ import { integerAt, syntaxError } from './collections/arguments.js'
 import type { CollectionCall } from './collections/collection-call.js'
 import { anyResult, type CollectionSpec } from './collections/specs.js'
 
-/* DUMP and RESTORE, with the values of Redis's files: docs/server/rdb-format.md */
+/* DUMP and RESTORE, whose payloads use Redis's RDB value encoding. See docs/server/rdb-format.md. */
 
 function* streamChunks(stream: Stream): Generator<Buffer, undefined> {
   const { size, lastId, deletedId, added } = stream
@@ -105,7 +105,10 @@ function restoreOptions(args: CommandArguments): { replaces: boolean; isAbsolute
 const badData = () => new RangeError('Bad data format')
 const cannotKeep = (problem: string) => new LimitError(`the value cannot be kept: ${problem}`)
 
-/** It runs the commands that write the value. If one fails, none has an effect. */
+/**
+ * Builds RESTORE, which translates the payload into ordinary write commands and runs them. If one fails, all are rolled
+ * back.
+ */
 const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
   const { context, args, out, heads } = call
   const { replaces, isAbsolute } = restoreOptions(args)
@@ -127,7 +130,8 @@ const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
     if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
     if (old !== undefined) run(['del', key])
     for (const argv of value.commands()) {
-      // Compressed bytes can be far more work than their length lets on.
+      // Count each argument against the work budget, because a compressed payload can be far more work than its length
+      // suggests.
       for (const _ of argv) call.onPage()
       run(argv)
     }
@@ -144,7 +148,10 @@ const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
 
 const baseSpec = { since: '2.6.0', complexity: 'O(N) where N is the size of the value.', emitsOwnEvents: false }
 
-/** `commands`: the table that these are in. */
+/**
+ * Builds DUMP and RESTORE. `commands` returns the command table that will contain them, which RESTORE uses to run other
+ * commands.
+ */
 export const dumpCommands = (commands: () => Commands): CollectionSpec[] => [
   {
     ...baseSpec,

@@ -4,7 +4,7 @@ import { integerArgument } from '../command-replies.js'
 import { fitsInteger64, readInteger64 } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
 
-/** Latest expiry the store can hold, ms since the epoch (year 287396). */
+/** Latest expiry time that the store can hold, in Unix milliseconds (year 287396). */
 export const expiresAtMax = Number.MAX_SAFE_INTEGER
 const redisTimeEnd = 2 ** 63
 
@@ -13,8 +13,9 @@ export const invalidExpireTime = (fullName: string) => `ERR invalid expire time 
 export type ExpireUnit = 'seconds' | 'milliseconds'
 
 /**
- * Argument `index` of a SET or GETEX option as an absolute time in ms, or NaN after an error reply. `base` is now for a
- * duration and 0 for a time. Positive ones only, as Redis.
+ * Parses the expiry in argument `index` of SET, GETEX or a similar command, and returns it in Unix milliseconds. `base`
+ * is the current time for a duration, and 0 for an absolute time. As in Redis, the argument must be positive. Returns
+ * NaN after writing an error reply.
  */
 export function positiveExpireTime(
   args: CommandArguments,
@@ -33,8 +34,8 @@ export function positiveExpireTime(
 }
 
 /**
- * As `positiveExpireTime` for EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT, where a time in the past deletes the key. As in
- * Redis, seconds that overflow 64-bit milliseconds are an error.
+ * Like `positiveExpireTime`, but for EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT, which accept a time in the past and then
+ * delete the key. As in Redis, seconds that overflow 64-bit milliseconds are an error.
  */
 export function expireTime(
   args: CommandArguments,

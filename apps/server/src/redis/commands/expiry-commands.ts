@@ -13,7 +13,7 @@ interface Conditions {
   lt: boolean
 }
 
-/** `undefined` after an error reply. */
+/** Parses the NX, XX, GT and LT options. Returns `undefined` after writing an error reply. */
 function expireConditions(args: CommandArguments, out: ReplyWriter): Conditions | undefined {
   const conditions: Conditions = { nx: false, xx: false, gt: false, lt: false }
   for (let i = 3; i < args.count; i++) {
@@ -38,7 +38,10 @@ function expireConditions(args: CommandArguments, out: ReplyWriter): Conditions 
   return conditions
 }
 
-/** No expiry counts as an infinite one. */
+/**
+ * Returns whether the conditions allow replacing the expiry `old` with `time`. A key without an expiry (0) counts as
+ * expiring infinitely late.
+ */
 function allows({ nx, xx, gt, lt }: Conditions, old: number, time: number): boolean {
   if (nx && old !== 0) return false
   if (xx && old === 0) return false

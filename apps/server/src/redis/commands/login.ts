@@ -8,8 +8,8 @@ import type { User } from '../users/user.js'
 const wrongPassword = 'WRONGPASS invalid username-password pair or user is disabled.'
 
 /**
- * For AUTH and HELLO. If the password in argument `at` is right, the connection becomes that user's, and `then` writes the
- * reply. Returns a promise if the check takes a while.
+ * Authenticates a connection for AUTH or HELLO. If the password in argument `at` is correct, switches the session to
+ * that user and calls `then` to write the reply. Returns a promise if the password must be hashed first.
  */
 export function logIn(
   session: Session,

@@ -3,7 +3,7 @@
  * doubles, 0.1 + 0.2 would give 0.30000000000000004.
  */
 export interface LongDouble {
-  /** Between -2^64 and 2^64. */
+  /** The signed mantissa, between -2^64 and 2^64. */
   mantissa: bigint
   /** The value is mantissa * 2^exponent. */
   exponent: number
@@ -11,14 +11,17 @@ export interface LongDouble {
 
 const mantissaBits = 64
 const exponentMax = 16_384
-/** As in Redis. */
+/** Maximum length of a number's text, as in Redis. */
 const textLengthMax = 5 * 1024 - 1
 const fractionDigits = 17
 
 const bitLength = (value: bigint): number => (value === 0n ? 0 : value.toString(2).length)
 const magnitude = (value: bigint): bigint => (value < 0n ? -value : value)
 
-/** `value` / 2^shift, rounded to nearest even. `sticky`: `value` itself was rounded down before. */
+/**
+ * Returns `value` / 2^shift, rounded to nearest even. `sticky` means that nonzero low bits were already dropped from
+ * `value`.
+ */
 function shiftRounded(value: bigint, shift: number, sticky: boolean): bigint {
   if (shift <= 0) return value << BigInt(-shift)
   const quotient = value >> BigInt(shift)
@@ -28,7 +31,7 @@ function shiftRounded(value: bigint, shift: number, sticky: boolean): bigint {
   return up ? quotient + 1n : quotient
 }
 
-/** `undefined`: out of range. */
+/** Rounds `value` * 2^exponent to a 64-bit mantissa. Returns `undefined` on overflow. */
 function rounded(value: bigint, exponent: number, sticky: boolean): LongDouble | undefined {
   if (value === 0n) return { mantissa: 0n, exponent: 0 }
   const size = magnitude(value)
@@ -39,7 +42,7 @@ function rounded(value: bigint, exponent: number, sticky: boolean): LongDouble |
   return { mantissa: value < 0n ? -cut : cut, exponent: exponent + shift }
 }
 
-/** `undefined`: not a finite decimal number in range. */
+/** Parses a decimal number. Returns `undefined` if it is invalid, infinite or out of range. */
 export function readLongDouble(text: string): LongDouble | undefined {
   if (text.length > textLengthMax) return undefined
   const parts = /^([+-]?)([0-9]*)(?:\.([0-9]*))?(?:[eE]([+-]?[0-9]+))?$/.exec(text)
@@ -62,7 +65,7 @@ export function readLongDouble(text: string): LongDouble | undefined {
 
 export const isInfinity = (text: string): boolean => /^[+-]?inf(inity)?$/i.test(text)
 
-/** `undefined`: the sum is out of range. */
+/** Adds two numbers. Returns `undefined` on overflow. */
 export function addLongDouble(a: LongDouble, b: LongDouble): LongDouble | undefined {
   const exponent = Math.min(a.exponent, b.exponent)
   const sum = (a.mantissa << BigInt(a.exponent - exponent)) + (b.mantissa << BigInt(b.exponent - exponent))

@@ -8,13 +8,13 @@ export interface CommonRange {
 export interface CommonSubsequence {
   length: number
   bytes: Buffer
-  /** Common ranges, from the last to the first. Their ends are included. */
+  /** The matching ranges, from last to first, with inclusive ends. */
   ranges: CommonRange[]
 }
 
 /**
- * Longest common subsequence by dynamic programming. Among equally long ones it chooses the same as Redis. Needs 4 * (a
- * + 1) * (b + 1) bytes for lengths a and b; the caller must limit them.
+ * Computes the longest common subsequence by dynamic programming, breaking ties as Redis does. Allocates 4 * (a + 1) *
+ * (b + 1) bytes for input lengths a and b, so the caller must limit them.
  */
 export function longestCommonSubsequence(a: Uint8Array, b: Uint8Array): CommonSubsequence {
   const width = b.length + 1

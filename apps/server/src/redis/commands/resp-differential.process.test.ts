@@ -14,9 +14,9 @@ import { createTestCluster, type TestCluster } from '../../testing/test-cluster.
 const commandsPerSeed = Number(process.env.CASKADE_TEST_COMMANDS ?? 1500)
 const seeds = (process.env.CASKADE_TEST_SEEDS ?? '1,2,3').split(',').map(Number)
 
-/** The order of elements does not matter. */
+/** Commands whose replies may list elements in any order. */
 const anyOrder = /^(keys|scan)$/i
-/** Times may differ, because one server answers later. */
+/** Commands whose replies contain times, which may differ because one server responds later. */
 const timed = /^(ttl|pttl|expiretime|pexpiretime|exec)$/i
 
 const sortedLines = (reply: string) => reply.split('\r\n').sort().join('\n')
@@ -36,17 +36,17 @@ function sameTimes(a: string, b: string): boolean {
   )
 }
 
-/** Differences that `docs/server/resp.md` explains. */
+/** Returns whether the replies differ only in a way that docs/server/resp.md documents. */
 function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   const name = String(words[0]).toLowerCase()
   const sub = String(words[1] ?? '').toLowerCase()
-  // Expiry after the year 287396.
+  // Caskade rejects expiry times after the year 287396.
   if (/invalid expire time/.test(ours) && words.some((word) => /^\d{16,}$/.test(String(word)))) return true
-  // This Redis has no replicas.
+  // The reference Redis has no replicas.
   if (name === 'wait') return theirs === ':0\r\n' && ours === ':1\r\n'
   if (name === 'randomkey') return theirs[0] === ours[0]
   if (name === 'config' && sub === 'get') return theirs.split('\r\n').length === ours.split('\r\n').length
-  // These describe the server, its commands and its clients.
+  // These commands describe the server, its commands and its clients, so compare only the reply type.
   const itself = ['list', 'info', 'docs', ''].includes(sub) && ['command', 'client'].includes(name)
   if (itself || (name === 'slowlog' && /^(len|get)$/.test(sub))) return theirs[0] === ours[0]
   if (name === 'config' && sub === 'set' && /immutable/.test(ours)) return theirs[0] === '-'
@@ -64,10 +64,10 @@ function same(words: CommandArgs, theirs: string, ours: string): boolean {
   return documented(words, theirs, ours)
 }
 
-/** Inside MULTI, a cluster of several nodes refuses it or answers something else: docs/server/resp.md. */
+/** Matches commands that a multi-node cluster rejects or answers differently inside MULTI. See docs/server/resp.md. */
 const differsInCluster = (words: CommandArgs) => /^(keys|scan|dbsize|randomkey|flush|wait)/i.test(String(words[0]))
 
-// `for` would not skip them.
+// Use `each`, because `describe.for` would ignore `skipIf`.
 describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%s against redis-server 7', (kind) => {
   let redis: RedisProcess
   let server: RespServer | undefined
@@ -101,7 +101,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
   for (const protocol of ['2', '3']) {
     test.each(seeds)(`RESP${protocol}, seed %i: the same replies, byte for byte`, async (seed) => {
       const commands = new RandomCommands(new SeededRandom(seed * 2 + Number(protocol)))
-      // In a cluster, the second client is at a node that runs some of the commands itself.
+      // In a cluster, the second client connects to a node that runs some of the commands itself.
       const pairs = await Promise.all(
         [0, 1].map(async (client) => ({
           theirs: await RespClient.connect(redis.port),
@@ -111,9 +111,11 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
       const differences: string[] = []
       const run = async (client: number, all: CommandArgs[]) => {
         const { theirs, ours } = pairs[client]!
-        // On a busy machine a cluster needs seconds for a value of 8 MiB. Others do not wait so long for its key.
+        // Skip 8 MiB values in a cluster. On a busy machine they take seconds, and other commands for the same key
+        // would time out.
         const short = isCluster ? all.filter((words) => !words.includes('8388600')) : all
-        // Redis 7.2 does not answer a wrong login while earlier replies are unsent.
+        // Send AUTH with a user name only at the start of a batch: Redis 7.2 does not answer a failed login while
+        // earlier replies are unsent.
         const batch = short.filter((words, i) => i === 0 || !/^auth$/i.test(String(words[0])) || words.length !== 3)
         const bytes = Buffer.concat(batch.map(encodeCommand))
         theirs.send(bytes)
@@ -237,22 +239,23 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     const [theirs, ours] = [await RespClient.connect(redis.port), await RespClient.connect(port)]
     const names = (await ours.call('COMMAND', 'LIST')).split('\r\n').filter((line) => /^[a-z]/.test(line))
     expect(names.length).toBeGreaterThan(100)
-    // In Redis, their key specs have notes, or are about shard channels.
+    // In Redis, the key specs of these commands have notes, or describe shard channels.
     const others = ['set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
     others.push('bitfield', 'pfcount', 'xadd', 'sort', 'sort_ro')
-    // Here the place of their keys is "unknown", so clients ask for them.
+    // Caskade reports the key positions of these commands as "unknown", so clients use COMMAND GETKEYS.
     others.push('xread', 'xreadgroup')
-    // Redis tells cluster clients to send them to all nodes. Here one node changes the users of all.
+    // Redis directs cluster clients to send these commands to all nodes. In Caskade, one node changes the users
+    // cluster-wide.
     others.push('acl|setuser', 'acl|deluser', 'acl|save')
     // Redis has SENTINEL only in a process that serves no keys.
     const isOwn = (name: string) => name.startsWith('caskade.') || name.startsWith('sentinel')
     const differences: string[] = []
     for (const name of names.filter((one) => !others.includes(one) && !isOwn(one))) {
       const [expected, actual] = await Promise.all([theirs, ours].map((client) => client.call('COMMAND', 'INFO', name)))
-      // There are fewer subcommands here, in another order.
+      // Ignore subcommands: Caskade has fewer, and lists them in a different order.
       const withoutSubcommands = (reply: string) =>
         reply.replace(/\*10\r\n[\s\S]*?$/, (all) => all.slice(0, all.indexOf('*10\r\n', 5) >>> 0))
-      // Flags and categories may have another order.
+      // Flags and categories may be in a different order.
       const normal = (reply: string) =>
         withoutSubcommands(reply)
           .replace(/[*~]\d+\r\n$/, '')

@@ -11,7 +11,7 @@ import { noScript } from '../scripts/scripts.js'
 import type { Session } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 
-/** So many fit into one question to other nodes. */
+/** Maximum number of SHAs that SCRIPT EXISTS sends in one peer request. */
 const requestedShasMax = 10_000
 
 function evaluate(kind: ScriptKind, context: CommandContext, args: CommandArguments, out: ReplyWriter) {
@@ -24,7 +24,7 @@ function evaluate(kind: ScriptKind, context: CommandContext, args: CommandArgume
   context.scripts.evaluate(kind, context, args, keyCount, out)
 }
 
-/** EVALSHA of a script that this node of a cluster does not know. */
+/** Runs EVALSHA in a cluster when this node does not know the script, by fetching it from peers first. */
 async function fetchAndEvaluate(session: Session, args: CommandArguments): Promise<Reply> {
   const { node, database, lastCommand } = session
   const command = lastCommand!
@@ -58,13 +58,19 @@ const evalCommand = (name: string, script: ScriptKind, summary: string): Command
   runInCluster: fetchAndEvaluate,
 })
 
-/** What a subcommand has done at this node. `clusterReply`: the reply when the other nodes of a cluster have done it too. */
+/**
+ * The result of a SCRIPT subcommand. `reply` reflects only this node, and `clusterReply` resolves once the other nodes
+ * have run the subcommand too.
+ */
 interface SubcommandResult {
   readonly reply: Reply
   readonly clusterReply: Promise<Reply>
 }
 
-/** Inside MULTI it cannot wait for the others. */
+/**
+ * Builds the handlers of a SCRIPT subcommand that applies to all nodes. Inside MULTI, the reply does not wait for the
+ * other nodes.
+ */
 const atAllNodes = (start: (session: Session, args: CommandArguments) => SubcommandResult) => ({
   run: (session: Session, args: CommandArguments, out: ReplyWriter) => start(session, args).reply(out),
   runInCluster: (session: Session, args: CommandArguments) => start(session, args).clusterReply,

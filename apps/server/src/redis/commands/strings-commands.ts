@@ -25,7 +25,7 @@ import { longestCommonSubsequence } from './longest-common-subsequence.js'
 
 const digits = Buffer.alloc(32)
 
-/** `key` and `value` are indexes of arguments. */
+/** Writes one string record. `key` and `value` are argument indexes. */
 function put(context: CommandContext, args: CommandArguments, key: number, value: number, expiresAt: number): void {
   const { bytes } = args
   const { store, now } = context
@@ -85,7 +85,9 @@ interface StringOptions {
   persist: boolean
 }
 
-/** The options of SET or GETEX, from argument `from`. `undefined` after an error reply. */
+/**
+ * Parses the options of SET or GETEX, starting at argument `from`. Returns `undefined` after writing an error reply.
+ */
 function stringOptions(
   args: CommandArguments,
   from: number,
@@ -215,7 +217,7 @@ function getex(context: CommandContext, args: CommandArguments, out: ReplyWriter
   }
 }
 
-/** When its reply is so long, MGET looks whether the rest will fit. */
+/** Reply size at which MGET checks whether the remaining values will fit the reply limit. */
 const measuredBytes = 1024 * 1024
 
 function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
@@ -233,7 +235,7 @@ function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   }
 }
 
-/** Of the values of all keys from the argument `first` on. */
+/** Returns the total size of the string values of the keys from argument `first` on. */
 function stringBytes({ store }: CommandContext, args: CommandArguments, first: number): number {
   let bytes = 0
   for (let i = first; i < args.count; i++) {
@@ -475,7 +477,7 @@ const key1 = [1, 1, 1] as const
 const rewriteComplexity =
   'O(N) where N is the length of the value: records are immutable, so the value is written anew.'
 
-/** Of SET. */
+/** Returns whether a SET command has the given option. */
 function hasOption(args: CommandArguments, option: string): boolean {
   for (let i = 3; i < args.count; i++) if (args.is(i, option)) return true
   return false

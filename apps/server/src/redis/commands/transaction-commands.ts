@@ -17,7 +17,7 @@ import { runCommand } from '../sessions/session-run.js'
 import type { CommandSpec } from './command-spec.js'
 import { messageRefusal } from './pubsub/publish-commands.js'
 
-/** Estimated memory of a watched key besides its bytes. */
+/** Estimated memory overhead of a watched key, excluding the key itself. */
 const watchedKeyBytes = 120
 
 function multi(session: Session, _: CommandArguments, out: ReplyWriter): void {
@@ -41,7 +41,10 @@ function discard(session: Session, _: CommandArguments, out: ReplyWriter): void 
 const watchedName = ({ database }: Session, args: CommandArguments, index: number) =>
   storedKey(database, args.view(index)).toString('latin1')
 
-/** The indexes of the keys that are not watched yet. `undefined` after an error reply. */
+/**
+ * Validates a WATCH, and returns the argument indexes of the keys that are not watched yet. Returns `undefined` after
+ * writing an error reply.
+ */
 function newlyWatched(session: Session, args: CommandArguments, out: ReplyWriter): number[] | undefined {
   if (session.transaction !== undefined) {
     out.error('ERR WATCH inside MULTI is not allowed')
@@ -70,7 +73,7 @@ function recordWatched(session: Session, key: string, version: number): void {
   if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
 }
 
-/** Notes the version of each watched key. EXEC compares it, so it detects writes over HTTP too. */
+/** Records the version of each watched key. EXEC compares versions, so it also detects writes made over HTTP. */
 function watch(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const indexes = newlyWatched(session, args, out)
   if (indexes === undefined) return
@@ -81,7 +84,7 @@ function watch(session: Session, args: CommandArguments, out: ReplyWriter): void
   out.ok()
 }
 
-/** The leaders tell the versions. */
+/** Runs WATCH in a cluster, where the versions come from the keys' leaders. */
 function watchInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const indexes = newlyWatched(session, args, out)
   return indexes && watchAtLeaders(session, args, indexes)
@@ -98,8 +101,9 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
 }
 
 /**
- * Keys without a record that were watched while this node was alone: no leader has their marks. The own store has, as long
- * as it gets the writes of their partitions. Returns whether one may have been written.
+ * Checks the missing keys that were watched while this node was standalone, and returns whether any may have been
+ * written. No leader has the marks that track writes to those keys. The local store does, but only while this node is a
+ * replica of their partitions.
  */
 function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {
@@ -132,7 +136,8 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   if (!isAborted && queue.some(({ command }) => command.script !== undefined))
     session.node.scripts.scheduler.admitExec()
   const changed = !isAborted && watchedChanged(session)
-  // If it has to wait for a page, it runs again. Commands of the connection or the server must not.
+  // If EXEC has to wait for a page from disk, it is rerun. Connection and server commands must not run twice, so a
+  // queue with any of them reads pages synchronously instead.
   const mayRunAgain = !isAborted && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
   if (!mayRunAgain) {
     void session.node.collections.cache.loads.end()
@@ -149,7 +154,7 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   const { node, database } = session
   const runAll = () => allOrNothing(node, out, () => runQueue(session, queue, out))
   try {
-    // One atomic batch: after a crash, all of it is there or nothing.
+    // Write one atomic batch, so that a crash leaves either all of the transaction's writes or none.
     node.effects.atomic(queue.some(({ command }) => command.isWrite) ? () => node.store.atomic(runAll) : runAll)
   } catch (error) {
     session.database = database
@@ -159,7 +164,10 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   session.endTransaction()
 }
 
-/** `replies`: those of the commands over keys, if they have run at a leader. */
+/**
+ * Runs the queued commands and writes EXEC's reply. If the key commands have already run at a leader, `replies` holds
+ * their replies.
+ */
 function runQueue(
   session: Session,
   queue: readonly QueuedCommand[],
@@ -187,20 +195,23 @@ function runQueue(
 
 function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): string | undefined {
   for (const { command, args } of queue) {
-    // It was queued while this node was alone.
+    // A whole-keyspace command can be in the queue only if it was queued while this node was standalone.
     if (command.isWholeKeyspace === true && !isForwarded(session.node, command))
       return wholeKeyspaceInMultiError(command)
-    // Such a leader would run the other commands without it.
+    // A leader that predates HyperLogLog support would skip this command but run the others.
     if (command.group === 'hyperloglog' && session.node.router.mayHaveOldLeaders)
       return `${command.name.toUpperCase()} works inside MULTI after "caskade upgrade finish"`
-    // Messages are published after the commit, which cannot be undone then.
+    // Check messages before the commit. They are published after it, when the transaction cannot be rolled back.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined
     if (refusal !== undefined) return refusal
   }
   return undefined
 }
 
-/** The commands over keys run together at a leader, the others then here. */
+/**
+ * Runs EXEC in a cluster. The key commands run atomically at a leader, and the remaining commands then run on this
+ * node.
+ */
 function execInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const { transaction, watched } = session
   if (transaction === undefined || transaction.isAborted) return void exec(session, args, out)
@@ -220,7 +231,10 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   return isLocal ? void exec(session, args, out) : execAtLeader(session, transaction)
 }
 
-/** The first EVALSHA of each script gets its source, so the commands may become much longer than they were in the queue. */
+/**
+ * Encodes the queued commands for the leader. The first EVALSHA of each script carries its source, so the result may be
+ * much larger than the queue, and the size limit is checked again.
+ */
 function encodeCommands(session: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
   const sent = new Set<string>()
   let bytes = 0
@@ -252,7 +266,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     replies = decodeReplies(reply)
     if (!session.closed) session.setPendingBytes(bytes + reply.length)
   } catch (error) {
-    // The leader has undone it, and the message is its reply.
+    // On CASKADE_TOO_LARGE, the leader has rolled back the transaction, and the error message is its reply.
     throw error instanceof CaskadeError && error.code === 'CASKADE_TOO_LARGE' ? new ReplyError(error.message) : error
   } finally {
     session.endTransaction()

@@ -47,7 +47,7 @@ async function connect(port: number): Promise<RespClient> {
 
 const commands = (...lines: string[]) => Buffer.concat(lines.map((line) => encodeCommand(line.split(' '))))
 
-/** The replies to these commands, sent at once. */
+/** Sends the commands as one pipeline, and returns their replies. */
 async function replies(client: RespClient, ...lines: string[]): Promise<string[]> {
   client.send(commands(...lines))
   return client.replies(lines.length)
@@ -63,7 +63,7 @@ test('the keys a and b, and the accounts, are in different partitions of the tes
 const accounts = ['account:1', 'account:2', 'account:3', 'account:4']
 
 describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
-  /** Of a node that leads nothing, then of others. */
+  /** Returns the Redis ports. In a cluster, the first belongs to a node that leads no partition. */
   const ports = () =>
     where === 'in a cluster' ? cluster.nodes.map(({ resp }) => resp.port).reverse() : [standalonePort]
   const start = async () => {
@@ -129,7 +129,7 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
     expect(await other.call('SET', 'b', '2')).toBe('+OK\r\n')
     expect(await replies(client, 'MULTI', 'SET a 3', 'EXEC')).toEqual(['+OK\r\n', '+QUEUED\r\n', '*-1\r\n'])
     expect((await replies(client, 'MULTI', 'INCR a', 'EXEC'))[2]).toBe('*1\r\n:2\r\n')
-    // Also without a command over keys.
+    // A changed watched key also aborts a transaction that has no commands with keys.
     await client.call('WATCH', 'c')
     await other.call('SET', 'c', '1')
     expect((await replies(client, 'MULTI', 'PING', 'EXEC'))[2]).toBe('*-1\r\n')
@@ -297,7 +297,7 @@ describe('in a cluster', () => {
       const client = await connect((await server.listen(0, '127.0.0.1')).port)
       const all = await replies(client, 'WATCH a', 'MULTI', 'SET a 1', 'EXEC', 'EXEC', 'MULTI', 'PING', 'EXEC')
       expect(all[3]).toMatch(reply)
-      // Without a watched key, this one needs no leader.
+      // The second transaction watches no key, so it needs no leader.
       expect(all.slice(4)).toEqual(['-ERR EXEC without MULTI\r\n', '+OK\r\n', '+QUEUED\r\n', '*1\r\n+PONG\r\n'])
       expect(server.clientBytes).toBe(0)
     },
@@ -313,7 +313,7 @@ describe('in a cluster', () => {
     await replies((await writing)!, 'WATCH absent', 'MULTI', 'INCR a', 'INCR b')
     await testNode({ ...config, machine: 'b', join: [`127.0.0.1:${node.peers!.port}`] })
     while (!node.partitions!.isClustered) await delay(10)
-    // Nobody can say any more whether it has changed.
+    // Versions change when the cluster forms, so the watched key counts as changed.
     expect(await (await watching)!.call('EXEC')).toBe('*-1\r\n')
     expect(await (await listing)!.call('EXEC')).toMatch(/^-EXECABORT .*KEYS uses all keys/)
     expect(await (await writing)!.call('EXEC')).toBe('*2\r\n:2\r\n:2\r\n')

@@ -17,7 +17,7 @@ test('in a cluster, WAIT and WAITAOF count the nodes that have the writes of the
   const { nodes, close } = await createTestCluster()
   onTestFinished(close)
   const { all, last } = await redisClient(nodes[0]!)
-  // The cluster is new: some partitions may not have all owners yet.
+  // The cluster is new, so some partitions may not have all their replicas yet.
   await expect.poll(() => last('MSET a 1 b 1', 'WAIT 2 0'), { timeout: 60_000 }).toBe(':2')
   expect(await all('SET a 2', 'WAIT 1 0', 'WAIT 2 0', 'WAIT 9 0')).toEqual(['+OK', ':1', ':2', ':2'])
   expect(await last('MULTI', 'WAIT 2 10', 'WAITAOF 1 2 10', 'EXEC')).toBe('*2 :1 *2 :0 :0')
@@ -26,7 +26,8 @@ test('in a cluster, WAIT and WAITAOF count the nodes that have the writes of the
   expect(await last('SET a 3', 'WAITAOF 1 2 0')).toBe('*2 :1 :2')
   for (const journal of journals) expect(journal).toHaveLastReturnedWith(expect.objectContaining({ isSynced: true }))
 
-  // The keys are in different partitions. The one that is written second has had all its copies until then.
+  // The keys are in different partitions, so the second key's partition stays fully replicated until that key is
+  // written.
   await last('MSET a 4 b 4', 'SET a 5', 'SET b 5', 'WAITAOF 1 2 0')
   await nodes[2]!.close()
   for (const key of ['a', 'b']) {

@@ -6,20 +6,20 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { type Session, writeState } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 
-/** The leaders are asked again after 1 ms, then less and less often. */
+/** Maximum pause between polls of the leaders. The pause starts at 1 ms and doubles. */
 const pauseMsMax = 100
 const notPositive = 'ERR value is out of range, must be positive'
 
 interface WaitRequest {
-  /** WAITAOF. */
+  /** Whether the command is WAITAOF, which waits for an fsync. */
   readonly onDisk: boolean
   readonly numLocal: number
   readonly numReplicas: number
-  /** 0: none. */
+  /** Maximum time to wait, or 0 for no timeout. */
   readonly timeoutMs: number
 }
 
-/** `undefined` after an error reply. */
+/** Parses the arguments of WAIT or WAITAOF. Returns `undefined` after writing an error reply. */
 function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | undefined {
   const onDisk = args.count === 4
   const numLocal = onDisk ? integerArgument(args, 1, out) : 0
@@ -34,7 +34,10 @@ function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | unde
   return timeoutMs >= 0 ? { onDisk, numLocal, numReplicas, timeoutMs } : undefined
 }
 
-/** A write is answered when a majority of its owners has it. So that many copies are known without a question. */
+/**
+ * Returns the number of followers known to have the writes without querying them: a write is acknowledged only once a
+ * majority of replicas has it. For WAITAOF, none are known.
+ */
 const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) =>
   onDisk ? 0 : (node.partitions?.guaranteedFollowers ?? 0)
 
@@ -48,7 +51,7 @@ const replyOf =
     out.integer(Math.max(numReplicas, knownReplicas(session, request)))
   }
 
-/** Inside MULTI nothing waits, as in Redis. */
+/** Replies without waiting, as Redis does inside MULTI. */
 function replyNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const request = parseWait(args, out)
   if (request !== undefined) replyOf(session, request)(out)
@@ -82,7 +85,7 @@ async function waitForReplicas(session: Session, request: WaitRequest): Promise<
   const { writeStates, node } = session
   const reached = request.onDisk ? writeState.synced : writeState.replicated
   const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
-  // Without writes, any partition tells how many copies there are.
+  // If there are no writes to wait for, track partition 0: any partition gives the number of replicas.
   const acks = new ReplicationTracker(node.partitions!, written.length > 0 ? written : [0], request.onDisk)
   const isEnough = ([numLocal, numReplicas]: [number, number]) =>
     numLocal >= request.numLocal && numReplicas >= request.numReplicas

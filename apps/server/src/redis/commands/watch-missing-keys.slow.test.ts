@@ -32,7 +32,10 @@ describe.each([
   }
   const exec = (key: string) => send(watcher, ['MULTI'], ['SET', key, 'mine'], ['EXEC'])
 
-  /** The transaction writes the key itself, and keys of other partitions: it runs at the watched one, or borrows it. */
+  /**
+   * Watches a missing key, calls `between`, and expects `reply` from EXEC. The transaction writes either the watched
+   * key or a key of another partition, so it runs in the watched key's partition or fetches that key.
+   */
   async function expectAfter(between: (key: string) => Promise<unknown>, reply: string): Promise<void> {
     for (const written of [undefined, ...others.slice(0, 5)]) {
       const key = `job${count++}`

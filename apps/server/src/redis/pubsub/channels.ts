@@ -5,13 +5,19 @@ import { ReplyWriter } from '../reply-writer.js'
 export const latin1 = (bytes: Uint8Array, start = 0, end: number = bytes.length): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
 
-/** For comparing one channel with the patterns of one subscriber. */
+/**
+ * Maximum number of steps for matching one channel name against one subscriber's patterns. A subscriber that exceeds it
+ * is disconnected.
+ */
 const stepsMax = 4_000_000
 
-/** Only the node itself sends to it: some clients of Redis Sentinel log in at the address that a message there names. */
+/**
+ * The Sentinel failover channel. Only the node itself may publish to it, because some Sentinel clients log in at
+ * whatever address its messages name.
+ */
 export const switchChannel = '+switch-master'
 
-/** The subscriptions of SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. */
+/** The kinds of subscription, made by SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE respectively. */
 export const subscriptionKinds = ['channel', 'pattern', 'shard'] as const
 export type SubscriptionKind = (typeof subscriptionKinds)[number]
 
@@ -20,7 +26,12 @@ export interface Receiver {
   close(reason: string): void
 }
 
-/** Who has subscribed to what at this node. Names are latin1. */
+/**
+ * This node's index from channels and patterns to their subscribers. Names are decoded as latin1.
+ *
+ * Each `Subscriber` adds and removes its own subscriptions, and `PubSub` delivers messages through the index. A name
+ * has an entry only while it has subscribers.
+ */
 export class Channels {
   readonly subscribers: Record<SubscriptionKind, Map<string, Set<Receiver>>> = {
     channel: new Map(),
@@ -30,7 +41,7 @@ export class Channels {
   readonly #globs = new Map<string, Glob>()
   readonly #out = new ReplyWriter(Number.POSITIVE_INFINITY)
 
-  /** A pattern must be one that `Glob` accepts. */
+  /** Adds a subscription. The caller must have checked that `Glob` accepts a pattern. */
   add(kind: SubscriptionKind, name: string, subscriber: Receiver): void {
     const others = this.subscribers[kind].get(name) ?? new Set()
     this.subscribers[kind].set(name, others.add(subscriber))
@@ -46,12 +57,18 @@ export class Channels {
     if (kind === 'pattern') this.#globs.delete(name)
   }
 
-  /** Returns the number of receivers. A client counts once for each subscription that matches. */
+  /**
+   * Delivers a message to the local subscribers, and returns their number. A client counts once for each matching
+   * subscription.
+   */
   deliver(message: PublishedMessage): number {
     return this.receivers(message, (subscribers, pattern) => this.send(message, subscribers, pattern))
   }
 
-  /** `pattern`: by which they have subscribed. */
+  /**
+   * Encodes a message once and sends it to `subscribers`. `pattern` is the pattern through which they subscribed, if
+   * any.
+   */
   send(message: PublishedMessage, subscribers: Iterable<Receiver>, pattern?: string): void {
     const out = this.#out
     out.array(pattern === undefined ? 3 : 4)
@@ -64,7 +81,10 @@ export class Channels {
     out.clear()
   }
 
-  /** Counts them. `visit` gets those of the channel, then those of each pattern that matches. */
+  /**
+   * Counts a message's local receivers. Calls `visit` with the channel's subscribers, then with those of each matching
+   * pattern.
+   */
   receivers(
     { isSharded, channel }: PublishedMessage,
     visit?: (subscribers: Set<Receiver>, pattern?: string) => void,
@@ -80,7 +100,7 @@ export class Channels {
     for (const [pattern, glob] of this.#globs) {
       const isMatch = glob.matches(channel, 0, channel.length, stepsMax)
       steps += glob.steps
-      // Usual messages do not get so far, and need no count for each subscriber.
+      // Count steps per subscriber only once the total exceeds the limit, which ordinary messages never reach.
       if (steps > stepsMax) {
         stepsOf ??= new Map()
         this.#countSteps(pattern, glob.steps, stepsOf)

@@ -7,14 +7,14 @@ import {
   writeMessage,
 } from '../../routing/published-message-format.js'
 
-/** A batch ends when it has so many bytes. */
+/** Size at which a batch is closed and a new one begins. */
 const batchBytes = 256 * 1024
-/** So many bytes of messages may wait for one node. */
+/** Maximum size of the messages queued for one peer. */
 const waitingBytesMax = 64 * 1024 * 1024
-/** Estimated memory of a waiting message besides its bytes. */
+/** Estimated memory overhead of a queued message, excluding its bytes. */
 const overheadBytes = 100
 
-/** Gets the number of receivers at a node. `undefined`: the node has not confirmed the message. */
+/** Called with a message's receiver count at a peer, or with `undefined` if the peer did not confirm the message. */
 type Confirm = (receivers: number | undefined) => void
 
 interface Batch {
@@ -22,19 +22,22 @@ interface Batch {
   readonly confirms: Confirm[]
 }
 
-/** Sends messages to one other node, in their order and each at most once. One batch is under way at a time. */
+/**
+ * Sends published messages to one peer in batches, in order and at most once. One batch is in flight at a time.
+ * `PubSub` owns one relay per peer.
+ */
 export class MessageRelay {
   readonly #request: (batch: Uint8Array) => Promise<Uint8Array | undefined>
   readonly #waiting: Batch[] = []
   #waitingBytes = 0
   #isSending = false
 
-  /** `request` resolves to the answer of the node, or to `undefined` if none comes. */
+  /** `request` sends a batch, and resolves to the peer's response, or to `undefined` if none arrives. */
   constructor(request: (batch: Uint8Array) => Promise<Uint8Array | undefined>) {
     this.#request = request
   }
 
-  /** Further messages would be dropped. */
+  /** Whether the queue is full, so that further messages would be dropped. */
   get isFull(): boolean {
     return this.#waitingBytes >= waitingBytesMax
   }
@@ -55,7 +58,7 @@ export class MessageRelay {
     this.#waitingBytes += messageBytes(message) + overheadBytes
     if (this.#isSending) return
     this.#isSending = true
-    // Until then, the rest of a pipeline joins the batch.
+    // Defer sending, so that the remaining messages of a pipeline join the batch.
     queueMicrotask(() => void this.#sendAll())
   }
 

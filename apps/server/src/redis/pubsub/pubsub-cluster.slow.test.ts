@@ -14,7 +14,7 @@ afterAll(() => cluster?.close())
 
 const clientAt = (node: number) => redisClient(cluster.nodes[node]!)
 
-/** Returns what reads the next events, as `set a`. */
+/** Subscribes to keyspace events, and returns a function that reads the next events, in a form such as `set a`. */
 async function listen(node: Node, classes: string) {
   const { all, read } = await redisClient(node)
   await all(`CONFIG SET notify-keyspace-events E${classes}`, 'PSUBSCRIBE __keyevent@0__:*')
@@ -87,7 +87,7 @@ test.each(['alone', 'in a cluster'])('a script publishes once, and not if it is 
   const { raw, last } = await redisClient(node)
   const script = "redis.call('incr', KEYS[1]) redis.call('publish', 'news', ARGV[1]) redis.call('incr', KEYS[#KEYS])"
   await last('SELECT 4')
-  // It is stopped and begun again, before it fails.
+  // The endless script is interrupted and retried before it finally fails.
   expect(await raw.call('EVAL', `${script} while true do end`, '1', 'a', 'never')).toMatch(/did not end/)
   expect(await raw.call('EVAL_RO', "redis.call('publish', 'news', 'never')", '0')).toMatch(/^-ERR Write commands/)
   const received = async (count: number) => (await listener.read(count)).map((message) => message.split(' * ')[1])
@@ -130,7 +130,7 @@ test('leaders tell of expired keys, also new leaders; without a majority nothing
   await expect.poll(() => last('MGET {a}2 {b}2'), pollOptions).toBe('*2 1 1')
   const now = Date.now
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
-  // The new leader may tell again of a key that expired just before the change.
+  // The new leader may repeat the event for a key that expired just before the leader change.
   const expected = new Set(['expired a', 'expired b'])
   while (expected.size < 4) expected.add((await events(1))[0]!)
   expect([...expected].slice(2).sort()).toEqual(['expired {a}2', 'expired {b}2'])

@@ -9,7 +9,7 @@ import { createTestCluster, type TestCluster } from '../../testing/test-cluster.
 import { testNode } from '../../testing/test-node.js'
 import { CommandTable } from '../commands/command-table.js'
 
-/** Sends the commands, and returns all replies and messages up to their end. */
+/** Sends the commands, and returns all replies and messages up to the reply to a final PING. */
 async function exchange(client: RespClient, commands: readonly CommandArgs[]): Promise<string[]> {
   client.send(Buffer.concat([...commands, ['PING', 'the end']].map(encodeCommand)))
   const received: string[] = []
@@ -45,7 +45,7 @@ describe.skipIf(!hasReference).each(['a node alone', 'a cluster'])('%s against r
     await cluster?.close()
   })
 
-  /** Three clients of each server. In the cluster, each is at another node. */
+  /** Connects three clients to each server. In the cluster, each client uses a different node. */
   async function connect() {
     const nodes = cluster?.nodes ?? Array(3).fill((await testNode()).node)
     return Promise.all(
@@ -62,7 +62,7 @@ describe.skipIf(!hasReference).each(['a node alone', 'a cluster'])('%s against r
     for (let step = 0; step < 1000; step++) {
       const words = randomCommand(random)
       const sender = random.pick(pairs)
-      // Redis has channels and patterns in hash tables.
+      // Redis keeps channels and patterns in hash tables, so their order is arbitrary.
       const hasNoOrder = /unsubscribe$|channels/i.test(words.join(' '))
       const normal = (received: string[]) =>
         (hasNoOrder
@@ -91,14 +91,14 @@ describe.skipIf(!hasReference).each(['a node alone', 'a cluster'])('%s against r
       const words = commands.next()
       const command = table.findText(String(words[0]))
       const isWanted = command?.name === 'select' || (command?.isWrite && command.runOnKeys !== undefined)
-      // Values of 8 MiB take long, and Redis accepts later times of expiry.
+      // Skip 8 MiB values, which are slow, and expiry times that only Redis accepts.
       if (!isWanted || words.some((word) => /^(8388600|\d{16,})$/.test(String(word)))) continue
       await Promise.all(Object.values(writer!).map((client) => client.call(...words)))
       const theirs = (await exchange(listener!.theirs, [])).slice(0, -1)
       const ours = cluster
         ? await listener!.ours.replies(theirs.length)
         : (await exchange(listener!.ours, [])).slice(0, -1)
-      // The parts of a deletion run at several leaders.
+      // A multi-key deletion is split among several leaders, so its events may arrive in any order.
       if (cluster && /^(del|unlink)$/.test(command.name)) for (const events of [ours, theirs]) events.sort()
       expect(ours, words.join(' ')).toEqual(theirs)
       for (const [, name] of theirs.join('').matchAll(/__keyevent@\d+__:(\w+)/g)) names.add(name!)

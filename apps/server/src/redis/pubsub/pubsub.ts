@@ -3,31 +3,37 @@ import { deliverBatch, type PublishedMessage } from '../../routing/published-mes
 import { Channels } from './channels.js'
 import { MessageRelay } from './message-relay.js'
 
-/** Brings messages to the subscribers of all nodes. A node knows only its own subscribers, and gets every message. */
+/**
+ * Delivers published messages to the subscribers of all nodes. Owns this node's subscription index, and one
+ * `MessageRelay` per peer.
+ *
+ * PUBLISH, SPUBLISH and keyspace notifications call `publish`, and batches from peers arrive through `deliver`. A node
+ * knows only its own subscribers, so every message goes to every node. Delivery is at most once.
+ */
 export class PubSub {
   readonly channels = new Channels()
-  /** How often another node has not confirmed a message. */
+  /** Number of deliveries that a peer did not confirm. */
   unconfirmed = 0
   readonly #partitions: Partitions | undefined
-  /** By node. */
+  /** The relay to each peer, by node number. */
   readonly #relays = new Map<number, MessageRelay>()
 
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
   }
 
-  /** Takes a batch of messages that were published at another node, and answers it. */
+  /** Delivers a batch of messages published on another node, and returns the encoded receiver counts. */
   readonly deliver = (batch: Uint8Array): Uint8Array => deliverBatch(batch, (message) => this.channels.deliver(message))
 
-  /** Too many messages wait for another node. */
+  /** Whether the message queue for any peer is full. */
   get isFull(): boolean {
     for (const relay of this.#relays.values()) if (relay.isFull) return true
     return false
   }
 
   /**
-   * Returns the number of receivers at this node. `done` gets the number at all nodes, when each has confirmed the message
-   * or is given up.
+   * Publishes a message on all nodes, and returns the number of local receivers. Calls `done` with the cluster-wide
+   * count once every live peer has confirmed the message or failed to.
    */
   publish(message: PublishedMessage, done?: (receivers: number) => void): number {
     const localCount = this.channels.deliver(message)
@@ -43,7 +49,7 @@ export class PubSub {
       if (--missing === 0) done?.(receivers)
     }
     if (missing === 0) done?.(receivers)
-    // A node that is considered dead may only be slow. It gets the message, but nobody waits for it.
+    // A node that is considered dead may only be slow. Send it the message too, but do not wait for its confirmation.
     for (const node of this.#partitions?.node.strong?.others ?? [])
       this.#relayTo(node).send(message, aliveNodes.includes(node) ? confirm : countUnconfirmed)
     return localCount

@@ -5,16 +5,16 @@ import type { ClientMemory } from '../resp-limits.js'
 import type { RespCounters } from '../statistics/resp-counters.js'
 import { type Channels, type Receiver, type SubscriptionKind, subscriptionKinds } from './channels.js'
 
-/** An empty inbox keeps at most so much memory. */
+/** Maximum buffer size that an empty inbox retains. */
 const retainedBytes = 4096
 const arrayPrefix = 0x2a
 const pushPrefix = 0x3e
 
-/** Estimated memory of a subscription. A compiled pattern has a table for each `[`. */
+/** Estimates the memory of a subscription. A compiled pattern needs a table for each `[`. */
 export const subscriptionBytes = (kind: SubscriptionKind, name: string): number =>
   400 + name.length + (kind === 'pattern' ? 2 * name.length + 500 * name.split('[').length : 0)
 
-/** What a subscriber uses of its connection. */
+/** The parts of a session that a `Subscriber` needs. */
 interface SubscribedClient {
   readonly id: number
   readonly protocol: 2 | 3
@@ -29,11 +29,17 @@ interface SubscribedClient {
     }
 }
 
-/** The subscriptions of a connection, and the messages that wait for it. Names are latin1. */
+/**
+ * One connection's subscriptions, and its inbox of undelivered messages. Names are decoded as latin1.
+ *
+ * The first subscribe or MONITOR command creates the subscriber. Incoming messages are buffered, and the connection
+ * drains them with `take`. Both subscriptions and inbox count towards the node's client memory, and a subscriber that
+ * reads too slowly is disconnected.
+ */
 export class Subscriber {
   readonly session: SubscribedClient
   readonly names: Record<SubscriptionKind, Set<string>> = { channel: new Set(), pattern: new Set(), shard: new Set() }
-  /** Of its subscriptions. */
+  /** Estimated memory of all subscriptions. */
   namesBytes = 0
   readonly #inbox = new ByteWriter(64)
 
@@ -45,7 +51,10 @@ export class Subscriber {
     return this.#inbox.length
   }
 
-  /** What a confirmation tells. As in Redis, channels and patterns are counted together. */
+  /**
+   * Returns the subscription count for a subscribe or unsubscribe reply. As in Redis, channels and patterns are counted
+   * together.
+   */
   count(kind: SubscriptionKind): number {
     const { channel, pattern, shard } = this.names
     return kind === 'shard' ? shard.size : channel.size + pattern.size
@@ -69,7 +78,7 @@ export class Subscriber {
     this.session.node.clientBytes += bytes
   }
 
-  /** Ends all subscriptions and MONITOR, and drops the messages that wait. */
+  /** Ends all subscriptions and MONITOR, and drops the undelivered messages. */
   clear(): void {
     for (const kind of subscriptionKinds) for (const name of this.names[kind]) this.remove(kind, name)
     this.session.node.monitors.remove(this)
@@ -82,7 +91,10 @@ export class Subscriber {
     link.kill()
   }
 
-  /** `message` is an array of RESP2, or a line for MONITOR. The connection is closed if too much waits for it already. */
+  /**
+   * Appends a message, either a RESP2 array or a MONITOR line, to the inbox. Closes the connection instead if the inbox
+   * is full.
+   */
   receive(message: Uint8Array): void {
     const { node, link, protocol } = this.session
     const inbox = this.#inbox
@@ -99,7 +111,7 @@ export class Subscriber {
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
-  /** Removes the messages that wait. The bytes are valid until the next one comes. */
+  /** Empties the inbox and returns its contents. The bytes are valid until the next message arrives. */
   take(): Buffer {
     const { buffer, length } = this.#inbox
     this.#inbox.clear(retainedBytes)

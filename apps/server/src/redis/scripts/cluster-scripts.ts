@@ -10,8 +10,9 @@ import { type Script, scriptOf, shaLength } from './script-cache.js'
 import type { Scripts } from './scripts.js'
 
 /*
- * Nodes tell each other of new scripts, and one that has missed a script asks the others: first the node of the client, then the
- * leader. With protocol 5 the leader gets the source with each command instead, and in an EXEC with the first one.
+ * Script distribution in a cluster. Nodes broadcast new scripts, and a node that has missed a script fetches it from
+ * its peers: first the client's node, then the leader. With protocol 5, each forwarded command carries the source
+ * instead. In an EXEC, the first call of each script always does.
  */
 
 interface ScriptNode {
@@ -20,7 +21,7 @@ interface ScriptNode {
   readonly router: Pick<Router, 'runtime'>
 }
 
-/** What one node asks the others. Sources are in base64. */
+/** A peer request about scripts. Sources are encoded as base64. */
 export type ScriptPeerRequest =
   | { to: 'add'; source: string; isLoaded: boolean }
   | { to: 'send'; sha: string }
@@ -56,11 +57,14 @@ export const shareScript = (node: ScriptNode, script: Script, isLoaded: boolean)
 
 const shaOf = (args: CommandArguments) => args.text(1).toLowerCase()
 
-/** Whether the command names a script that only other nodes may know. */
+/** Returns whether the command refers by SHA to a script that is not in the local cache. */
 export const isScriptMissing = ({ scripts }: ScriptNode, { script }: Command, args: CommandArguments): boolean =>
   script?.bySha === true && args.length(1) === shaLength && scripts.cache.named(args) === undefined
 
-/** Gets the scripts that commands name: from other nodes, or from earlier ones of the commands. */
+/**
+ * Caches the scripts that the commands refer to by SHA, taking them from an earlier SCRIPT LOAD among the commands, or
+ * else from peers.
+ */
 export async function fetchScripts(node: ScriptNode, commands: readonly QueuedCommand[]): Promise<void> {
   for (const { command, args } of commands) {
     if (command.fullName === 'script|load') cacheAndShare(node, args.text(2))
@@ -70,10 +74,10 @@ export async function fetchScripts(node: ScriptNode, commands: readonly QueuedCo
   }
 }
 
-/** So long the answer of all nodes counts that none has a script. */
+/** Time for which a leader remembers that no node has a script. */
 const unknownMs = 1000
 
-/** Gets the scripts that a leader is asked to run by their SHA, and does not know. */
+/** Fetches scripts from peers when a leader receives an EVALSHA for a script that it does not know. */
 export class ScriptFetches {
   readonly #node: ScriptNode
   readonly #states = new Map<string, 'asked' | 'unknown'>()
@@ -82,7 +86,7 @@ export class ScriptFetches {
     this.#node = node
   }
 
-  /** True: the command must be postponed. */
+  /** Returns whether the command must be postponed until its script arrives, and starts the fetch if necessary. */
   mustWait(command: Command, args: CommandArguments): boolean {
     if (!isScriptMissing(this.#node, command, args)) return false
     const sha = shaOf(args)
@@ -95,7 +99,8 @@ export class ScriptFetches {
     this.#states.set(sha, 'asked')
     const [source] = await broadcastRequest<string>(node, { to: 'send', sha })
     if (source !== undefined) node.scripts.cache.add(scriptIn(source), false)
-    // A node that is slow to answer may be the only one that has it.
+    // Mark the script as unknown only if all live peers confirm it, because a slow peer may be the only one that has
+    // it.
     const responses =
       source === undefined ? await broadcastRequest<string[]>(node, { to: 'find', shas: [sha] }) : undefined
     if (responses?.length !== node.partitions!.livingOthers.length || responses.flat().length > 0)
@@ -110,12 +115,15 @@ function cacheAndShare(node: ScriptNode, source: string): void {
   try {
     void shareScript(node, node.scripts.add(source, false), false)
   } catch (error) {
-    // The script is not valid. The command reports that when it runs.
+    // Ignore an invalid script here. The command reports the error when it runs.
     if (!(error instanceof RangeError)) throw error
   }
 }
 
-/** A command as its leader gets it. The leader checks the commands of a script, so it must know a user that lacks rights. */
+/**
+ * Encodes a command for forwarding to its leader. A script of a restricted user carries the user name, because the
+ * leader checks the permissions of the commands that the script calls.
+ */
 export function encodeForLeader(
   { node, protocol, user }: { readonly node: ScriptNode; readonly protocol: 2 | 3; readonly user: User },
   { command, args, database }: QueuedCommand,
@@ -123,7 +131,8 @@ export function encodeForLeader(
 ): Buffer {
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   const { topology } = node.partitions!.node
-  // In an EXEC, a NOSCRIPT after SCRIPT FLUSH would leave the other commands done.
+  // In an EXEC, send the source with a script's first call. Otherwise a SCRIPT FLUSH could make the script fail with
+  // NOSCRIPT while the other commands take effect.
   const sendsSha =
     command.script.bySha &&
     sentInExec?.has(shaOf(args)) !== false &&
@@ -139,7 +148,7 @@ export function encodeForLeader(
   return encodeRedisCommand(protocol, database | hasUserFlag, named)
 }
 
-/** EVALSHA becomes EVAL. */
+/** Rewrites EVALSHA as EVAL with the cached source. For EVAL, caches the script and shares it with peers. */
 function withSource(node: ScriptNode, command: Command, args: CommandArguments): CommandArguments {
   if (command.script?.bySha === false && scriptKeyCount(args) >= 0) cacheAndShare(node, args.text(1))
   const script = command.script?.bySha ? node.scripts.cache.named(args) : undefined

@@ -1,17 +1,20 @@
 import type { Commands } from '../command.js'
 
-/* Reads the words of a script, not its grammar. Whatever it does not understand may use any key. */
+/*
+ * Static analysis of whether a script uses only its declared keys. Works on Lua tokens, without a full parser, and is
+ * conservative: any construct that it does not recognise may use any key.
+ */
 
-/** Longer scripts are not read. */
+/** Maximum length of a script that is analysed. */
 const sourceLengthMax = 8192
 const commasMax = 400
-/** A comment, a string, a name or number, an operator. */
+/** Matches one Lua token: a comment, a string, a name or number, or an operator. */
 const tokenPattern =
   /(?:--)?\[(=*)\[[\s\S]*?\]\1\]|--[^\r\n]*|"(?:\\[\s\S]|[^"\\])*"|'(?:\\[\s\S]|[^'\\])*'|\w+|[=~<>]=|\.+|\S/g
 const operator = /^(?:[-+*/%^<>.:]|\.\.|[=~<>]=|and|or)$/
-/** With these, a script reaches `redis` and `KEYS` without naming them. */
+/** Globals through which a script can reach `redis` and `KEYS` without naming them. */
 const indirect: readonly string[] = ['_G', 'getfenv', 'setfenv', 'load', 'loadstring']
-/** They do not change the table that they get. */
+/** Functions that do not modify their table argument. */
 const readers: readonly string[] = ['ipairs', 'pairs', 'unpack']
 
 type Tokens = readonly string[]
@@ -19,18 +22,20 @@ type Tokens = readonly string[]
 const isName = (text = ''): boolean => /^[a-z_]/i.test(text)
 
 /**
- * - `declared`: each key of each command is an element of `KEYS`.
- * - `suffixed`: or it begins with one, and so has its hash tag, if that has one.
+ * Which keys a script may use:
+ * - `declared`: every key of every command is an element of `KEYS`.
+ * - `suffixed`: every key begins with an element of `KEYS`, and so shares that element's hash tag, if there is one.
+ * - `any`: the analysis cannot rule out other keys.
  */
 export type KeyUse = 'declared' | 'suffixed' | 'any'
 
 type CommandNames = Pick<Commands, 'findText'>
 
-/** What the source of a script shows of its keys. */
+/** Determines from a script's source which keys it may use. */
 export function keyUseOf(source: string, commands: CommandNames): KeyUse {
   if (source.length > sourceLengthMax) return 'any'
   const tokens = (source.match(tokenPattern) ?? []).filter((text) => !text.startsWith('--'))
-  // Long lists would take time by the square of their length.
+  // Give up on long lists, because analysing them takes quadratic time.
   if (tokens.filter((text) => text === ',').length > commasMax) return 'any'
   return (['declared', 'suffixed'] as const).find((use) => hasUse(tokens, use, commands)) ?? 'any'
 }
@@ -47,7 +52,7 @@ function hasUse(tokens: Tokens, use: KeyUse, commands: CommandNames): boolean {
   })
 }
 
-/** After the bracket that closes the one at `at`. */
+/** Returns the index after the bracket that closes the one at `at`, or `at + 1` if that token is not a bracket. */
 function afterBrackets(tokens: Tokens, at: number): number {
   let depth = 0
   do {
@@ -57,7 +62,7 @@ function afterBrackets(tokens: Tokens, at: number): number {
   return at
 }
 
-/** After the expression that begins at `at`. */
+/** Returns the index after the expression that begins at `at`. */
 function afterExpression(tokens: Tokens, at: number): number {
   for (;;) {
     while (['#', '-', 'not'].includes(tokens[at]!)) at++
@@ -68,7 +73,7 @@ function afterExpression(tokens: Tokens, at: number): number {
   }
 }
 
-/** The words of each item in the brackets that open at `at`. */
+/** Splits the bracketed list that opens at `at` into the tokens of each item. */
 function listAt(tokens: Tokens, at: number): Tokens[] {
   const items: string[][] = [[]]
   for (let from = at + 1, end = afterBrackets(tokens, at) - 1; from < end; ) {
@@ -80,7 +85,7 @@ function listAt(tokens: Tokens, at: number): Tokens[] {
   return items
 }
 
-/** Whether what ends before `at` is in a list of variables that get values. */
+/** Returns whether the expression that ends before `at` is a target of an assignment or a `for` loop. */
 function isAssigned(tokens: Tokens, at: number): boolean {
   while (tokens[at] === ',') at = afterExpression(tokens, at + 1)
   return tokens[at] === '=' || tokens[at] === 'in'
@@ -92,7 +97,10 @@ function isOnlyRead(tokens: Tokens, at: number): boolean {
   return tokens[at - 1] === '#' || (tokens[at - 1] === '(' && readers.includes(tokens[at - 2]!))
 }
 
-/** The names that get a value anywhere, except by `local name = KEYS[…]` and `for _, name in ipairs(KEYS)`. */
+/**
+ * Returns the names that may hold something other than a declared key: all that are assigned anywhere, except by
+ * `local name = KEYS[…]` or `for _, name in ipairs(KEYS)`.
+ */
 function findNonKeyNames(tokens: Tokens, use: KeyUse): Set<string> {
   const names = new Set<string>()
   for (const [at, text] of tokens.entries()) {
@@ -118,7 +126,7 @@ function getsKey(tokens: Tokens, at: number, use: KeyUse): boolean {
   )
 }
 
-/** Whether an expression is such a key, if it begins with one and goes on with these words. */
+/** Returns whether a declared key followed by the tokens `rest` is still a key that `use` allows. */
 const keepsKey = (rest: Tokens, use: KeyUse): boolean =>
   rest.length === 0 || (use === 'suffixed' && rest[0] === '..' && !rest.includes('and') && !rest.includes('or'))
 
@@ -141,7 +149,7 @@ function callsWithKeys(
   const last = lastKey < 0 ? Number.POSITIVE_INFINITY : lastKey
   return args.every((arg, i) => {
     const isKeyPosition = i >= firstKey && i <= last && (i - firstKey) % keyStep === 0
-    // A call at the end may give any number of arguments.
+    // A function call in the last position may expand to any number of arguments.
     const mayGiveKeys = i === args.length - 1 && i < last && !/^(?:\w+|\])$/.test(arg.at(-1) ?? '')
     return !(isKeyPosition || mayGiveKeys) || isKey(arg)
   })

@@ -12,27 +12,32 @@ import type { Script } from './script-cache.js'
 import { type KeyRecorders, ScriptClient, type ScriptRequest } from './script-client.js'
 import { undeclaredKey } from './undeclared-keys.js'
 
-/** Between scripts, the stack has the handler of errors and the table of the globals. */
+/** Indexes of the two values that stay on the Lua stack between scripts: the error handler and the globals table. */
 const stack = { handler: 1, globals: 2 }
-/** Offsets in the structure `lua_Debug`. */
+/** Field offsets in the C structure `lua_Debug`. */
 const debug = { source: 16, line: 20 }
 const countKilobytes = 3
 
-/** Compiles and runs scripts. */
+/**
+ * Compiles and runs scripts. Owns one sandboxed Lua state, and the functions compiled in it.
+ *
+ * `Scripts` creates the interpreter on demand, and runs one script at a time. An exception that interrupts Lua leaves
+ * the state unusable, so the caller must check `isReusable` after every call.
+ */
 export class Interpreter {
   readonly #lua = new Lua()
   readonly #client: ScriptClient
   readonly #copier = new SliceCopier()
   readonly #check: () => void
-  /** By SHA-1: the compiled function. */
+  /** Lua references to the compiled scripts, by SHA-1. */
   readonly #functions = new Map<string, number>()
   #json: JsonSettings | undefined
-  /** Where the latest error was raised. */
+  /** Source and line at which the latest Lua error was raised. */
   #errorLocation = ''
-  /** Stays true if an exception has interrupted Lua. */
+  /** Whether Lua is running. Stays true if an exception has interrupted it. */
   #isRunning = false
 
-  /** `check` stops a script by throwing. */
+  /** `check` is called periodically while Lua runs, and aborts the script by throwing. */
   constructor(node: CommandHost, recorders: KeyRecorders, check: () => void) {
     this.#client = new ScriptClient(node, recorders)
     this.#check = check
@@ -45,7 +50,10 @@ export class Interpreter {
     )
   }
 
-  /** False: a new interpreter must replace this one. That is also the only way to give its memory back. */
+  /**
+   * Whether the interpreter can run another script. It must be replaced if it was interrupted or tainted, or has grown
+   * large, since only replacing it releases its memory.
+   */
   get isReusable(): boolean {
     return !this.#isRunning && !this.#lua.isTainted && this.#lua.memory.length <= luaBytesMax / 4
   }
@@ -58,7 +66,10 @@ export class Interpreter {
     return this.#functions.has(sha)
   }
 
-  /** A syntax error is a `RangeError`. */
+  /**
+   * Compiles a script unless it is already compiled, and returns its Lua reference. Throws a `RangeError` for a syntax
+   * error.
+   */
   compile({ sha, body }: Script): number {
     const lua = this.#lua
     lua.setInterruptCheck(this.#check)
@@ -73,7 +84,10 @@ export class Interpreter {
     return this.#functions.get(sha)!
   }
 
-  /** Writes the result of the script, or its error. If this throws, the caller must take its writes back. */
+  /**
+   * Runs a script, and writes its result or error to the reply. If this method throws, the caller must roll back the
+   * script's writes.
+   */
   run(script: Script, request: ScriptRequest, now: number, out: ReplyWriter): void {
     const lua = this.#lua
     const client = this.#client
@@ -108,7 +122,9 @@ export class Interpreter {
     lua.setPair()
   }
 
-  /** The line that has raised the error, or has called the library function that did. */
+  /**
+   * The Lua error handler. Records the line that raised the error, or that called the library function that raised it.
+   */
   #recordErrorLocation(): 1 {
     const lua = this.#lua
     const { c, state, scratch } = lua
@@ -125,7 +141,7 @@ export class Interpreter {
     return 1
   }
 
-  /** Of the error at the top. */
+  /** Returns the reply text for the error at the top of the Lua stack. */
   #errorText(): string {
     const lua = this.#lua
     const type = lua.type(-1)

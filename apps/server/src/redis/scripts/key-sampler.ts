@@ -5,16 +5,24 @@ import { type Command, firstScriptKey, keyIndexes } from '../command.js'
 import { type PartitionNotes, prefixOf } from '../partition-notes/partition-notes.js'
 import type { Script } from './script-cache.js'
 
-/** Of each script, the first runs in each second are looked at, and then few. A prime, so that callers who take turns are all met. */
+/**
+ * The sampler inspects each script's first `firstRuns` runs of every second, and then every `thenEvery`th run. That
+ * interval is prime, so that callers which alternate regularly are all sampled.
+ */
 const firstRuns = 16
 const thenEvery = 251
 
-/** Looks at the names of the keys in some runs of scripts, and notes the prefixes of those that span partitions. */
+/**
+ * Samples the keys that scripts use, and records the key prefixes of scripts that span partitions as partition notes.
+ */
 export class KeySampler {
-  /** Whether `observe` wants the commands of the running script. */
+  /** Whether the running script is being sampled, so that its commands must be passed to `observe`. */
   isOn = false
   readonly #notes: PartitionNotes
-  /** Of the first declared key. A script without one is a transaction, whichever key it uses. */
+  /**
+   * Partition of the first declared key. `undefined` if the script declares none, which makes it a transaction
+   * whichever key it uses.
+   */
   #partition: number | undefined
   #prefix = ''
 
@@ -34,7 +42,7 @@ export class KeySampler {
     for (let i = 1; i < keyCount; i++) this.#compare(args, firstScriptKey + i)
   }
 
-  /** The command has the right number of arguments. */
+  /** Samples the keys of a command that the script calls. The command's arity must have been checked. */
   observe(command: Command, args: CommandArguments): void {
     for (const index of keyIndexes(command, args)) this.#compare(args, index)
   }

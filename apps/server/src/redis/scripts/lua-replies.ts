@@ -4,13 +4,13 @@ import { type Lua, luaType, type ValueSource } from '../../lua/lua.js'
 import { doubleText } from '../double-text.js'
 import { ReplyTooLargeError, type ReplyWriter } from '../reply-writer.js'
 
-/* Conversions between replies and values of Lua: docs/server/scripts.md */
+/* Conversions between Redis replies and Lua values. See docs/server/scripts.md. */
 
 const depthMax = 1000
-/** Of a status or an error. */
+/** Maximum length of a status or error reply. */
 const lineBytesMax = 65_536
 
-/** Pushes `{[name] = text}`. */
+/** Pushes the table `{[name] = text}` onto the Lua stack. */
 export function pushFieldTable(lua: Lua, name: string, text: string): 1 {
   lua.pushTable()
   lua.push(text)
@@ -18,13 +18,13 @@ export function pushFieldTable(lua: Lua, name: string, text: string): 1 {
   return 1
 }
 
-/** The first bytes of replies. */
+/** The RESP type bytes with which replies begin. */
 const kind = {
   ...{ status: 0x2b, error: 0x2d, double: 0x2c, integer: 0x3a, null: 0x5f },
   ...{ bulk: 0x24, verbatim: 0x3d, array: 0x2a, map: 0x25 },
 }
 
-/** Makes values of Lua from the replies to the commands of scripts. */
+/** Converts the replies of commands that a script calls to Lua values. */
 export class ReplyReader implements ValueSource {
   readonly #lua: Lua
   readonly #out: ReplyWriter
@@ -36,7 +36,7 @@ export class ReplyReader implements ValueSource {
     this.#out = out
   }
 
-  /** Pushes the reply that `out` has. False: it is an error. */
+  /** Pushes the reply in `out` onto the Lua stack. Returns false if it is an error. */
   push(): boolean {
     this.#at = 0
     this.pushValue()
@@ -56,7 +56,7 @@ export class ReplyReader implements ValueSource {
       lua.pushName(type === kind.status ? 'ok' : 'err')
       lua.pushBytes(bytes, start, end, this.#copier)
       lua.setPair()
-      // Scripts can see this field in Redis.
+      // Redis adds this field to error tables, and scripts can see it.
       if (type === kind.error) lua.setFields({ ignore_error_stats_update: true })
     } else if (type === kind.double) {
       lua.pushTable(0, 1)
@@ -115,7 +115,10 @@ function pushVerbatim(lua: Lua, text: string): void {
   lua.setField('verbatim_string')
 }
 
-/** The string at the top as a line of a reply. As in Redis, it ends at a NUL byte. */
+/**
+ * Returns the string at the top of the Lua stack as a status or error line. As in Redis, it is cut at the first NUL
+ * byte.
+ */
 export const lineOf = (lua: Lua): string => lua.text(-1)!.slice(0, lineBytesMax).split('\0', 1)[0]!
 
 /** Writes the result of a script as a reply. */
@@ -125,7 +128,7 @@ export class ResultWriter {
   readonly #hasBooleans: boolean
   readonly #bytesMax: number
 
-  /** `protocol`: as the script has set it. */
+  /** `protocol` is the RESP version that the script chose with `redis.setresp`. */
   constructor(lua: Lua, out: ReplyWriter, protocol: 2 | 3, bytesMax: number) {
     this.#lua = lua
     this.#out = out
@@ -133,7 +136,7 @@ export class ResultWriter {
     this.#bytesMax = bytesMax
   }
 
-  /** Pops the value at the top. */
+  /** Pops the value at the top of the Lua stack, and writes it to the reply. */
   write(depth = 0): void {
     const lua = this.#lua
     const out = this.#out
@@ -165,13 +168,16 @@ export class ResultWriter {
     else out.null()
   }
 
-  /** In RESP2 it is a string. */
+  /** Writes a RESP3 scalar, or a bulk string for a RESP2 client. */
   #resp3Scalar(header: string, text: string): void {
     if (this.#out.protocol === 3) this.#out.raw(Buffer.from(`${header}${text}\r\n`, 'latin1'))
     else this.#out.bulkText(text)
   }
 
-  /** If a field of the table names a kind of reply, this writes it, and leaves the field at the top. */
+  /**
+   * Writes a table such as `{ok = …}` or `{map = …}` as the reply type that its field names, and leaves the field's
+   * value on the stack. Returns false for an ordinary table.
+   */
   #typedReply(depth: number): boolean {
     const lua = this.#lua
     const out = this.#out
@@ -214,7 +220,7 @@ export class ResultWriter {
     })
   }
 
-  /** It ends before the first nil. */
+  /** Writes a table as an array, which ends before the first nil. */
   #array(depth: number): void {
     const lua = this.#lua
     let count = 0
@@ -231,5 +237,5 @@ export class ResultWriter {
   }
 }
 
-/** Removes CR and LF at the beginning and at the end. */
+/** Removes leading and trailing CR and LF characters. */
 export const withoutLineEnds = (text: string): string => /[^\r\n](?:.*[^\r\n])?/s.exec(text)?.[0] ?? ''

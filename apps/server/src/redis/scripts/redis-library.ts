@@ -9,12 +9,18 @@ import { sha1Of } from './script-cache.js'
 import type { ScriptClient } from './script-client.js'
 
 const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 }
-/** The work of a command, and what each millisecond of it adds. */
+/** Work units charged for each command that a script calls, and for each millisecond that the command takes. */
 const commandWork = 200
 const workPerCommandMs = workPerCheck / 2
-/** Less work of Lua takes a few microseconds, which count for the next command. That saves reading the clock. */
+/**
+ * Lua work between two commands below which the clock is not read. Such work takes only a few microseconds, which are
+ * attributed to the next command.
+ */
 const untimedWork = 2000
-/** The first arguments of a command have room for the text of an integer, so that it needs no string of Lua. */
+/**
+ * Number of leading command arguments that have a scratch slot for the digits of an integer, which avoids allocating a
+ * Lua string.
+ */
 const integerSlots = 64
 const integerBytes = 17
 const loggedBytesMax = 1024
@@ -25,14 +31,16 @@ function raise(lua: Lua, message: string): never {
   return lua.raise()
 }
 
-/** Makes `args` the arguments of the function, without a copy. Returns what is wrong with them. */
+/**
+ * Points `args` at the arguments on the Lua stack, without copying them. Returns an error message if they are invalid.
+ */
 function readArguments(lua: Lua, args: CommandArguments, integerBuffer: number): string | undefined {
   const { top } = lua
   if (top === 0) return 'Please specify at least one argument for this redis lib call'
   args.count = 0
   for (let index = 1; index <= top; index++) {
     if (lua.type(index) === luaType.number) {
-      // The sum makes 0 of -0.
+      // Adding 0 turns -0 into 0.
       const value = lua.number(index) + 0
       if (index <= integerSlots && Number.isSafeInteger(value)) {
         const end = integerBuffer + index * integerBytes
@@ -42,7 +50,7 @@ function readArguments(lua: Lua, args: CommandArguments, integerBuffer: number):
         args.add(start, end)
         continue
       }
-      // Lua would keep only 14 digits.
+      // Format the number here, because Lua's own conversion keeps only 14 digits.
       lua.replace(index, doubleText(value))
     }
     const start = lua.stringStart(index)
@@ -55,7 +63,7 @@ function readArguments(lua: Lua, args: CommandArguments, integerBuffer: number):
 
 const hasOneString = (lua: Lua) => lua.top === 1 && lua.type(1) === luaType.string
 
-/** The table `redis` of scripts. */
+/** Builds the `redis` table that scripts use. */
 export function redisLibrary(lua: Lua, client: ScriptClient): Library {
   const { node, out } = client
   const args = new CommandArguments()
@@ -63,7 +71,7 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
   const replies = new ReplyReader(lua, out)
   let workAtClockRead = 0
 
-  /** Pushes the reply. False: it is an error. */
+  /** Runs the command on the Lua stack and pushes its reply. Returns false if the reply is an error. */
   const call = (): boolean => {
     const problem = readArguments(lua, args, integerBuffer)
     if (problem !== undefined) {
@@ -74,9 +82,11 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
     if (lua.workDone - workAtClockRead > untimedWork) node.lastMonotonicMs = node.monotonic()
     const started = node.lastMonotonicMs
     client.call(args)
-    // Most commands have read the clock at their end. Refused ones and listings at a leader have not.
+    // Most commands update `lastMonotonicMs` when they end. Rejected commands and scans at a leader do not, so read the
+    // clock for them.
     if (node.lastMonotonicMs === started) node.lastMonotonicMs = node.monotonic()
-    // A slow command cannot be told from a stall, so a few of them must not make a script long.
+    // Cap the work charged per command. A slow command is indistinguishable from a process stall, so a few of them must
+    // not make the script count as long.
     lua.addWork(Math.min(commandWork + workPerCommandMs * (node.lastMonotonicMs - started), workPerCheck) | 0)
     workAtClockRead = lua.workDone
     lua.top = 0
@@ -134,7 +144,7 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
       if ((lua.number(1) & ~3) === 0) return 0
       return raise(lua, 'Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.')
     },
-    // As in Redis outside of its debugger.
+    // These debugger functions do nothing, as in Redis outside its debugger.
     breakpoint: () => lua.push(false),
     debug: () => 0,
     REDIS_VERSION: redisVersion,

@@ -5,15 +5,15 @@ import type { KeyUse } from './declared-keys-policy.js'
 
 export interface Script {
   readonly sha: string
-  /** As latin1. */
+  /** The source, decoded as latin1. */
   readonly source: string
-  /** The source without its line `#!lua`. */
+  /** The source without its `#!lua` shebang line. */
   readonly body: string
-  /** Of that line, if there is one. */
+  /** The flags in the shebang line, or `undefined` if there is no shebang. */
   readonly flags: readonly string[] | undefined
-  /** Absent until a cluster needs it. */
+  /** Cached result of `keyUseOf`, computed when a cluster first needs it. */
   keyUse?: KeyUse
-  /** For `KeySampler`. */
+  /** The number of runs in the current second, for `KeySampler`. */
   readonly runs: { sinceMs: number; count: number }
 }
 
@@ -25,7 +25,9 @@ const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allo
 
 export const sha1Of = (text: string): string => createHash('sha1').update(text, 'latin1').digest('hex')
 
-/** Throws a `RangeError` if it is too long, or its first line is wrong. */
+/**
+ * Hashes a script and parses its shebang. Throws a `RangeError` if the source is too long or the shebang is invalid.
+ */
 export function scriptOf(source: string): Script {
   if (source.length > sourceBytesMax)
     throw new LimitError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
@@ -45,18 +47,23 @@ export function scriptOf(source: string): Script {
   return { sha, source, body: source.slice(end), flags, runs }
 }
 
-/** The scripts that a node knows. When they are too many, the oldest ones go, those of SCRIPT LOAD last. */
+/**
+ * A node's in-memory cache of scripts, indexed by SHA-1 and by source. When the cache is full, it evicts the oldest
+ * scripts, those from EVAL before those from SCRIPT LOAD.
+ */
 export class ScriptCache {
   readonly bySha = new Map<string, Script>()
   readonly bySource = new Map<string, Script>()
-  /** Those that have used keys of several partitions without declaring them. */
+  /** Scripts that have used undeclared keys of other partitions, and therefore run as transactions. */
   readonly spanning = new Set<Script>()
   bytes = 0
   readonly #notLoaded = new Set<Script>()
-  /** Scripts that `named` has found, by a hash of the first digits of their SHA-1. */
+  /**
+   * Direct-mapped cache of the scripts that `named` has found, indexed by a hash of the first digits of their SHA-1.
+   */
   readonly #recent = new Array<Script | undefined>(1024).fill(undefined)
 
-  /** The script of an EVALSHA. Usually this makes no string. */
+  /** Finds the script that an EVALSHA names, usually without allocating a string. */
   named(args: CommandArguments): Script | undefined {
     if (args.length(1) !== shaLength) return undefined
     let hash = 0

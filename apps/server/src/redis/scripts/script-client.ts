@@ -17,7 +17,7 @@ import type { User } from '../users/user.js'
 import type { KeySampler } from './key-sampler.js'
 import { undeclaredKey } from './undeclared-keys.js'
 
-/** An EVAL or a similar command. */
+/** One EVAL, EVALSHA or read-only variant to run. */
 export interface ScriptRequest {
   readonly context: CommandContext
   readonly user: User
@@ -26,16 +26,19 @@ export interface ScriptRequest {
   readonly mayWrite: boolean
 }
 
-/** Records what several partitions would refuse or slow down. */
+/** Recorders of script usage that a cluster with several partitions would reject or slow down. */
 export interface KeyRecorders {
   readonly notes: PartitionNotes | undefined
   readonly sampler: KeySampler | undefined
 }
 
-/** Redis takes any key. */
+/** Matches errors about keys that Caskade rejects but Redis would accept. */
 const refusedKey = /^(?:ERR invalid key|WRONGBUCKET)/
 
-/** The limits of a client's command. That of Lua's memory is not enough: a script can pass one string thousands of times. */
+/**
+ * Applies the size limits of client commands to a script's command. Lua's memory limit is not enough, because a script
+ * can pass one string thousands of times.
+ */
 function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArguments): string | undefined {
   let bytes = 0
   for (let i = 0; i < args.count; i++) {
@@ -48,19 +51,25 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
     : undefined
 }
 
-/** Writes the collections of the group that a command outside of the group may read. */
+/** Flushes the write group's collections that a command outside the group may read. */
 function flushUsedCollections(group: WriteGroup, command: Command, args: CommandArguments): void {
   if (!group.hasUnwritten() || command.publishes === true) return
   if (command.runOnKeys === undefined || command.usesOtherKeys?.(args) === true) group.write()
   else for (const at of keyIndexes(command, args)) group.writeKey(args.bytes, args.start(at), args.end(at))
 }
 
-/** Runs the commands that scripts call. */
+/**
+ * Runs the commands that a script calls through `redis.call` and `redis.pcall`, with the checks that a client's
+ * commands get.
+ *
+ * The `Interpreter` owns the client, and calls `begin` before each script. All commands of a script see the same time.
+ * In a cluster, the client also detects undeclared keys of other partitions, and then sets `needsTransaction`.
+ */
 export class ScriptClient {
   readonly node: CommandHost
-  /** Has the reply to the latest command. */
+  /** Holds the reply to the latest command. */
   readonly out = new ReplyWriter(luaBytesMax / 2)
-  /** The script has reached for a key that only a transaction can fetch. */
+  /** Whether the script has tried to use a key that only a transaction can fetch. */
   needsTransaction = false
   readonly #caller: ScriptCaller
   readonly #recorders: KeyRecorders
@@ -68,7 +77,7 @@ export class ScriptClient {
   #request!: ScriptRequest
   #context!: CommandContext
   readonly #counter = { writtenBytes: 0 }
-  /** As latin1. Only made when it is needed. */
+  /** The script's declared keys, decoded as latin1. Built on first use. */
   #declaredKeys: Set<string> | undefined
   readonly #clock = () => this.#context.now
 
@@ -79,7 +88,7 @@ export class ScriptClient {
     this.out.canRollBack = true
   }
 
-  /** A script begins. All its commands run at the time `now`. */
+  /** Resets the client for a new script, whose commands all run at the time `now`. */
   begin(request: ScriptRequest, now: number): void {
     const { valueBytesMax, counters, scripts, collections, partition } = request.context
     const store = withWriteCounter(inDatabase(request.context.store, 0), this.#counter)
@@ -94,12 +103,13 @@ export class ScriptClient {
     this.out.protocol = 2
   }
 
-  /** For statistics, the command begins at `node.mark`. */
+  /** Runs one command, and writes its reply to `out`. Statistics measure its duration from `node.lastMonotonicMs`. */
   call(args: CommandArguments): void {
     const { node, out } = this
     const command = findCommand(node, args)
     const { group, cache } = node.collections
-    // It has caught the error of a command that needs another partition, or waits for the disk.
+    // Abort if the script has caught the error of an earlier command that needs another partition or is waiting for the
+    // disk.
     if (this.needsTransaction) throw undeclaredKey(this.#request.context.store)
     cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
@@ -107,7 +117,8 @@ export class ScriptClient {
     const refusal = command ? this.#refusal(command, args) : 'ERR Unknown Redis command called from script'
     out.clear()
     node.counters.commands++
-    // At a leader, the script may be of a client of another node, and may run several times.
+    // Show the command to MONITOR only on a standalone node. At a leader, the script may belong to another node's
+    // client, and may run several times.
     if (this.#context.partition === undefined && refusal === undefined) this.#caller.show?.(command!, args)
     if (refusal !== undefined) out.error(refusal)
     else if (command!.isWholeKeyspace === true && this.#context.partition !== undefined)
@@ -119,14 +130,17 @@ export class ScriptClient {
     if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
   }
 
-  /** Whether the user of the script has the rights for a command. */
+  /** Returns whether the script's user has permission to run a command. */
   mayRun(command: Command, args: CommandArguments): boolean {
     const { user } = this.#caller
     if (!user.isRestricted) return true
     return hasArity(command, args.count) && this.#caller.hasPermission(command, args)
   }
 
-  /** Throws if Redis would run the command, and this node cannot. */
+  /**
+   * Returns the error reply if the command must be rejected. If Redis would have run it but a Caskade limit forbids it,
+   * throws instead, to roll back the script.
+   */
   #refusal(command: Command, args: CommandArguments): string | undefined {
     if (!hasArity(command, args.count)) return 'ERR Wrong number of args calling Redis command from script'
     if (command.flagNames.includes('noscript')) return 'ERR This Redis command is not allowed from script'
@@ -136,7 +150,8 @@ export class ScriptClient {
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
     if (refusal === undefined) this.#recordKeys(command, args)
     const limit = refusal ?? sizeError(this.node, args) ?? this.#refusalInCluster(command, args)
-    // There is no write to undo yet, and no script can count on a certain key from it.
+    // A script may catch a rejected RANDOMKEY before its first write: there is nothing to roll back, and no script can
+    // rely on getting a particular key.
     const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
     if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
@@ -156,7 +171,7 @@ export class ScriptClient {
     }
     const { count, node } = this.node.partitions!
     if (count === 1) return undefined
-    // Nodes with protocol 5 cannot fetch a key for a script.
+    // Nodes with protocol 5 cannot fetch undeclared keys for a script.
     const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
     if (fetchesKeys && (baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
     const missing = this.#missingKey(command, args)
@@ -165,7 +180,7 @@ export class ScriptClient {
     return `ERR Script attempted to access a non local key in a cluster node: pass '${args.printable(missing ?? 1, 128)}' in KEYS`
   }
 
-  /** The index of the first key that would have to be fetched. */
+  /** Returns the argument index of the first key that would have to be fetched from another partition. */
   #missingKey(command: Command, args: CommandArguments): number | undefined {
     if (command.firstKey === 0 && command.findKeys === undefined) return undefined
     const keys = this.#keys.reset(this.#caller, command, args)
@@ -174,13 +189,13 @@ export class ScriptClient {
     return undefined
   }
 
-  /** Whether the store of a script in a cluster has the key without fetching it. */
+  /** Returns whether a script in a cluster can access the key without fetching it. */
   #hasKey(command: Command, called: CommandArguments, index: number): boolean {
     const { context, args, keyCount } = this.#request
     if (keyCount === 0) return false
     if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
       return true
-    // Other partitions have lent only the declared keys, in the database of the client.
+    // From other partitions, only the declared keys in the client's database were fetched.
     const database = databaseOf(context.store)
     if (this.#caller.database !== database || (command.targetDatabase?.(called) ?? database) !== database) return false
     this.#declaredKeys ??= new Set(Array.from({ length: keyCount }, (_, i) => args.text(firstScriptKey + i)))

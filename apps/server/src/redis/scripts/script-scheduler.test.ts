@@ -3,7 +3,10 @@ import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { postponed } from '../command.js'
 import { ScriptScheduler } from './script-scheduler.js'
 
-/** Runs turns of 5 ms, in which each command tries to run until it has ended. A command is the times that its scripts need. */
+/**
+ * Simulates 5 ms event loop turns, in which each command is retried until it ends. A command is given as the durations
+ * of its scripts.
+ */
 function simulate(commands: number[][]) {
   let now = 0
   let attempts = 0

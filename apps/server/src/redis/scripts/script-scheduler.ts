@@ -5,78 +5,88 @@ import { postponed } from '../command.js'
 
 export interface ScriptSchedulerOptions {
   readonly monotonic: () => number
-  /** The processor time of the process. */
+  /** Returns the CPU time of the process, in milliseconds. */
   readonly cpuMs: () => number
-  /** Calls back when the event loop has served others. */
+  /** Schedules a callback for the end of the current event loop turn. */
   readonly afterTurn: (callback: () => void) => void
   readonly firstAttemptMs: () => number
   readonly limitMs: () => number
-  /** A script has reached the limit. Returns what to throw if it can have more time elsewhere. */
+  /**
+   * Called when a script reaches the time limit. Returns the error to throw if the script can be offloaded to a thread,
+   * where it gets more time.
+   */
   readonly offload?: () => Error | undefined
 }
 
-/** A command whose script has not ended in the time that it had. */
+/** A command whose script ran out of time and awaits another attempt. */
 interface UnfinishedScript {
+  /** Time allowance of the interrupted attempt. */
   readonly previousMs: number
-  /** When the command last tried to run. */
+  /** Time at which the command was last retried. */
   seenAt: number
   isKilled: boolean
 }
 
-/** An EXEC with scripts. */
+/** The time budget that the scripts of one EXEC share. */
 interface ExecBudget {
   readonly startedAt: number
-  /** At its start. */
+  /** CPU time of the process when the EXEC started. */
   readonly cpuMs: number
-  /** How much of the time limit it had used at `chargedAt`. */
+  /** Time charged against the limit up to `chargedAt`. */
   chargedMs: number
   chargedAt: number
 }
 
-/** When scripts have taken so long in a turn of the event loop, the others wait. */
+/** Script time per event loop turn, after which further scripts are postponed. */
 const turnMsMax = 50
-/** If long ones have used that time, short ones still have so much together, and each of them `shortMs`. */
+/**
+ * Extra time per turn for short scripts once long ones have used up `turnMsMax`. Each short script gets at most
+ * `shortMs` of it.
+ */
 const reserveMs = 20
 const shortMs = 2
-/** Each attempt has so many times as long as the one before. */
+/** Factor by which the time allowance grows from one attempt to the next. */
 const growth = 4
-/** Where several scripts share the time limit, a stall of any length takes at most this part of it. */
+/** Maximum fraction of a shared time limit that one process stall consumes, however long it lasts. */
 const stallShareMax = 1 / 10
-/** Stalls end no EXEC before it has had the processor for this part of the time limit. */
+/** Fraction of the time limit that an EXEC must have used as CPU time before stalls can abort it. */
 const execShareMin = 1 / 4
-/** So often an attempt gets back the time in which the process has waited for a processor. */
+/** Maximum number of times that an attempt's deadline is extended by the time spent waiting for a CPU. */
 const extensionsMax = 2
 export const killedMessage = 'Script killed by user with SCRIPT KILL...'
 const attemptTimeout = Symbol('the time of the attempt is over')
 
 /**
- * Decides when scripts run, and for how long. A node does nothing else while a script runs. So a long script is stopped, its
- * writes are taken back, and after a pause for other clients and for SCRIPT KILL it begins again, with more time.
+ * Decides when scripts run, and for how long. `Scripts` runs every attempt and compilation through this scheduler.
  *
- * The process may stall at any moment, so the clock alone only makes scripts wait. A script is stopped only in `check`, which
- * one that does little work never calls.
+ * A running script blocks the node. A long script is therefore interrupted and rolled back. After a pause for other
+ * clients and SCRIPT KILL, it is retried with more time.
+ *
+ * The process may stall at any moment, so elapsed time alone only postpones scripts. A script is interrupted only in
+ * `check`, which a script that does little work never calls.
  */
 export class ScriptScheduler {
   readonly #options: ScriptSchedulerOptions
-  /** By a hash of the command. */
+  /** Interrupted commands, by a hash of their arguments. */
   readonly #unfinished = new Map<string, UnfinishedScript>()
+  /** Script time used in the current event loop turn, excluding the reserve. */
   #turnMs = 0
   #usedReserveMs = 0
-  /** In this turn a script was stopped, or has had the processor for half of the turn. */
+  /** Whether a script in this event loop turn was interrupted, or used at least half of `turnMsMax` as CPU time. */
   #hasLongScript = false
   #compilingMs = 0
-  /** Scripts that were stopped, and have not been short since. */
+  /** Scripts that were interrupted, and have not completed within `shortMs` since. */
   readonly #long = new WeakSet<object>()
-  /** For how long the latest attempt has had the processor, and for how long it has waited for one. */
+  /** Time that the latest attempt spent on a CPU (`#ranMs`) and waiting for one (`#stalledMs`). */
   #ranMs = 0
   #stalledMs = 0
-  /** The latest attempt has called `check`. */
+  /** Whether the latest attempt did enough work to call `check`. */
   #hasWorked = false
-  /** Until then, only first attempts run. */
+  /** End of the pause after a long attempt. Until then, only first attempts run. */
   #pauseEndsAt = 0
   #deadline = 0
   #extensions = 0
-  /** When the processor time was read, and what it was. */
+  /** Time of the latest CPU time reading, whose value is `#cpuMs`. */
   #readAt = Number.NEGATIVE_INFINITY
   #cpuMs = 0
   #isInExec = false
@@ -86,7 +96,10 @@ export class ScriptScheduler {
     this.#options = options
   }
 
-  /** A script must call it regularly, once it has done more work than a short one. */
+  /**
+   * Throws if the running attempt is out of time. The interpreter calls this regularly once a script has done more work
+   * than a short one.
+   */
   readonly check = (): void => {
     const now = this.#options.monotonic()
     this.#hasWorked = true
@@ -95,7 +108,7 @@ export class ScriptScheduler {
     if (now > this.#deadline || ++this.#extensions > extensionsMax) throw attemptTimeout
   }
 
-  /** For how long the process has not run since the last call. */
+  /** Returns how long the process was off the CPU since the previous call. */
   #waitedMs(now: number): number {
     const cpuMs = this.#options.cpuMs()
     const waitedMs = Math.max(0, now - this.#readAt - (cpuMs - this.#cpuMs))
@@ -105,27 +118,37 @@ export class ScriptScheduler {
     return waitedMs
   }
 
-  /** The time, with `#cpuMs` nearly as new. A system call for each short script would cost too much. */
+  /**
+   * Returns the current time, and refreshes `#cpuMs` if it is older than `shortMs`. A system call for every short
+   * script would be too expensive.
+   */
   #readClocks(): number {
     const now = this.#options.monotonic()
     if (now - this.#readAt > shortMs) this.#waitedMs(now)
     return now
   }
 
-  /** How much of a shared time limit is used by a time that includes the latest attempt. */
+  /**
+   * Returns how much of `elapsedMs`, which includes the latest attempt, counts against a shared time limit. Stall time
+   * is capped.
+   */
   #chargeFor(elapsedMs: number): number {
     const workedMs = this.#hasWorked ? this.#ranMs : 0
     return workedMs + Math.min(elapsedMs - workedMs, stallShareMax * this.#options.limitMs())
   }
 
-  /** `attempt` runs the script of the command, and has no effect if it throws. This may throw `postponed`. */
+  /**
+   * Runs or postpones one attempt at a command's script. `attempt` must have no effect if it throws. Throws `postponed`
+   * if the command must be retried later.
+   */
   run(script: object, args: CommandArguments, attempt: () => void): void {
     if (this.#isInExec) {
       this.#runInExec(attempt)
       return
     }
     if (this.#turnMs >= turnMsMax) {
-      // In a burst of short scripts none is stopped: that would cost the interpreter, with all that it has compiled.
+      // Do not use the reserve in a burst of short scripts, because interrupting one discards the interpreter and
+      // everything it has compiled.
       if (!this.#hasLongScript || this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
       if (this.#endsWithin(shortMs, attempt)) return
       this.#long.add(script)
@@ -143,7 +166,9 @@ export class ScriptScheduler {
     throw postponed
   }
 
-  /** For compiling, which cannot be postponed. All calls of a turn share the time limit of one script. */
+  /**
+   * Runs a compilation that cannot be postponed. All calls in one event loop turn share the time limit of one script.
+   */
   runOnce(attempt: () => void): void {
     try {
       if (!this.#endsWithin(this.#options.limitMs() - this.#compilingMs, attempt)) throw this.#tooLong()
@@ -152,7 +177,7 @@ export class ScriptScheduler {
     }
   }
 
-  /** Compiles a script that is about to run. This may throw `postponed`. */
+  /** Compiles a script that is about to run. May throw `postponed`. */
   prepare(compile: () => void): void {
     if (this.#isInExec) this.#runInExec(compile)
     else if (this.#compilingMs >= turnMsMax) throw postponed
@@ -160,7 +185,10 @@ export class ScriptScheduler {
     this.#compilingMs += this.#chargeFor(this.#ranMs + this.#stalledMs)
   }
 
-  /** Returns how long the last attempt of the command was, or 0. */
+  /**
+   * Returns the time allowance of the command's previous attempt, or 0 if there was none. Throws if the command must
+   * keep waiting, was killed, or has reached the time limit.
+   */
   #resume(hash: string): number {
     const now = this.#options.monotonic()
     this.#forgetAbandoned(now)
@@ -176,7 +204,7 @@ export class ScriptScheduler {
     return previousMs
   }
 
-  /** Forgets commands that no longer try to run: their clients have gone, or another node leads now. */
+  /** Forgets commands that have stopped retrying, because their client disconnected or the leader changed. */
   #forgetAbandoned(now: number): void {
     const before = now - this.#options.limitMs() - 2000
     for (const [hash, { seenAt }] of this.#unfinished) if (seenAt < before) this.#unfinished.delete(hash)
@@ -206,7 +234,7 @@ export class ScriptScheduler {
     }
   }
 
-  /** Time that was used for scripts in this turn. */
+  /** Charges script time to the current event loop turn. */
   count(usedMs: number): void {
     if (this.#turnMs === 0) this.#options.afterTurn(this.#endTurn)
     if (this.#turnMs >= turnMsMax) this.#usedReserveMs += usedMs
@@ -227,7 +255,7 @@ export class ScriptScheduler {
     )
   }
 
-  /** Ends all scripts that wait for another attempt. False: there are none. */
+  /** Aborts all scripts that are waiting for another attempt. Returns false if there are none. */
   kill(): boolean {
     this.#forgetAbandoned(this.#options.monotonic())
     const waiting = [...this.#unfinished.values()].filter(({ isKilled }) => !isKilled)
@@ -235,7 +263,7 @@ export class ScriptScheduler {
     return waiting.length > 0
   }
 
-  /** Runs the commands of an EXEC. Its scripts have one attempt, and the time of one script together. */
+  /** Runs the commands of an EXEC. Its scripts get one attempt each, and share the time limit of one script. */
   runExec<T>(run: () => T): T {
     this.#isInExec = true
     try {
@@ -246,7 +274,10 @@ export class ScriptScheduler {
     }
   }
 
-  /** Inside `runExec`: throws `postponed` now, or no script of this EXEC will. */
+  /**
+   * Starts the time budget of an EXEC, or throws `postponed`. Once this has returned, none of the EXEC's scripts is
+   * postponed. Call it inside `runExec`.
+   */
   admitExec(): void {
     if (this.#exec !== undefined) return
     const now = this.#readClocks()

@@ -3,7 +3,10 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { testNode } from '../../testing/test-node.js'
 import { ScriptClient } from './script-client.js'
 
-/** Runs a script whose commands take the given times. Both clocks count them, as in a stall during which other threads run. */
+/**
+ * Runs a script whose commands take the given times. Both the monotonic clock and the CPU time advance, as in a stall
+ * during which other threads run.
+ */
 async function run(source: string, msOfCall: (call: number) => number): Promise<{ reply: string; calls: number }> {
   const { node } = await testNode({ scriptTimeoutMs: 40 })
   const client = await RespClient.connect(node.resp.port)

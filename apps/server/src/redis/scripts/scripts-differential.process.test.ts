@@ -40,7 +40,7 @@ describe.skipIf(!hasReference)('random scripts get the same replies as from redi
 })
 
 const edges = [
-  // The length of a list with a hole depends on the size of its table.
+  // The length of a Lua list with a hole depends on the allocated size of its table.
   ...[1, 2, 3, 5, 8, 13, 127, 129, 200].flatMap((count) => [
     `local all = {} for hole = 1, ${count} do
        local head = string.char(0xdc, 0, ${count}) .. string.rep('a', hole - 1)
@@ -65,7 +65,7 @@ const edges = [
    redis.call('rpush', 'numbers', unpack(numbers)) return redis.call('lrange', 'numbers', 0, -1)`,
   `local all = {} for i, text in ipairs({'', '007', '-1', '1 ', '0x10', '1e2', '1:', '/', '999999999999999', '9007199254740993'}) do
      all[i] = string.format('%.17g', tonumber(text) or -7) end return all`,
-  // The memory of Lua grows while a string in it is read.
+  // Lua's memory grows while a string inside it is being read.
   `local s = string.rep('x', 2^10):rep(2^9) local t = {} for i = 1, 12 do t[i] = s .. i end
    local packed = cmsgpack.pack(t) for i = 1, 12 do t[i] = t[i] .. '.' end collectgarbage()
    return redis.sha1hex(table.concat(cmsgpack.unpack(packed)))`,

@@ -214,7 +214,7 @@ describe('in a cluster', () => {
     const { partitions } = cluster.nodes[0]!
     const spies = cluster.nodes.map((node) => vi.spyOn(node.partitions!.node.strong!, 'copies'))
     const partitionOf = (key: string) => partitions!.of(Buffer.from(key), 0, key.length)
-    // Without writes, WAITAOF asks about partition 0.
+    // Avoid partition 0, which WAITAOF queries when the connection has no writes.
     const key = ['{a}waited', '{b}waited'].find((each) => partitionOf(each) !== 0)!
     await other.call('SCRIPT', 'LOAD', source)
     await cluster.nodes[2]!.partitions!.callOthers({ about: 'scripts', ...{ to: 'flush' } })
@@ -290,7 +290,7 @@ describe('in a cluster', () => {
 
   test('SCRIPT KILL ends a script at another node', async () => {
     const [client, , other] = await clients()
-    // The limit of time may be faster.
+    // Repeat until the kill succeeds, because the script may reach its time limit first.
     for (let reply = ''; reply !== killed; ) {
       reply = ''
       void client.call('EVAL', endless, '1', 'a').then((text) => (reply = text))

@@ -16,32 +16,44 @@ import type { StoreClock } from './store-clock.js'
 
 export const noScript = 'NOSCRIPT No matching script. Please use EVAL.'
 
-/** SCRIPT FLUSH keeps an interpreter that uses less memory: making a new one takes milliseconds. */
+/** Lua memory up to which SCRIPT FLUSH keeps the interpreter, because creating a new one takes milliseconds. */
 const retainedBytesMax = 64 * 1024
 
 const require = createRequire(import.meta.url)
 const interpreterPath = fileURLToPath(new URL('./interpreter.js', import.meta.url))
-/** Loaded for the first script, so that the node starts faster. A command cannot wait for `import()`. */
+/**
+ * The interpreter module, loaded for the first script so that the node starts faster. It is loaded with `require`,
+ * because a command cannot await `import()`.
+ */
 let loaded: typeof import('./interpreter.js') | undefined
-// Node 21 to 22.11 cannot load it with `require`.
+// Node 21 to 22.11 cannot `require` an ES module, so import the interpreter in advance there.
 if (!('require_module' in process.features && process.features.require_module))
   void import('./interpreter.js').then((module) => (loaded = module))
 
-/** The scripts of a node. */
+/**
+ * Runs the Lua scripts of a node, or of the thread for large commands. Owns the script cache, the scheduler and the
+ * interpreter.
+ *
+ * The EVAL and SCRIPT commands call this class, as do peer requests about scripts. One script runs at a time, with the
+ * store's clock frozen. Its writes and messages take effect atomically, or not at all if the attempt is aborted.
+ */
 export class Scripts implements ScriptRunner {
   cache = new ScriptCache()
   readonly scheduler: ScriptScheduler
-  /** Both absent if the node will not have several partitions. */
+  /**
+   * `notes` and `sampler` record usage that needs a single partition. Both are `undefined` if the node will not have
+   * several partitions.
+   */
   readonly notes: PartitionNotes | undefined
   readonly sampler: KeySampler | undefined
-  /** Set it before a command that runs a script. */
+  /** The user whose permissions the next script gets. Must be set before each command that runs a script. */
   caller: User | undefined
-  /** While a script runs as a large command. */
+  /** Aborts the script that is running in the thread for large commands. Set only while there is one. */
   killLarge: (() => void) | undefined
   isRunning = false
   readonly #node: () => CommandHost
   readonly #storeClock: StoreClock
-  /** Made when a script needs it. */
+  /** The interpreter, created when a script first needs it. */
   #interpreter: Interpreter | undefined
 
   constructor(node: () => CommandHost, storeClock: StoreClock, notes?: PartitionNotes) {
@@ -66,12 +78,12 @@ export class Scripts implements ScriptRunner {
     })
   }
 
-  /** Memory of the values and functions of Lua. */
+  /** Memory used by Lua values and functions, in bytes. */
   get usedBytes(): number {
     return this.#interpreter?.usedBytes ?? 0
   }
 
-  /** Only once, so that no script runs with the rights of an earlier one. */
+  /** Returns and clears `caller`, so that no script runs with the permissions of an earlier one. */
   #takeCaller(): User {
     const { caller } = this
     if (caller === undefined) throw new Error('a script has no user')
@@ -79,7 +91,10 @@ export class Scripts implements ScriptRunner {
     return caller
   }
 
-  /** Adds a script to the cache. Throws a `RangeError` if it is not valid. `isLoaded`: by SCRIPT LOAD. */
+  /**
+   * Compiles a script and adds it to the cache. Throws a `RangeError` if it is invalid. `isLoaded` marks a script from
+   * SCRIPT LOAD, which is evicted last.
+   */
   add(source: string, isLoaded: boolean): Script {
     const known = this.cache.bySource.get(source)
     const script = known ?? scriptOf(source)
@@ -88,7 +103,7 @@ export class Scripts implements ScriptRunner {
     return script
   }
 
-  /** SCRIPT KILL. False: no script takes long. */
+  /** Runs SCRIPT KILL on this node. Returns false if there is no long-running script. */
   kill(): boolean {
     const { killLarge } = this
     killLarge?.()
@@ -118,7 +133,10 @@ export class Scripts implements ScriptRunner {
     this.#run(script, { context, user, args, keyCount, mayWrite: writes && !onlyReads }, out)
   }
 
-  /** Its writes are one atomic batch. If this throws, there are none, and it has published nothing. */
+  /**
+   * Runs one attempt at a script, whose writes form one atomic batch. If this method throws, the script has written and
+   * published nothing.
+   */
   #run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
     const { context, args, mayWrite } = request
     const now = context.clock()
@@ -128,7 +146,7 @@ export class Scripts implements ScriptRunner {
     this.isRunning = true
     try {
       this.#use((interpreter) => {
-        // Compiling does not count for the attempt, which may be short.
+        // Compile separately, so that compilation does not use up the attempt's time, which may be short.
         if (!interpreter.hasCompiled(script)) this.scheduler.prepare(() => interpreter.compile(script))
         const interpret = () => {
           interpreter.run(script, request, now, out)
@@ -141,7 +159,7 @@ export class Scripts implements ScriptRunner {
         this.scheduler.run(script, args, () => this.#node().effects.atomic(attempt))
       })
     } catch (error) {
-      // DBSIZE may have counted writes that were taken back.
+      // Drop cached DBSIZE counts, which may include the rolled-back writes.
       this.#node().dbsizeCache.clear()
       throw error
     } finally {
@@ -150,7 +168,7 @@ export class Scripts implements ScriptRunner {
     }
   }
 
-  /** At a node alone. The scripts of an EXEC share their time limit, and no key expires between its commands. */
+  /** Runs an EXEC on a standalone node. Its scripts share one time limit, and no key expires between its commands. */
   inExec(run: () => void): void {
     this.#storeClock.frozenAt = this.#node().clock()
     try {

@@ -6,7 +6,10 @@ import { createTestCluster } from '../../test-cluster/index.js'
 import { fixedNodes, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 
-/** Random pipelines that count. Each reply tells how many commands with its key have run before. */
+/**
+ * Sends random pipelines that increment counters, and checks their order: each reply shows how many increments of its
+ * key have run.
+ */
 async function expectOrder(node: Node, seed: number): Promise<void> {
   const random = new SeededRandom(seed)
   const redis = await redisClient(node)
@@ -19,10 +22,11 @@ async function expectOrder(node: Node, seed: number): Promise<void> {
     const pick = () => (random.chance(0.6) ? usual : random.pick(keys))
     const steps = Array.from({ length: 20 }, (): [command: string, reply: string] => {
       const [key, other] = [pick(), pick()]
-      // Some are new, some have stayed in their partition so far, and some have left it.
+      // The Lua comment varies the SHA, so that some scripts are new, some have used only their own partition so far,
+      // and some have used others.
       const rest = `--${seed}.${round}.${random.below(4)} 1 ${key} ${other}`
       const kind = random.below(7)
-      // The declared key is its beginning, with or without the whole hash tag.
+      // The declared key is a prefix of the key used, with or without the complete hash tag.
       const cut = random.pick([2, 3])
       const suffixed = `EVAL return(redis.call('incr',KEYS[1]..ARGV[1]))--${seed}.${round} 1 ${key.slice(0, cut)} ${key.slice(cut)}`
       if (kind === 4) return [suffixed, `:${count(key)}`]
@@ -107,7 +111,7 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   const partitions = cluster.node(1).server.partitions!
   const replicasAt = (partition: number) => partitions.node.topology!.rows[partition]!.at(-1)!.owners
   const replicasOf = (key: string) => replicasAt(partitions.of(Buffer.from(key), 0, key.length))
-  // Without writes, WAIT asks about partition 0.
+  // Stop a node that is not a replica of partition 0, which WAIT queries when the connection has no writes.
   const dead = [2, 3, 4, 5].find((node) => !replicasAt(0).includes(node))!
   const names = Array.from({ length: 100 }, (_, i) => `key${i}`)
   const [withTwo, withThree] = [true, false].map((has) => names.find((key) => replicasOf(key).includes(dead) === has))
@@ -117,11 +121,11 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   const incr = "EVAL return(redis.call('incr',ARGV[1]))"
   const undeclared = `${incr} 1 ${withThree} ${withTwo}`
   expect(await replies(`${incr} 0 ${withTwo}`, 'WAIT 2 300')).toEqual([':1', ':1'])
-  // The leader hands it back. The next time it is a transaction from the start.
+  // The leader returns the script to the client's node. The second call runs as a transaction from the start.
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':2', ':1'])
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':3', ':1'])
   expect((await replies('MULTI', undeclared, 'EXEC', 'WAIT 2 300')).slice(2)).toEqual(['*1 :4', ':1'])
-  // Node 1 has to get this script from another node.
+  // Node 1 has to fetch this script from another node.
   const other = cluster.node(dead === 2 ? 3 : 2).server
   const sha = await (await redisClient(other)).last("SCRIPT LOAD return(redis.call('decr',ARGV[1]))")
   await other.partitions!.callOthers({ about: 'scripts', ...{ to: 'flush' } })

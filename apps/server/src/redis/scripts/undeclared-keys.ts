@@ -7,17 +7,22 @@ import { keyUseOf } from './declared-keys-policy.js'
 import type { Script, ScriptCache } from './script-cache.js'
 
 /*
- * A script whose declared keys are in one partition is an ordinary command. If it reaches for a key of another one, it has no
- * effect, and the node of its client runs it as a transaction: this time, and from then on.
+ * Handling of scripts that use undeclared keys in a cluster. A script whose declared keys are in one partition is
+ * forwarded as an ordinary command. If it uses a key of another partition, it is rolled back, and the client's node
+ * runs it as a transaction, both this time and in future.
  *
- * It keeps its place in a pipeline. Unless its source shows that this cannot happen, only commands of its partition are sent behind
- * it, and the leader hands those back with it. The transaction begins after all earlier commands, and the later ones wait for it.
+ * The script keeps its position in a pipeline. Unless static analysis shows that it uses only declared keys, only
+ * commands for the same partition are sent after it, and the leader returns those unexecuted along with the script. The
+ * transaction starts after all earlier commands, and later commands wait for it.
  */
 
 const needsTransaction = 'UNDECLARED the script uses keys of other partitions'
 export const needsTransactionReply: Buffer = Buffer.from(`-${needsTransaction}\r\n`)
 
-/** At the leader: hands the script back. Throw the result. */
+/**
+ * Makes the leader return the script to the client's node, which reruns it as a transaction. The caller must throw the
+ * returned error.
+ */
 export function undeclaredKey(store: CommandStore): ReplyError {
   handBack(baseStoreOf(store))
   return new ReplyError(needsTransaction)
@@ -34,7 +39,7 @@ export const scriptIn = (
   args: CommandArguments,
 ): Script | undefined => (script!.bySha ? cache.named(args) : cache.bySource.get(args.text(1)))
 
-/** Whether it must be a transaction, although its arguments may name only one partition. */
+/** Returns whether a command must run as a transaction even if its key arguments are all in one partition. */
 export function hasOtherKeys(node: ScriptLookup, command: Command, args: CommandArguments): boolean {
   if (command.script === undefined) return command.usesOtherKeys?.(args) === true
   const { spanning } = node.scripts.cache
@@ -44,7 +49,7 @@ export function hasOtherKeys(node: ScriptLookup, command: Command, args: Command
 const haveHashTags = (command: Command, args: CommandArguments): boolean =>
   keyIndexes(command, args).every((index) => /^[^{]*\{[^}]+\}/.test(args.text(index)))
 
-/** Whether the script may use a key of a partition that none of its declared keys is in. */
+/** Returns whether the script may use a partition that holds none of its declared keys. */
 export function mayUseOtherPartitions(
   node: ScriptLookup,
   script: Script | undefined,

@@ -5,18 +5,21 @@ import { idOf, type SlotMap, type SlotNode } from '../../routing/slot-map.js'
 import { helpReply } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 
-/* The subcommands of SENTINEL, for the Redis port and the Sentinel port. */
+/* The SENTINEL subcommands, shared by the Redis port and the Sentinel port. */
 
 export interface SentinelView extends SlotMap {
   readonly name: string
-  /** `undefined`: this node cannot serve, and does not know which one can. Clients then ask the next Sentinel. */
+  /**
+   * The node to report as master, or `undefined` if this node cannot serve and does not know which node can. Clients
+   * then query the next Sentinel.
+   */
   readonly master: SlotNode | undefined
 }
 
 export interface SentinelClient {
-  /** HOST:PORT at which it has reached this node. */
+  /** The HOST:PORT at which the client reached this node. */
   readonly localAddress: string
-  /** HOST:PORT at which it can use another node as a Sentinel. */
+  /** Returns the HOST:PORT at which the client can use another node as a Sentinel. */
   sentinelAddressOf(node: SlotNode): string | undefined
 }
 
@@ -24,20 +27,23 @@ type WriteView = (out: ReplyWriter, view: SentinelView, client: SentinelClient) 
 
 export interface SentinelSubcommand {
   readonly name: string
-  /** With 3, the last argument is the name of a master. */
+  /** The argument count. With 3 arguments, the last is the master's name. */
   readonly arity: 2 | 3
   readonly summary: string
   handle(args: CommandArguments, out: ReplyWriter, view: SentinelView, client: SentinelClient): void
 }
 
-/** An advertised address, for a client that has reached this node at `localAddress`. */
+/** Resolves an advertised address for a client that reached this node at `localAddress`. */
 export const addressForClient = (localAddress: string, advertised: string): Address =>
   addressFrom(addressSeenAt(addressFrom(localAddress)?.host ?? '127.0.0.1', advertised))!
 
 export const otherSentinels = ({ nodes, self }: SentinelView, client: SentinelClient): SlotNode[] =>
   nodes.filter((node) => node !== self && client.sentinelAddressOf(node) !== undefined)
 
-/** As in Redis, numbers are strings too. Predis reads the first five fields by their position. */
+/**
+ * Writes the fields that describe a node. As in Redis, numbers are sent as strings. The order matters: Predis reads the
+ * first five fields by position.
+ */
 function writeNode(
   out: ReplyWriter,
   node: SlotNode,
@@ -49,7 +55,10 @@ function writeNode(
   for (const each of fields.flat()) out.bulkText(String(each))
 }
 
-/** With the flag `s_down` in place of the error, node-redis would ask this node again and again. */
+/**
+ * Writes the reply to SENTINEL MASTER. Without a master it is an error, because with the flag `s_down` node-redis would
+ * keep querying this node.
+ */
 const writeMaster: WriteView = (out, view, client) => {
   const { name, master, epoch } = view
   if (master === undefined) return out.error('TRYAGAIN this node does not reach its cluster: ask another one')
@@ -63,7 +72,10 @@ const writeMaster: WriteView = (out, view, client) => {
   })
 }
 
-/** After an error, redis-py would not ask the next Sentinel. */
+/**
+ * Writes the reply to SENTINEL MASTERS. Without a master it is an empty list, because after an error redis-py would not
+ * try the next Sentinel.
+ */
 const writeMasters: WriteView = (out, view, client) => {
   out.array(view.master === undefined ? 0 : 1)
   if (view.master !== undefined) writeMaster(out, view, client)

@@ -12,7 +12,10 @@ const nodes = [1, 2, 3].map(
   }),
 )
 
-/** Each character is the node's view for half a second: the number of the master, or `-` while it is cut off. */
+/**
+ * Returns the master switches announced for a sequence of views. Each character is the node's view for half a second:
+ * the master's number, or `-` while the node is isolated.
+ */
 function switchesDuring(views: string): string[] {
   let nowMs = 0
   const timers = new Set<{ atMs: number; run: () => void }>()

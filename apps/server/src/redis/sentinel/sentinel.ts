@@ -5,20 +5,24 @@ import { addressForClient, type SentinelView } from './sentinel-replies.js'
 
 export const downChannel = '+sdown'
 const refreshEveryMs = 100
-/** node-redis asks first and subscribes then. So a new subscriber is told of a change that is at most so old. */
+/**
+ * Maximum age of a master change that is replayed to a new subscriber. node-redis queries the master before it
+ * subscribes, and could miss a change in between.
+ */
 const recentMs = 1000
 /**
- * ioredis ends for good if it hears of a switch while it asks for the master, which it does when its node has been killed.
- * After this time it has found the new master, and has closed the subscription that would get the message.
+ * Delay before `+switch-master` is published. ioredis closes permanently if it receives that message while it is
+ * looking up the master, which it does after its node was killed. By the end of the delay, it has found the new master
+ * and closed the subscription.
  */
 const switchDelayMs = 1000
 
-/** A connection that has subscribed to events of the Sentinel. */
+/** A connection that has subscribed to Sentinel events. */
 export interface SentinelListener {
   readonly isTls: boolean
-  /** HOST:PORT at which it has reached this node. */
+  /** The HOST:PORT at which the client reached this node. */
   readonly localAddress: string
-  /** Once this is false, the listener is dropped. */
+  /** Whether the connection is still subscribed. Once this is false, the listener is dropped. */
   readonly isListening: boolean
   /** Sends the message if a subscription matches the channel. */
   notify(channel: string, text: string): void
@@ -27,27 +31,30 @@ export interface SentinelListener {
 export interface SentinelSources {
   readonly runtime: Pick<Runtime, 'after' | 'nowMs'>
   slotMap(isTls: boolean): SlotMap
-  /** False: this node is cut off, or has lost its data. */
+  /** Returns false if this node is isolated from its cluster or has lost its data. */
   canServe(): boolean
 }
 
 interface MasterHistory {
   current: SlotNode | undefined
-  /** The target of the latest `+switch-master`. */
+  /** The master named in the latest `+switch-master` message. */
   announced: SlotNode
   change?: { readonly from: SlotNode; readonly atMs: number }
 }
 
 /**
- * Names a node as the master for clients of Redis Sentinel, and tells this node's subscribers when that changes. Any node
- * would do, since each serves all keys. The leader of partition 0 is the one that leads all keys if there is one partition.
+ * Chooses the node to report as master to Redis Sentinel clients, and notifies this node's subscribers when that choice
+ * changes. The Redis port and the Sentinel port call `refresh` for each query, and `listen` for each subscription.
+ *
+ * Any node would do as master, since each serves all keys. The leader of partition 0 is chosen because it leads all
+ * keys if there is only one partition.
  */
 export class Sentinel {
   readonly name: string
   readonly #sources: SentinelSources
-  /** By whether the clients use TLS. */
+  /** The master's history, kept separately for TLS (`true`) and plain clients. */
   readonly #histories = new Map<boolean, MasterHistory>()
-  /** By connection. */
+  /** The listeners, by connection. */
   readonly #listeners = new Map<object, SentinelListener>()
   #cancelRefresh: Cancel | undefined
 
@@ -56,7 +63,10 @@ export class Sentinel {
     this.#sources = sources
   }
 
-  /** The view for clients with or without TLS. If the master has changed, their subscribers are told. */
+  /**
+   * Returns the current view for TLS or plain clients. If the master has changed, notifies the subscribers among those
+   * clients.
+   */
   refresh(isTls: boolean): SentinelView {
     const { slotMap, canServe, runtime } = this.#sources
     const map = slotMap(isTls)
@@ -75,7 +85,7 @@ export class Sentinel {
     return { ...map, name: this.name, master }
   }
 
-  /** Call it after each new subscription that matches an event. */
+  /** Registers a connection for events. Call this after each new subscription that matches a Sentinel event. */
   listen(connection: object, listener: SentinelListener, matchesDown: boolean): void {
     this.refresh(listener.isTls)
     this.#listeners.set(connection, listener)
@@ -90,7 +100,7 @@ export class Sentinel {
     this.#listeners.clear()
   }
 
-  /** The timer runs only while somebody listens. */
+  /** Schedules the next check for a master change. The timer runs only while there are listeners. */
   #scheduleRefresh(): void {
     this.#cancelRefresh ??= this.#sources.runtime.after(refreshEveryMs, () => {
       this.#cancelRefresh = undefined
@@ -101,7 +111,10 @@ export class Sentinel {
     })
   }
 
-  /** Jedis follows the last message of any Sentinel without asking again, so `to` must still be the master when it is sent. */
+  /**
+   * Publishes `+switch-master` after a delay, provided that `to` is still the master then. Jedis follows the last
+   * message from any Sentinel without querying again.
+   */
   #announceLater(isTls: boolean, to: SlotNode, listeners: readonly SentinelListener[]): void {
     const history = this.#histories.get(isTls)!
     if (listeners.length === 0) {

@@ -2,12 +2,12 @@ import type { Runtime } from '@caskade/engine/internal'
 import { type Logger, limitRepeats } from '../../log.js'
 import type { Denial } from './user.js'
 
-/** Who has sent a request, and how. */
+/** The client that sent a request, and the context in which it was sent. */
 export interface Origin {
-  /** `lua`: a script, at the node where it runs. */
+  /** The context shown by ACL LOG. `lua` is a command in a script, and is logged on the node that runs the script. */
   readonly context: 'toplevel' | 'multi' | 'lua' | 'http'
   readonly address: string
-  /** For ACL LOG. */
+  /** Returns the `client-info` text for ACL LOG. */
   describe(): string
 }
 
@@ -17,22 +17,30 @@ export interface AccessLogEntry {
   readonly object: string
   readonly username: string
   readonly id: number
-  /** Both in milliseconds since the epoch. */
+  /** `createdAt` and `updatedAt` are in Unix milliseconds. */
   readonly createdAt: number
   readonly updatedAt: number
   count: number
+  /** Monotonic time of the latest occurrence. */
   atMs: number
   client: string
 }
 
-/** As in Redis: a refusal is counted with an equal one of so many latest, if that is so recent. */
+/**
+ * As in Redis, a denial is merged with an identical one among the latest `entries` entries, if that is less than `ms`
+ * milliseconds old.
+ */
 const grouped = { entries: 10, ms: 60_000 }
 const textBytesMax = 256
 
-/** Refusals and administrative actions. Keys and channels stay in memory, for ACL LOG: the node's log never has them. */
+/**
+ * Records denied requests, failed logins and administrative actions. `Users` owns the log, and all ports write to it.
+ *
+ * Denied keys and channels are kept only in memory, for ACL LOG. They never appear in the node's log.
+ */
 export class AccessLog {
   entriesMax = 128
-  /** The latest first. */
+  /** The entries of ACL LOG, newest first. */
   entries: AccessLogEntry[] = []
   #nextId = 0
   readonly #log: Logger | undefined
@@ -52,14 +60,17 @@ export class AccessLog {
     this.#limited?.('warn', fields, 'a user lacks a right')
   }
 
-  /** A name that no user has may be a password in the wrong place, so the node's log does not get it. */
+  /**
+   * Records a failed login. An unknown user name is omitted from the node's log, because it may be a misplaced
+   * password.
+   */
   loginRefused(name: string, isUser: boolean, origin: Origin): void {
     this.#add('auth', 'AUTH', name, origin)
     const fields = { event: 'login-refused', user: isUser ? name : undefined, client: origin.address }
     this.#limited?.('warn', fields, 'a login was refused')
   }
 
-  /** Before it is done. `action`: a command or a route, without arguments. */
+  /** Logs an administrative action before it runs. `action` is a command or HTTP route, without arguments. */
   action(user: string, action: string, client: string): void {
     this.#log?.info({ event: 'admin-action', user, action, client })
   }
@@ -70,7 +81,7 @@ export class AccessLog {
 
   #add(reason: AccessLogEntry['reason'], fullObject: string, name: string, origin: Origin): void {
     const { context } = origin
-    // Copies: a slice would keep a long text in memory.
+    // Copy the truncated strings, because a slice would keep the entire original in memory.
     const [object, username] = [fullObject, name].map((text) =>
       Buffer.from(text.slice(0, textBytesMax), 'latin1').toString('latin1'),
     ) as [string, string]

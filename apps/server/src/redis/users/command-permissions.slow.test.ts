@@ -15,7 +15,10 @@ const noKeyPermission = /^-NOPERM No permissions to access a key/
 
 const formOf = (command: Command) => shortestForm(command, (position) => `own:${position}`)
 
-/** Commands for many keys: one that a reader and writer of `own:*` may run, and those that go beyond. */
+/**
+ * For each command that covers a key range: a call that a user with access to `own:*` may run, followed by calls that
+ * exceed that range.
+ */
 const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> = {
   keys: ['KEYS own:a*', 'KEYS *', 'KEYS own*', 'KEYS ow[n]:*', 'KEYS other:*'],
   scan: ['SCAN 0 MATCH own:*', 'SCAN 0', 'SCAN 0 MATCH own:* MATCH *', 'SCAN 0 TYPE match COUNT 5'],
@@ -50,7 +53,7 @@ test('every command that reads or writes without naming its keys is tested, or s
     'function|flush',
     'cluster|countkeysinslot',
     'caskade.index|list',
-    // See users.slow.test.ts.
+    // CASKADE.CHANGES is tested in users.slow.test.ts.
     'caskade.changes',
     'caskade.history|status',
   ])
@@ -142,7 +145,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
     await admin.last('MSET own:a {"x":1} other:a {"x":"secret"}')
     await expect.poll(() => admin.last('CASKADE.INDEX LIST'), { timeout: 30_000 }).not.toContain('"isReady":false')
     for (const [within, ...beyond] of Object.values(ranges)) {
-      // A page of the history begins with random bytes, of which the first may be a minus.
+      // Match a full error code, because a history page begins with random bytes, the first of which may be a minus
+      // sign.
       if (within !== undefined) expect(await ada.last(within), within).not.toMatch(/^-[A-Z]{3}|other|secret/)
       for (const line of beyond) expect(await ada.last(line), line).toMatch(noKeyPermission)
     }

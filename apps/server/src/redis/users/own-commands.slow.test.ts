@@ -11,7 +11,7 @@ const runner = '%R~* +@read +info +caskade.backup +caskade.history|on'
 const write = (action: string): string => `CASKADE.WRITE a ${action} 1 0  strong    `
 const check = { operations: [{ type: 'check', key: 'a', condition: { ifVersion: 0 } }] }
 
-/** What each of the rules forbids, at the Redis port and over HTTP. */
+/** ACL rules, each of which must forbid the given Redis command and HTTP route. */
 const effects: [rules: string[], line: string, route?: string, body?: object][] = [
   [['-get', '-@string'], 'CASKADE.READ a strong ', 'GET kv/a'],
   [['-set', '-@string'], write('0'), 'PUT kv/a', { value: 1 }],

@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 
 const waitingMax = 256
 const waitingInQueueMax = 4
-/** The thread ends when it has had no work for so long. */
+/** Idle time after which the worker thread is terminated. */
 const idleMs = 10_000
 
 interface Job {
@@ -13,23 +13,27 @@ interface Job {
   reject(error: unknown): void
 }
 
-/** Computes scrypt in one thread of its own. Lanes take turns, so that a client with many wrong logins delays no other. */
+/**
+ * Computes scrypt hashes in a dedicated worker thread, one at a time. `Users` calls it for logins and password changes.
+ * Logins are queued by client address and user, and the queues are served round-robin, so a client with many failed
+ * logins does not starve the others.
+ */
 export class PasswordHasher {
-  /** The next one first. */
+  /** The waiting jobs by queue key. The map's order is the round-robin order. */
   readonly #queues = new Map<string, Job[]>()
-  /** By salt and digest: the connections of a pool log in at the same time. */
+  /** Pending hashes by salt and digest. The connections of a pool log in concurrently, and share one computation. */
   readonly #results = new Map<string, Promise<string>>()
   #worker: Worker | undefined
   #isWorking = false
   #idle: NodeJS.Timeout | undefined
 
-  /** Whether `hash` would make too many wait, in this lane or in all. */
+  /** Returns whether another `hash` call would exceed the limit of this queue or of all queues together. */
   isFull(queueKey: string, salt: string, digest: string): boolean {
     if (this.#results.has(salt + digest)) return false
     return this.#results.size >= waitingMax || (this.#queues.get(queueKey)?.length ?? 0) >= waitingInQueueMax
   }
 
-  /** A password as it is kept. `digest`: its SHA-256, in hexadecimal. */
+  /** Computes the stored form of a password. `digest` is the password's SHA-256, in hexadecimal. */
   hash(queueKey: string, salt: string, digest: string): Promise<string> {
     const known = this.#results.get(salt + digest)
     if (known !== undefined) return known
@@ -44,7 +48,7 @@ export class PasswordHasher {
   async #work(): Promise<void> {
     this.#isWorking = true
     clearTimeout(this.#idle)
-    // A lane that is set again comes again, after the others.
+    // Reinserting a queue moves it to the end of the map, so the iteration visits it again after the others.
     for (const [queueKey, [job, ...rest]] of this.#queues) {
       this.#queues.delete(queueKey)
       if (rest.length > 0) this.#queues.set(queueKey, rest)

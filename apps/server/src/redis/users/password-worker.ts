@@ -1,7 +1,10 @@
 import { scryptSync } from 'node:crypto'
 import { parentPort } from 'node:worker_threads'
 
-/* The asynchronous scrypt would run in the pool of threads that also syncs files. */
+/*
+ * The worker thread that computes scrypt. Node's asynchronous scrypt would occupy the thread pool that also runs
+ * fsyncs.
+ */
 
 parentPort!.on('message', ({ salt, digest }: { salt: string; digest: string }) => {
   const hash = scryptSync(Buffer.from(digest, 'hex'), Buffer.from(salt, 'base64url'), 32, { N: 1 << 14, r: 8, p: 1 })

@@ -4,9 +4,12 @@ import type { Command, Commands } from '../command.js'
 import { Glob } from '../glob.js'
 import { isUnsupportedCommand } from './unsupported-commands.js'
 
-/* The language of ACL SETUSER, as pure functions over what the catalog keeps. All text is latin1. */
+/*
+ * The rule language of ACL SETUSER, as pure functions over the user records in the catalog. All text is decoded as
+ * latin1.
+ */
 
-/** Those of Redis 7. Some have no commands here. */
+/** The ACL categories of Redis 7. Some have no commands in Caskade. */
 export const categories = (
   'keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking ' +
   'dangerous connection transaction scripting'
@@ -18,7 +21,7 @@ const noPermissions: CatalogSelector = { keys: [], channels: [], commands: [] }
 const syntaxError = 'Syntax error'
 const unknownName = 'Unknown command or category name in ACL'
 
-/** Until a rule changes it. Its password is that of the node. */
+/** The initial state of the user `default`, until a rule changes it. Its password is the node's `password` setting. */
 export const defaultUser: CatalogUser = {
   name: 'default',
   id: '',
@@ -38,20 +41,20 @@ export interface RuleContext {
   readonly commands: Commands
   /** Whether the node has a password for `default`. */
   readonly hasPassword: boolean
-  /** For a user that has no password yet. */
+  /** The salt to use for a user that has no password yet. */
   readonly newSalt: string
-  /** A password as it is kept. `digest`: its SHA-256, in hexadecimal. */
+  /** Returns the stored form of a password. `digest` is the password's SHA-256, in hexadecimal. */
   hashOf(salt: string, digest: string): string
 }
 
 export const digestOf = (password: Uint8Array | string): string => createHash('sha256').update(password).digest('hex')
-/** Of a password as it is kept. */
+/** Extracts the salt from a stored password hash. */
 export const saltOf = (hash: string): string => hash.split(':')[1]!
 
-/** Why one rule is refused. */
+/** The reason why a single rule is rejected. */
 class RuleError extends Error {}
 
-/** Throws a `RangeError` that names the first rule that is wrong. */
+/** Returns the user with all rules applied. Throws a `RangeError` that names the first invalid rule. */
 export function withRules(user: CatalogUser, args: readonly string[], context: RuleContext): CatalogUser {
   let changed = user
   for (const rule of joinSelectors(args)) {
@@ -66,7 +69,7 @@ export function withRules(user: CatalogUser, args: readonly string[], context: R
   return changed
 }
 
-/** A selector may come as several words, from `(` to `)`. */
+/** Joins the arguments from `(` to `)` into one rule, since a selector may span several arguments. */
 function joinSelectors(args: readonly string[]): string[] {
   const rules: string[] = []
   let open: string | undefined
@@ -87,7 +90,7 @@ function withRule(user: CatalogUser, rule: string, context: RuleContext): Catalo
   if (word === 'on' || word === 'off') return { ...user, isOn: word === 'on' }
   if (word === 'reset') return newUser(user.name, user.id)
   if (word === 'clearselectors') return { ...user, selectors: [root!] }
-  // These two are about RESTORE, and ACL LIST of Redis has them.
+  // Accept and ignore the payload rules. They concern RESTORE, and appear in Redis's ACL LIST output.
   if (['', 'sanitize-payload', 'skip-sanitize-payload'].includes(word)) return user
   if (!word.startsWith('(')) return { ...user, selectors: [withPermission(root!, rule, context.commands), ...others] }
   const inner = rule.slice(1, -1).split(' ').filter(Boolean)
@@ -122,7 +125,7 @@ function withPasswordRule(user: CatalogUser, rule: string, context: RuleContext)
   }
   if (isKnown) return user
   if (others.length >= passwordsMax) throw new RuleError(`A user has at most ${passwordsMax} passwords`)
-  // With one salt for all passwords of a user, a login takes one scrypt.
+  // Reuse one salt for all of a user's passwords, so that a login needs only one scrypt computation.
   return { ...rest, passwords: [...others, hashWith(others.length === 0 ? context.newSalt : saltOf(others[0]!))] }
 }
 
@@ -158,7 +161,7 @@ const patternAfterAllError = (flag: string, reset: string) =>
       `Try '${reset}' to start with an empty list of ${flag === 'allkeys' ? 'patterns' : 'channels'}`,
   )
 
-/** Of `~pattern`, `%R~pattern` or `%W~pattern`. */
+/** Parses a key rule: `~pattern`, `%R~pattern` or `%W~pattern`. */
 export function readKeyRule(rule: string): { pattern: string; reads: boolean; writes: boolean } {
   const [, letters = 'rw', pattern] = /^(?:%([rw]+))?~(.*)$/is.exec(rule) ?? []
   if (pattern === undefined) throw new RuleError(syntaxError)
@@ -184,7 +187,10 @@ function withChannels(channels: readonly string[], pattern: string): readonly st
   return channels.includes(pattern) ? channels : [...channels, pattern]
 }
 
-/** What follows the sign of a rule. `undefined`: this release has no such name. */
+/**
+ * Resolves the name after a rule's `+` or `-`: a category, a command, or a command with its first argument. Returns
+ * `undefined` if this release does not know the name.
+ */
 export function commandsNamed(
   name: string,
   table: Commands,
@@ -207,14 +213,14 @@ function withCommands(rules: readonly string[], rule: string, table: Commands): 
   const named = commandsNamed(name, table)
   if (named === undefined && rule[0] === '+' && table.named(name.replace(/\|[^|]*$/, ''))?.fullName.includes('|'))
     throw new RuleError('Allowing first-arg of a subcommand is not supported')
-  // The rule for an absent command is kept, and holds when a later release has that command.
+  // A rule for an unsupported command is kept, and takes effect if a later release adds that command.
   const isKnown =
     named === undefined ? isUnsupportedCommand(name) : named.firstArgument === undefined || rule[0] === '+'
   if (!isKnown) throw new RuleError(unknownName)
   return [...rules.filter((each) => each.slice(1) !== name && !each.startsWith(`${name}|`, 1)), rule]
 }
 
-/** As ACL GETUSER shows a selector. */
+/** Formats a selector's fields for ACL GETUSER. */
 export const selectorFields = ({ keys, channels, commands }: CatalogSelector) => ({
   commands: (commands[0] === '+@all' ? commands : ['-@all', ...commands]).join(' '),
   keys: keys.join(' '),
@@ -226,6 +232,6 @@ function describeSelector(selector: CatalogSelector): string {
   return [keys, channels === '&*' ? '' : 'resetchannels', channels, commands].filter(Boolean).join(' ')
 }
 
-/** The rules that give a new user the same rights. */
+/** Returns the rules that would give a new user the same permissions. */
 export const describePermissions = ({ selectors }: CatalogUser): string =>
   selectors.map((each, i) => (i === 0 ? describeSelector(each) : `(${describeSelector(each)})`)).join(' ')

@@ -1,4 +1,7 @@
-/** Commands and categories of Redis and Valkey that Caskade does not have. `module` and `sentinel` stand for their other subcommands. */
+/**
+ * Commands and categories of Redis and Valkey that Caskade does not support. `module` and `sentinel` stand for their
+ * unsupported subcommands.
+ */
 const names: ReadonlySet<string> = new Set(
   `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa
   client|getredir client|import-source client|pause client|tracking client|trackinginfo client|unpause
@@ -17,10 +20,13 @@ const names: ReadonlySet<string> = new Set(
   vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`.split(/\s+/),
 )
 
-/** Of the modules that come with Redis 8. */
+/** Matches the commands of the modules bundled with Redis 8. */
 const moduleCommand = /^(?:json|_?ft|search|ts|timeseries|bf|cf|cms|topk|tdigest)\.[\w.]+$/
 
-/** Whether a rule may have this name, to no effect. Other unknown names are errors: `-flushal` must not pass for a guard. */
+/**
+ * Returns whether a name is a known but unsupported command or category, which a rule may use without effect. Other
+ * unknown names are errors, so that a typo such as `-flushal` is not mistaken for a restriction.
+ */
 export function isUnsupportedCommand(name: string): boolean {
   const parent = /^([^@|]+)\|[\w-]+$/.exec(name)?.[1] ?? name
   return names.has(name) || names.has(parent) || moduleCommand.test(parent)

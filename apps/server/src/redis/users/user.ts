@@ -6,18 +6,21 @@ import { type Command, type Commands, firstScriptKey, scriptKeyCount } from '../
 import { Glob, literalStart } from '../glob.js'
 import { commandsNamed, readKeyRule } from './rules.js'
 
-/** Why a request is refused. `object`: the command, or the key, prefix or channel as latin1. */
+/**
+ * The reason why a request is denied. `object` is the command name, or the key, prefix or channel decoded as latin1.
+ */
 export interface Denial {
   readonly reason: 'command' | 'key' | 'channel'
   readonly object: string
   readonly command: Command
 }
 
+/** A compiled key or channel pattern of an ACL rule. */
 class Pattern {
   readonly text: string
-  /** Of `keyPermission`. */
+  /** The permissions that the pattern grants, as `keyPermission` bits. */
   readonly permissions: number
-  /** Only if it matches exactly the names that begin with these bytes. */
+  /** The literal prefix, if the pattern has the form `prefix*`. Other patterns use `#glob`. */
   readonly #prefix: Uint8Array | undefined
   readonly #glob: Glob | undefined
 
@@ -38,7 +41,7 @@ class Pattern {
     return true
   }
 
-  /** Whether it matches every key of the range. */
+  /** Returns whether the pattern matches every key in the range. */
   covers(gte: Uint8Array, lt: Uint8Array | undefined): boolean {
     if (this.#prefix === undefined || !this.matches(gte, 0, gte.length)) return false
     const end = prefixSuccessor(this.#prefix)
@@ -46,15 +49,18 @@ class Pattern {
   }
 }
 
-/** Commands, and the keys and channels that they may use. */
+/** A compiled ACL selector: a set of allowed commands, and the keys and channels that they may use. */
 class Selector {
-  /** By the number of a command. */
+  /** Whether each command is allowed (1 or 0), indexed by command number. */
   readonly #mayRun: Uint8Array
-  /** By the same number: the place of the last rule that has taken the command away, or given it by its name. 0: none. */
+  /**
+   * For each command number, the 1-based position of the last rule that revoked the command (`#revokedAt`) or granted
+   * it by name (`#grantedAt`), or 0 if there is none.
+   */
   readonly #revokedAt: Uint32Array
   readonly #grantedAt: Uint32Array
   readonly #table: Commands
-  /** Of commands that may run only with one of these as their first argument. */
+  /** The allowed first arguments of commands that may run only with one of them. */
   readonly #firstArguments = new Map<Command, string[]>()
   readonly #keys: readonly Pattern[]
   readonly #channels: readonly Pattern[]
@@ -72,7 +78,7 @@ class Selector {
     this.#grantedAt = new Uint32Array(table.numbered.length)
     this.#table = table
     for (const [i, rule] of commands.entries()) {
-      // A node of a later release may have written it.
+      // Ignore a rule with an unknown name, which a node of a later release may have written.
       const { commands: named = [], firstArgument } = commandsNamed(rule.slice(1), table) ?? {}
       for (const command of named) {
         if (/^\+[^@]/.test(rule)) this.#grantedAt[command.number] = i + 1
@@ -98,7 +104,7 @@ class Selector {
     )
   }
 
-  /** The first other command whose work `command` may not do. */
+  /** Returns the first forbidden command whose effect `command` would have, such as GET for CASKADE.READ. */
   deniedCommand(command: Command, aclChecks: readonly AclCheck[]): string | undefined {
     if (command.actsAs !== undefined) for (const name of command.actsAs) if (this.#isRevoked(name, command)) return name
     for (const check of aclChecks) {
@@ -108,7 +114,10 @@ class Selector {
     return undefined
   }
 
-  /** A later rule that gives `from` by its name gives all that it does. */
+  /**
+   * Returns whether the command `fullName` is revoked for the purposes of `from`. A later rule that grants `from` by
+   * name overrides the revocation.
+   */
   #isRevoked(fullName: string, from: Command): boolean {
     return this.#revokedAt[this.#table.named(fullName)!.number]! > this.#grantedAt[from.number]!
   }
@@ -120,7 +129,7 @@ class Selector {
     return false
   }
 
-  /** The first argument that is a key which the command may not use. 0: there is none. */
+  /** Returns the argument index of the first key that the command may not use, or 0 if all keys are allowed. */
   deniedKey(command: Command, args: CommandArguments): number {
     const { lastKey, keyPermissions, keyPermissionOf } = command
     if (command.findKeys !== undefined) return this.#deniedAmong(command.findKeys(args), command, args)
@@ -132,7 +141,7 @@ class Selector {
     for (let at = first, i = 0; at <= last; at += step) {
       const permission = keyPermissionOf === undefined ? keyPermissions[i]! : keyPermissionOf(args, at)
       if (!this.#mayUseKey(args.bytes, args.start(at), args.end(at), permission)) return at
-      // The last entry is for all remaining keys.
+      // The last permission applies to all remaining keys.
       if (i + 1 < keyPermissions.length) i++
     }
     return 0
@@ -165,15 +174,20 @@ class Selector {
   }
 }
 
-/** A user with its present rights. Connections and requests keep this object, so each change holds for them at once. */
+/**
+ * A user and its current permissions. `Users` owns these objects, and updates them in place when the catalog changes.
+ * Connections and requests hold a reference, so each change applies to them immediately.
+ *
+ * Every port checks permissions through `denial`. A deleted user is disabled and has no permissions.
+ */
 export class User {
   readonly name: string
   stored: CatalogUser
-  /** False: it may do everything, and nothing needs a check. */
+  /** Whether any permission is missing. If not, requests need no checks. */
   isRestricted = true
   isDeleted = false
   readonly #table: Commands
-  /** Made when they are first needed. */
+  /** The compiled selectors, built on first use. */
   #selectors: readonly Selector[] | undefined
 
   constructor(stored: CatalogUser, table: Commands) {
@@ -197,8 +211,8 @@ export class User {
   }
 
   /**
-   * The one check of rights, for all ports. One selector must allow the command, the keys in `args`, and all of `aclChecks`.
-   * `args` has the right number of arguments.
+   * Checks the user's permissions, for all ports. Returns `undefined` if a single selector allows the command, the keys
+   * in `args`, and all of `aclChecks`. The caller must have checked the command's arity.
    */
   denial(command: Command, aclChecks: readonly AclCheck[], args?: CommandArguments): Denial | undefined {
     this.#selectors ??= this.stored.selectors.map((each) => new Selector(each, this.#table))
@@ -216,7 +230,7 @@ export class User {
       const at = args === undefined ? 0 : selector.deniedKey(command, args)
       const check = at === 0 && aclChecks.length > 0 ? deniedCheck(selector, aclChecks) : undefined
       if (at === 0 && check === undefined) return undefined
-      // As in Redis, the selector that has come furthest tells what is missing.
+      // As in Redis, report the denial of the selector that accepted the most arguments.
       if (at < furthest) continue
       furthest = at
       const reason = check?.kind === 'channel' || check?.kind === 'pattern' ? 'channel' : 'key'
@@ -239,11 +253,11 @@ function deniedCheck(selector: Selector, aclChecks: readonly AclCheck[]): NameCh
   return undefined
 }
 
-/** What ACL DRYRUN answers, and an error over HTTP says. */
+/** Describes a denial for ACL DRYRUN and for HTTP errors. */
 export const describeDenial = ({ reason, object }: Denial): string =>
   `has no permissions to ${reason === 'command' ? 'run' : 'access'} the '${object.slice(0, 1024)}' ${reason}`
 
-/** The Redis error reply for a missing right. */
+/** Returns the Redis error reply for a missing permission. */
 export function denialReply({ name }: User, { reason, object }: Denial): string {
   if (reason === 'command') return `NOPERM User ${name} has no permissions to run the '${object}' command`
   return `NOPERM No permissions to access a ${reason}`

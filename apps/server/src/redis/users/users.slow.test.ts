@@ -208,7 +208,7 @@ test('while wrong logins wait, writes are synced, others log in, and the queue s
   const clients = await Promise.all(Array.from({ length: 40 }, () => redisClient(node)))
   const replies = new Set<string>()
   let isDone = false
-  // They never stop by themselves, so whatever had to wait for them would never end.
+  // These clients keep guessing until the test ends, so any request that had to wait for them would hang.
   const guessing = clients.map(async (client, i) => {
     for (let round = 0; !isDone; round++) replies.add((await client.last(`AUTH ada ${i}-${round}`)).split(' ')[0]!)
   })
@@ -234,7 +234,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
     const clients = await Promise.all(waiting.map(() => loggedIn(node, 'ada')))
     const { epoch } = JSON.parse(await admin.last('CASKADE.HELLO 0'))
     expect(await clients[2]!.last(`CASKADE.WATCH own: ${epoch}`)).toBe('+OK')
-    // It is answered four times a second.
+    // Pipeline many CASKADE.CHANGES to keep that client waiting, because each one returns within 250 ms.
     for (const [i, line] of waiting.entries()) clients[i]!.raw.send(`${line}\r\n`.repeat(i === 2 ? 1000 : 1))
     const listed = () => admin.last('CLIENT LIST')
     for (const name of ['subscribe', 'xread', 'caskade.changes'])

@@ -13,30 +13,36 @@ import { defaultUser, digestOf, newUser, type RuleContext, saltOf, withRules } f
 import { User } from './user.js'
 
 export interface UsersOptions {
-  /** Of the user `default`. Without one, clients need not log in. */
+  /** The password of the user `default`. Without one, clients need not log in. */
   password?: string | undefined
-  /** Whether no client can join as a node with its password. Default: it can. */
+  /**
+   * Whether the cluster has its own secret, so that a client's password does not suffice to join as a node. Defaults to
+   * false.
+   */
   hasOwnSecret?: boolean
-  /** At this node `default` is on and may do everything, whatever the catalog says. */
+  /** Whether `default` is enabled and unrestricted on this node, regardless of the catalog. */
   unlocksDefault?: boolean | undefined
   log?: Logger
 }
 
-/** A way past the rights of users. */
+/** A configuration that lets clients bypass user permissions. */
 export type UserRisk = 'open-default' | 'shared-secret' | 'unlocked-default'
 
-/** A login that finds no room in the queue is answered after so long. */
+/** Delay before a login is rejected because the hashing queue is full. */
 const busyDelayMs = 100
-/** One thread for all nodes of a process. */
+/** One hashing thread, shared by all nodes in the process. */
 const hasher = new PasswordHasher()
 
 const newSalt = () => randomBytes(16).toString('base64url')
-/** For names that no user has, so that their logins take as long as others. */
+/** The salt for unknown user names, so that their logins take as long as those of real users. */
 const unusedSalt = newSalt()
-/** Takes the same time wherever the two differ. Both are digests, or hashes. */
+/** Compares two digests or two hashes, which have equal lengths, in constant time. */
 const isEqualConstantTime = (a: string, b: string) => timingSafeEqual(Buffer.from(a), Buffer.from(b))
 
-/** Rules need the hash of a password that has not been computed yet. */
+/**
+ * Thrown when a rule needs a password hash that has not been computed yet. `Users.set` then computes the hash and
+ * retries.
+ */
 class HashMissingError extends Error {
   readonly salt: string
   readonly digest: string
@@ -48,21 +54,30 @@ class HashMissingError extends Error {
   }
 }
 
-/** The users of a node, for all its ports: docs/operations/users.md. */
+/**
+ * A node's users, shared by all its ports. Owns the `User` objects and the access log, verifies logins, and applies ACL
+ * changes.
+ *
+ * Changes are written to the catalog, and each node updates its `User` objects from there. The user `default` always
+ * exists. See docs/operations/users.md.
+ */
 export class Users {
   readonly commands: Commands
   readonly runtime: Runtime
   readonly log: AccessLog
   readonly default: User
-  /** For a script from another node whose user has all rights. */
+  /** The user for a script forwarded by another node on behalf of an unrestricted user. */
   readonly unrestricted: User
-  /** Called after each change, to end what is no longer allowed. `locked`: those that were switched off or deleted. */
+  /**
+   * Callbacks that run after each change, to close connections that are now forbidden. `locked` holds the users that
+   * were disabled or deleted.
+   */
   readonly listeners = new Set<(locked: ReadonlySet<User>) => void>()
   readonly #byName = new Map<string, User>()
   readonly #catalog: UserCatalog
   readonly #passwordDigest: string | undefined
   readonly #unlocksDefault: boolean
-  /** By hash: the digest of its password, since a login with it has succeeded. */
+  /** The password digest for each stored hash that a login has verified, so that later logins skip scrypt. */
   readonly #verifiedDigests = new Map<string, string>()
   #adopted = '[]'
 
@@ -87,17 +102,17 @@ export class Users {
     return this.#passwordDigest !== undefined
   }
 
-  /** False: a client that has not logged in is `default`. */
+  /** Whether clients must log in. If not, a client that has not logged in acts as `default`. */
   get needsLogin(): boolean {
     return this.hasPassword || !this.default.stored.isOn
   }
 
-  /** Whether there are others than `default`. */
+  /** Whether any user other than `default` exists. */
   get hasOthers(): boolean {
     return this.#byName.size > 1
   }
 
-  /** For `caskade doctor`. */
+  /** The current security risks, which `caskade doctor` reports. */
   get risks(): UserRisk[] {
     const found = {
       'open-default': this.hasOthers && !this.needsLogin && !this.default.isRestricted,
@@ -115,7 +130,7 @@ export class Users {
     return this.#byName.get(name)
   }
 
-  /** In the order of their names. */
+  /** All users, sorted by name. */
   get all(): User[] {
     return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
   }
@@ -129,7 +144,7 @@ export class Users {
     const locked = new Set<User>()
     for (const user of this.#byName.values()) {
       const stored = next.get(user.name)
-      // With another id it was deleted, and created again.
+      // A different id means that the user was deleted and created again.
       const isKept = stored?.id === user.stored.id
       if (!isKept || (user.stored.isOn && !stored.isOn)) locked.add(user)
       if (isKept) user.update(stored)
@@ -147,7 +162,7 @@ export class Users {
 
   // Logins
 
-  /** Whether it takes no scrypt to tell that this user may log in with this password. */
+  /** Returns true if the login can be accepted without computing scrypt. */
   admitsWithoutHashing(user: User, password: Uint8Array): boolean {
     const { isOn, passwords } = user.stored
     if (!isOn) return false
@@ -160,8 +175,9 @@ export class Users {
   }
 
   /**
-   * For a name other than `default`, after `admitsWithoutHashing`. `undefined`: it is refused. `host`: of the client.
-   * @throws RequestError if too many logins wait
+   * Verifies a password with scrypt, for a name other than `default` that `admitsWithoutHashing` did not accept. `host`
+   * is the client's address. Resolves to `undefined` if the login is rejected.
+   * @throws RequestError if too many logins are queued
    */
   async logIn(name: string, password: Uint8Array, host: string): Promise<User | undefined> {
     const user = this.named(name)
@@ -174,7 +190,7 @@ export class Users {
         throw new RequestError('CASKADE_OVERLOADED', 'too many logins wait for their check: try again')
       }
       const hash = await hasher.hash(queueKey, salt, digest)
-      // As the user is now.
+      // Compare with the user's current state, which may have changed during hashing.
       if (user?.stored.isOn !== true || !user.stored.passwords.some((each) => isEqualConstantTime(each, hash))) continue
       this.#verifiedDigests.set(hash, digest)
       return user
@@ -184,7 +200,10 @@ export class Users {
 
   // Changes
 
-  /** A change may wait for hashes and for other changes. `by` must still have the right when it is made. */
+  /**
+   * Applies an edit to the catalog's users. A change may wait for hashes and for other changes, so the permission of
+   * `by` is checked again when it is applied.
+   */
   #change(by: User, command: string, edit: UsersEdit): Promise<void> {
     return this.#catalog.change((users) => {
       if (by.denial(this.commands.named(command)!, noAclChecks) === undefined) return edit(users)
@@ -192,7 +211,10 @@ export class Users {
     })
   }
 
-  /** Creates the user if there is none, and applies all rules or none. Throws a `RangeError` for a wrong name or rule. */
+  /**
+   * Creates the user if it does not exist, and applies all rules or none. Throws a `RangeError` for an invalid name or
+   * rule.
+   */
   async set(by: User, name: string, rules: readonly string[]): Promise<void> {
     const hashes = new Map<string, string>()
     const context: RuleContext = {
@@ -220,7 +242,7 @@ export class Users {
     }
   }
 
-  /** Resolves to the number of those that existed. */
+  /** Deletes the named users, and resolves to the number of users that existed. */
   async delete(by: User, names: readonly string[]): Promise<number> {
     if (names.includes('default')) throw new RangeError("The 'default' user cannot be removed")
     const named = new Set(names)

@@ -5,16 +5,21 @@ import type { Session } from '../../sessions/session.js'
 
 type VersionedChange = Change & { readonly version: number }
 
-/** How far a client may be behind. */
+/** Maximum size of the changes buffered for one client. The collector ends if the client falls further behind. */
 const collectedBytesMax = 16 << 20
-/** Roughly what a change takes besides key and value. */
+/** Approximate size of a buffered change, excluding its key and value. */
 const changeBytes = 200
-/** A waiting client hears so often that nothing has happened. */
+/**
+ * Interval at which the collector checks the connection and the topology, and sends a waiting client an empty reply.
+ */
 const checkEveryMs = 250
 
 /**
- * Collects the changes of the partitions that this node leads, for one connection. It ends when one could be missed: see
- * `endReason`.
+ * Buffers the changes under one key prefix for one connection. CASKADE.WATCH creates the collector, and CASKADE.CHANGES
+ * drains it with `take`. In a cluster, it collects only the changes of partitions that this node leads.
+ *
+ * The collector ends, and sets `endReason`, as soon as a change could be missed: when a partition's leader or replicas
+ * change, the client reads too slowly, or the connection closes.
  */
 export class ChangeCollector {
   endReason: string | undefined
@@ -22,10 +27,11 @@ export class ChangeCollector {
   readonly #session: Session
   readonly #stop = new AbortController()
   readonly #cancelTimer: Cancel
+  /** The value of `#sumOfTerms` when the collector started, or 0 on a standalone node. */
   readonly #terms: number
-  /** For each partition that this node leads: the version of its latest write. */
+  /** Latest write version of each partition that this node leads. */
   readonly #versions = new Map<number, number>()
-  /** The same of a node alone. */
+  /** Latest write version on a standalone node. */
   #latest: number
   #epoch: number | undefined
   #collected: VersionedChange[] = []
@@ -44,7 +50,7 @@ export class ChangeCollector {
     this.#collect(prefix).catch((error: Error) => this.#end(error.message))
   }
 
-  /** Waits a while if there are none. */
+  /** Removes and returns the buffered changes. If there are none, waits up to `checkEveryMs` for one. */
   async take(): Promise<VersionedChange[]> {
     if (this.#collected.length === 0 && this.endReason === undefined)
       await new Promise<void>((resolve) => {
@@ -59,7 +65,8 @@ export class ChangeCollector {
     const { store, partitions } = session.node
     let beginsBatch = true
     for await (const change of store.changes(store.stats().sequence, { live: true, signal: this.#stop.signal })) {
-      // A node that gives a partition away deletes its records, which is no change.
+      // Check the topology first: a node that hands off a partition deletes its records, and these deletions must not
+      // be reported as changes.
       if (session.closed || partitions?.node.topology?.epoch !== this.#epoch) this.#check()
       if (session.pendingBytes > collectedBytesMax) this.#end('the changes are read too slowly')
       if (this.endReason !== undefined) return
@@ -71,7 +78,8 @@ export class ChangeCollector {
 
   #add(change: VersionedChange): void {
     const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Of another database, or hidden. A deleted range that keeps the history goes on behind it.
+    // Skip hidden keys and keys of other databases. An unbounded range deletion is reported even if it starts at such a
+    // key: the engine splits range deletions around the history records, and the second part starts right after them.
     if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
     const isHead = change.type === 'put' && isOfCollection(change.tag)
     this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
@@ -80,7 +88,9 @@ export class ChangeCollector {
     this.#wakeSoon()
   }
 
-  /** `undefined`: another node tells this change. */
+  /**
+   * Returns the version to report for a change, or `undefined` if the change is internal or another node reports it.
+   */
   #versionOf(change: Change, beginsBatch: boolean): number | undefined {
     if (isDerivedChange(change)) return undefined
     if (this.#terms === 0) {
@@ -92,13 +102,17 @@ export class ChangeCollector {
     const partition = this.#session.node.partitions!.of(change.key, 0, change.key.length)
     const latest = this.#versions.get(partition)
     if (latest === undefined) return undefined
-    // The store keeps no version of a deletion. This one lies between those of earlier and of later entries.
+    // The store keeps no version for a deletion, so derive one that lies between the versions of earlier and later
+    // entries.
     const version = change.type === 'put' ? change.version : latest + Number(beginsBatch)
     this.#versions.set(partition, Math.max(latest, version))
     return version
   }
 
-  /** It rises with each change of a leader or of owners. 0: the node is alone. */
+  /**
+   * Returns a number that increases whenever a partition's leader or replicas change, or 0 on a standalone node. Also
+   * updates `#epoch`.
+   */
   #sumOfTerms(): number {
     const { topology } = this.#session.node.partitions?.node ?? {}
     this.#epoch = topology?.epoch
@@ -111,7 +125,9 @@ export class ChangeCollector {
     this.#wakeSoon()
   }
 
-  /** Later changes of this turn go into the same reply. */
+  /**
+   * Wakes the waiting `take` at the end of the event loop turn, so that later changes of this turn join the same reply.
+   */
   #wakeSoon(): void {
     if (this.#wake !== undefined) this.#session.node.router.runtime.soon(this.#wake)
     this.#wake = undefined

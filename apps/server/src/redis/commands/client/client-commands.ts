@@ -28,7 +28,10 @@ const subcommand = (name: string, arity: number, flags: string, summary: string)
   name,
 })
 
-/** One function runs all its subcommands. They differ in the rights that they need. */
+/**
+ * Builds a container command whose subcommands share one handler. They are separate entries because they need different
+ * permissions.
+ */
 function containerCommand(
   name: string,
   summary: string,
@@ -48,12 +51,15 @@ function containerCommand(
   }
 }
 
-/** For a command that has the name of an index in this argument. */
+/** Builds the ACL check for the keys covered by the index named in argument `at`. */
 const indexedKeys = (at: number) => (args: CommandArguments, session: Session) => [
   keysOfIndex(session.node.router, args.view(at).toString()),
 ]
 
-/** What `@caskade/client` needs and Redis's commands lack: docs/server/client-commands.md. */
+/**
+ * The CASKADE.* commands, which provide what `@caskade/client` needs beyond Redis's commands. See
+ * docs/server/client-commands.md.
+ */
 export const clientCommands: readonly CommandSpec[] = [
   {
     ...baseSpec('hello', 2, 'stale', 'Get the limits, the nodes and the owners of all partitions'),

@@ -12,9 +12,9 @@ import { readInteger } from '../../integer-text.js'
 import type { Session } from '../../sessions/session.js'
 import { argumentsPerOperation, field, writeTail } from './record-arguments.js'
 
-/* The rights that depend on the arguments of our commands: docs/operations/users.md#our-own-commands */
+/* ACL checks that depend on the arguments of the CASKADE.* commands. See docs/operations/users.md#our-own-commands. */
 
-/** The range in the first two arguments. */
+/** Returns the ACL check for the key range in the first two arguments. */
 const rangeIn = (args: CommandArguments, permission: number): AclCheck => ({
   kind: 'range',
   name: args.view(1),
@@ -29,7 +29,8 @@ export const scanAclChecks = (args: CommandArguments): AclCheck[] => [
 
 export function clearAclChecks(args: CommandArguments): AclCheck[] {
   const range = rangeIn(args, keyPermission.write)
-  // Our client begins at a zero byte, the lowest key.
+  // Clearing all keys also needs the FLUSHDB permission. `@caskade/client` starts such a range at a zero byte, the
+  // lowest key.
   const isAll = args.length(2) === 0 && args.view(1).every((byte) => byte === 0)
   return isAll ? [range, actsAs('flushdb')] : [range]
 }

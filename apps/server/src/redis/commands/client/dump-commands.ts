@@ -22,7 +22,7 @@ import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
 
-/* The commands of `@caskade/backup`: docs/server/client-commands.md#backups */
+/* The commands that `@caskade/backup` uses. See docs/server/client-commands.md#backups. */
 
 type Handler = (session: Session, args: CommandArguments) => Promise<Reply>
 
@@ -44,7 +44,7 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
   const { partitions } = router
   if (args.count === 4 && partitions !== undefined && router.route.epoch !== 0) {
     const argument = copyOf(args, 3)
-    // The list comes back as one argument.
+    // The client sends the key list back as one argument of SIBLINGS, so the list must fit `valueBytesMax`.
     if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
     if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
     if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
@@ -81,8 +81,9 @@ export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
 })
 
 /**
- * Whether `args` begin a CASKADE.LOAD that may have an argument of this length. It takes any record of a store: a page has several
- * values, and a program may have stored more than a node takes from clients.
+ * Returns whether `args` begin a CASKADE.LOAD in which this user may send an oversized argument of `length` bytes. A
+ * restore must accept any stored record: a collection page holds several values, and an embedding program may have
+ * stored larger values than a node accepts from clients.
  */
 export function mayLoad({ node, user, authenticated }: Session, args: CommandArguments, length: number): boolean {
   if (!authenticated || length > valueBytesMax || args.count === 0 || !args.is(0, 'caskade.load')) return false
@@ -93,7 +94,7 @@ export function mayLoad({ node, user, authenticated }: Session, args: CommandArg
 export const load = withFailureReply('caskade.load', async ({ node }, args) => {
   if (args.count % 4 !== 1) throw new RangeError('CASKADE.LOAD takes key, value, tag and expires-at for each record')
   const puts: Operation[] = []
-  // The connection uses the bytes of the arguments again.
+  // Copy the arguments, because the connection reuses their buffer.
   const offset = args.start(1)
   const bytes = Buffer.from(args.bytes.subarray(offset, args.end(args.count - 1)))
   const partAt = (at: number) => bytes.subarray(args.start(at) - offset, args.end(at) - offset)

@@ -2,7 +2,10 @@ import { RequestError } from '../../../keyspace/request-error.js'
 import type { Reply } from '../../command.js'
 import { type EventLog, failureMessage, latin1Of } from '../../error-replies.js'
 
-/** Errors of buckets keep their codes, except those after which the client tries again. */
+/**
+ * Builds the error reply of a CASKADE.* command. A `RequestError` keeps its code, unless it maps to TRYAGAIN, after
+ * which the client retries.
+ */
 export function failureReply(node: EventLog, command: string, error: unknown): Reply {
   const forRedis = failureMessage(node, command, error)
   const isFinal = error instanceof RequestError && !forRedis.startsWith('TRYAGAIN')

@@ -5,10 +5,10 @@ import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
 
-/** A request that waits looks so often whether its connection is still there. */
+/** Interval at which a waiting history read checks whether its connection has closed. */
 const checkEveryMs = 1000
 
-/** As `router.history.read`, but it stops waiting when the connection or the server closes. */
+/** Calls `router.history.read`, but stops waiting when the connection or the server closes. */
 export async function readHistory(session: Session, { waitMs = 0, ...request }: HistoryRequest): Promise<HistoryPage> {
   const deadlineMs = session.node.monotonic() + waitMs
   for (let remainingMs = waitMs; ; ) {

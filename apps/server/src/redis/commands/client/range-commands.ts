@@ -20,7 +20,7 @@ const isBefore = (key: Uint8Array, end: Uint8Array | undefined) => end === undef
 const visibleRangeOf = (key: Uint8Array) =>
   visibleRanges.find(({ gte, lt }) => !isBefore(key, gte) && isBefore(key, lt))
 
-/** The visible parts of the range in the first two arguments. */
+/** Returns the client-visible subranges of the key range in the first two arguments. */
 function rangesOf(args: CommandArguments): KeyRange[] {
   const [from, to] = [args.view(1), args.view(2)]
   return visibleRanges.flatMap(({ gte, lt }) => {
@@ -43,7 +43,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
   const ranges = options.reverse ? rangesOf(args).reverse() : rangesOf(args)
   const after = args.view(3)
-  // A page of a multi-master bucket may end at any of its keys, also outside of the range.
+  // A page of a multi-master bucket may end at any key of the bucket, even outside the requested range.
   const first = after.length === 0 ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
   if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
   const entries: Entry[] = []
@@ -51,7 +51,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   for (let i = first; i < ranges.length && last === undefined; i++) {
     const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
     let page = await node.router.list({ ...range, bytesMax: pageBytesMax })
-    // The end of a page must not show a user a key outside of the range.
+    // A page's resume key must not reveal a key outside the range to a restricted user.
     const endsOutside = ({ last }: EntryPage) =>
       user.isRestricted && last !== undefined && (isBefore(last, ranges[i]!.gte) || !isBefore(last, ranges[i]!.lt))
     while (endsOutside(page) && page.entries.length === 0) {
@@ -73,7 +73,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   }
 }
 
-/** CASKADE.CLEAR gte lt [handle]. The reply 0 tells the client to delete what is left key by key. */
+/** CASKADE.CLEAR gte lt [handle]. A reply of 0 means that the client must delete the remaining keys individually. */
 export function clear({ node, database, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 4) return void out.error(syntaxError)
   checkDatabase(database)
@@ -81,7 +81,10 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
   out.integer(Number(node.router.clearRanges(rangesOf(args))))
 }
 
-/** With a handle, the client polls a range job: docs/cluster/range-jobs.md#the-clients-clear. */
+/**
+ * Runs CASKADE.CLEAR in a cluster. With a handle argument, the client polls a range job: see
+ * docs/cluster/range-jobs.md#the-clients-clear.
+ */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   if (args.count !== 4 || !session.node.partitions!.hasRangeJobs) return void clear(session, args, out)
   checkDatabase(session.database)
@@ -101,7 +104,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
-      // The node that has issued an unknown handle may still be deleting, until its lease and then those of the leaders expire.
+      // The node that issued an unknown handle may still be deleting. Delay completion until its lease, and then the
+      // leaders' leases, have expired.
       const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }
@@ -116,7 +120,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     return (out) => out.bulkText(first)
   }
   const { result } = polled
-  // The handle of an ended job is unknown, so the next poll begins another one.
+  // If the job must restart, return its handle anyway: the handle of an ended job is unknown, so the next poll starts a
+  // new job.
   if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
   if (result.error !== undefined) throw result.error
   return (out) => out.integer(1)

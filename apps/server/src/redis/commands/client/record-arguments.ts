@@ -5,14 +5,14 @@ import { JsonScanner, storedDepthMax } from '../../../keyspace/json-scanner.js'
 import type { OperationReader } from '../../../keyspace/operations.js'
 import { readInteger } from '../../integer-text.js'
 
-/** The arguments of an operation of CASKADE.WRITE. */
+/** Offsets of the arguments within one operation of CASKADE.WRITE. */
 export const field = { key: 0, action: 1, value: 2, ttl: 3, condition: 4 } as const
 export const argumentsPerOperation = 5
-/** The arguments after all keys or operations. CASKADE.READ has the first two. */
+/** Offsets of the trailing arguments, which follow all keys or operations. CASKADE.READ has only the first two. */
 export const tail = { level: 0, since: 1, lane: 2, serial: 3, isRetry: 4 } as const
 export const readTail = 2
 export const writeTail = 5
-/** More than 100,000 years. */
+/** Maximum time to live: more than 100,000 years. */
 const ttlMaxMs = 2 ** 52
 
 export function wholeNumber(
@@ -30,12 +30,12 @@ export function checkDatabase(database: number): void {
   if (database !== 0) throw new RangeError('this command works only in database 0')
 }
 
-/** Reads the operations of CASKADE.WRITE from its arguments. Throws a `RangeError` for one that is wrong. */
+/** Reads the operations of CASKADE.WRITE from its arguments. Throws a `RangeError` for an invalid operation. */
 export class WriteArguments implements OperationReader {
   keyCount = 0
   #args!: CommandArguments
 
-  /** From now on it reads these. */
+  /** Points the reader at another command's arguments. */
   reset(args: CommandArguments): this {
     const count = args.count - 1 - writeTail
     if (count % argumentsPerOperation !== 0) throw new RangeError(`an operation has ${argumentsPerOperation} arguments`)
@@ -84,7 +84,7 @@ export class WriteArguments implements OperationReader {
 
   tagOf(index: number): number {
     const tag = wholeNumber(this.#args, at(index, field.action), 'a tag', valueTag.binary)
-    // HTTP answers contain it as it is.
+    // Validate JSON values, because HTTP responses embed them verbatim.
     if (tag === valueTag.json && !isJson(this.#args.view(at(index, field.value))))
       throw new RangeError(`a value with the tag ${tag} is JSON`)
     return tag
@@ -97,7 +97,7 @@ export class WriteArguments implements OperationReader {
   }
 }
 
-/** The argument that has this field of an operation. */
+/** Returns the argument index of one field of an operation. */
 const at = (operation: number, offset: number) => 1 + operation * argumentsPerOperation + offset
 
 function isJson(bytes: Buffer): boolean {

@@ -23,7 +23,7 @@ const levels: readonly Level[] = ['one', 'quorum', 'all', 'eventual']
 const contextPrefix = 0x40
 const scratchOperations = new WriteArguments()
 
-/** A command for one key of a multi-master bucket. */
+/** A CASKADE.READ or CASKADE.WRITE for one key of a multi-master bucket. */
 interface BucketCommand {
   readonly node: QuorumNode
   readonly command: Command
@@ -49,7 +49,7 @@ export const readSpec: RecordCommandSpec = {
 export const writeSpec: RecordCommandSpec = {
   writes(args) {
     const end = args.count - writeTail
-    // With a lane, it writes the record of the lane.
+    // A command with an idempotency lane always writes the lane's token record.
     if (args.length(end + tail.lane) > 0) return true
     for (let at = 1; at < end; at += argumentsPerOperation) if (!args.is(at + field.action, 'check')) return true
     return false
@@ -61,7 +61,7 @@ export const writeSpec: RecordCommandSpec = {
     try {
       return loadOperations(loader, scratchOperations.reset(args))
     } catch {
-      // The command itself reports what is wrong with its arguments.
+      // Skip the prefetch. The command reports its invalid arguments when it runs.
       return undefined
     }
   },
@@ -89,7 +89,7 @@ const wrongKind = (what: string, bucket: MultiMasterBucket) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
 
 function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBucket): ReadOptions {
-  // A quorum has all that a session has written and read.
+  // `session` uses the default quorum, which already covers everything that the session has written or read.
   if (args.length(index) === 0 || args.is(index, 'session')) return {}
   if (args.is(index, 'strong')) throw wrongKind('a transaction, or the consistency strong,', bucket)
   const level = levels.find((each) => args.is(index, each))
@@ -101,7 +101,7 @@ function read({ node, command, args, bucket, respond, failed }: BucketCommand): 
     access: 'read',
     read: quorumAt(args, 2 + tail.level, bucket),
     body(store) {
-      // For the event `keymiss`.
+      // Read the key only to emit the `keymiss` event if it is missing.
       node.notifications.observe(store, (view) => view.borrow(args.bytes, args.start(1), args.end(1)), {
         command,
         args,
@@ -120,7 +120,10 @@ function read({ node, command, args, bucket, respond, failed }: BucketCommand): 
   }
 }
 
-/** Without a context, it replaces all that a read finds, as in a strong bucket. */
+/**
+ * Builds the quorum request for CASKADE.WRITE. Without a causal context, the write replaces all siblings that a read
+ * finds, so it behaves as in a strong bucket.
+ */
 function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRequest {
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
@@ -141,7 +144,8 @@ function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRe
       return true
     },
     succeeded([fetched]) {
-      // A deleted key has the version 0, which would mean that there was nothing to delete.
+      // Report a successful deletion as 1. A deleted key has version 0, but a reply of 0 means that there was nothing
+      // to delete.
       const version = fetched!.isWritten ? fetched!.result!.version || 1 : 0
       respond((out) => out.integer(version))
     },

@@ -19,7 +19,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   const bucket = router.multiMasterOf(args.view(1))
   if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrongMessage('watch', bucket))}`)
   else if (collectors.has(session)) out.error('ERR a connection can watch only once')
-  // Otherwise two nodes, or none, might tell the changes of a partition.
+  // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.
   else if (Number(args.text(2)) !== epoch) out.error('TRYAGAIN The topology is changing.')
   else {
     collectors.set(session, new ChangeCollector(session, Uint8Array.from(args.view(1))))

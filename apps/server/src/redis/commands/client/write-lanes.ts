@@ -5,18 +5,19 @@ import type { CommandContext } from '../../command-context.js'
 import { argumentsPerOperation, tail, wholeNumber, writeTail } from './record-arguments.js'
 
 /*
- * A client may send a write again, at any node. Its token is a lane and a serial number. A lane has one write at a time, and
- * the next one has a higher serial. So one hidden record for each lane is enough: the latest serial and its result.
+ * Idempotency tokens for CASKADE.WRITE, which a client may retry on any node. A token is a lane (a client-unique name)
+ * and a serial number. A lane carries one write at a time, and each write has a higher serial than the last. One hidden
+ * record per lane therefore suffices: it holds the latest serial and its result.
  */
 
 const laneBytesMax = 64
-/** By the number of partitions, then by partition: what the keys of tokens begin with. */
+/** Cached key prefixes of token records, by partition count and then by partition. */
 const prefixes = new Map<number, Uint8Array[]>()
-/** Of the lane's record. */
+/** Scratch buffers for the key and value of a lane's token record. */
 const key = Buffer.alloc(2 * laneBytesMax)
 const value = Buffer.alloc(16)
 
-/** The result of `run`, or of its earlier run with the token of this CASKADE.WRITE. */
+/** Calls `run` at most once for the idempotency token of this CASKADE.WRITE. A retry returns the stored result. */
 export function runOnce(
   { store, now, partitionCount = 1 }: CommandContext,
   args: CommandArguments,
@@ -34,7 +35,7 @@ export function runOnce(
   }
   return store.atomic(() => {
     const result = run()
-    // Also if nothing was written: a copy of the command that arrives late might write.
+    // Store the result even if nothing was written. Otherwise a delayed duplicate of the command might write.
     value.writeDoubleLE(serial, 0)
     value.writeDoubleLE(result, 8)
     store.putFrom(key, 0, keyEnd, value, 0, value.length, now + tokenMs, valueTag.hidden, 0)
@@ -42,7 +43,10 @@ export function runOnce(
   })
 }
 
-/** Returns its length. The record is in the highest partition of the write, where a transaction runs. */
+/**
+ * Writes the key of the lane's token record into `key`, and returns its length. The record belongs to the write's
+ * highest partition, which is where a transaction runs.
+ */
 function writeKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail
   const lane = end + tail.lane

@@ -11,7 +11,10 @@ import { countKeys } from '../keyspace/key-count.js'
 import { findKeys, findKeysNow, type KeySearch } from '../keyspace/key-search.js'
 import { type WriteSlotMap, writeInfo, writeMyId, writeNodes, writeShards, writeSlots } from './slot-replies.js'
 
-/** Of COUNTKEYSINSLOT, and with a limit of GETKEYSINSLOT. `undefined` after an error reply. */
+/**
+ * Parses the arguments of CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, which also has a limit. Returns `undefined` after
+ * writing an error reply.
+ */
 function searchOf(
   { node }: KeylessContext,
   args: CommandArguments,
@@ -34,7 +37,7 @@ const searchAsync: AsyncHandler = (session, args, out) => {
   return search.limit === 0 ? void out.array(0) : findKeys(session, search, search.limit)
 }
 
-/** Inside MULTI or a script. */
+/** Runs COUNTKEYSINSLOT or GETKEYSINSLOT synchronously, for use inside MULTI or a script. */
 function searchNow(session: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const search = searchOf(session, args, out)
   if (search === undefined) return

@@ -6,12 +6,12 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 
 /*
- * The slot map in the forms of Redis Cluster. Each node is shown as a master without replicas: clients expect a node to
- * have one role, and here it leads some partitions and follows in others.
+ * Writes the slot map in Redis Cluster's reply formats. Each node is shown as a master without replicas, because
+ * clients expect a node to have one role, whereas a Caskade node leads some partitions and follows in others.
  */
 export type WriteSlotMap = (out: ReplyWriter, map: SlotMap, session: Session) => void
 
-/** Where the client of this session reaches the node. */
+/** Returns the address at which this session's client can reach the node. */
 export const endpointOf = ({ addresses }: SlotNode, { link }: Session): Address =>
   addressFrom(asSeenAt(addressFrom(link.localAddress)?.host ?? '127.0.0.1', addresses).clusterClient)!
 
@@ -41,7 +41,7 @@ export const writeShards: WriteSlotMap = (out, { nodes }, session) => {
     const { host, port } = endpointOf(node, session)
     const fields = Object.entries({
       id: idOf(node),
-      // As in Redis, which names a port by its kind.
+      // As in Redis, the field name depends on whether the port uses TLS.
       [session.isTls ? 'tls-port' : 'port']: port,
       ip: host,
       endpoint: host,
@@ -79,7 +79,7 @@ export const writeInfo: WriteSlotMap = (out, { nodes, epoch }, { node }) => {
   const overview = node.partitions?.node.overview
   const failed = overview === undefined ? 0 : (overview.withoutLeader * slotCount) / overview.partitions
   const fields = {
-    // With `fail`, clients would not use the other slots either.
+    // Report `fail` only if all slots are down, because clients would then stop using the healthy slots too.
     state: failed < slotCount ? 'ok' : 'fail',
     slots_assigned: slotCount,
     slots_ok: slotCount - failed,

@@ -1,11 +1,14 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { readInteger } from '../../integer-text.js'
 
-/* The arguments of commands over collections. A wrong one throws a RangeError, whose message follows ERR in the reply. */
+/*
+ * Argument parsers for collection commands. An invalid argument throws a `RangeError`, whose message becomes the ERR
+ * reply.
+ */
 
 export const syntaxError = (): RangeError => new RangeError('syntax error')
 
-/** A 64-bit integer. Beyond 2^53 it is the nearest double. */
+/** Parses a 64-bit integer. Values beyond 2^53 are rounded to the nearest double. */
 export function integerAt(
   args: CommandArguments,
   index: number,
@@ -25,7 +28,7 @@ export function integerAtLeast(min: number, args: CommandArguments, index: numbe
 export const countAt = (args: CommandArguments, index: number): number =>
   integerAtLeast(0, args, index, 'value is out of range, must be positive')
 
-/** A count whose sign has a meaning, so it must have a negative. */
+/** Parses a count whose sign selects a mode. Rejects -2^63, which cannot be negated in 64 bits. */
 export function signedCountAt(args: CommandArguments, index: number): number {
   if (args.is(index, '-9223372036854775808'))
     throw new RangeError('value is out of range, value must between -9223372036854775807 and 9223372036854775807')
@@ -35,7 +38,7 @@ export function signedCountAt(args: CommandArguments, index: number): number {
 const decimal = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
 const hexadecimal = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)\.?([\da-f]*)(?:p([+-]?\d+))?$/i
 
-/** As `strtod` of C. NaN: the text is no number, or has more than one. */
+/** Parses a double like C's `strtod`. Returns NaN unless the entire text is one number. */
 export function readDouble(text: string): number {
   if (decimal.test(text)) return Number(text)
   if (/^[+-]?inf(inity)?$/i.test(text)) return text[0] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
@@ -46,7 +49,10 @@ export function readDouble(text: string): number {
 
 const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`))
 
-/** Up to 15 digits, with a point or without. Their division is rounded as `strtod` rounds. NaN: the text is another one. */
+/**
+ * Fast path for unsigned decimals of up to 15 characters. Dividing the digits by a power of ten rounds exactly like
+ * `strtod`. Returns NaN for any other text.
+ */
 export function readShortDecimal(bytes: Uint8Array, start: number, end: number): number {
   if (start === end || end - start > 15) return Number.NaN
   let digits = 0
@@ -72,7 +78,7 @@ export function doubleAt(args: CommandArguments, index: number, message = 'value
   return value
 }
 
-/** The seconds that a command may wait, as milliseconds. 0 becomes infinity. */
+/** Parses a blocking command's timeout in seconds, and returns milliseconds. A timeout of 0 becomes infinity. */
 export function timeoutAt(args: CommandArguments, index: number): number {
   const ms = Math.ceil(1000 * doubleAt(args, index, 'timeout is not a float or out of range'))
   if (ms < 0) throw new RangeError('timeout is negative')
@@ -80,7 +86,7 @@ export function timeoutAt(args: CommandArguments, index: number): number {
   return ms || Number.POSITIVE_INFINITY
 }
 
-/** Which of the words, in lower case, the argument is. */
+/** Returns the lower-case word that the argument matches, or throws a syntax error. */
 export function choiceAt<Word extends string>(args: CommandArguments, index: number, ...words: Word[]): Word {
   const word = words.find((each) => args.is(index, each))
   if (word === undefined) throw syntaxError()
@@ -92,20 +98,20 @@ export interface Ranks {
   readonly count: number
 }
 
-/** From `first` to `last`, where negative ones count from the end. */
+/** Converts the inclusive indexes `first` and `last` to a rank and a count. Negative indexes count from the end. */
 export function ranksOf(first: number, last: number, size: number): Ranks {
   const rank = Math.min(size, Math.max(0, first < 0 ? size + first : first))
   return { rank, count: Math.max(0, Math.min(size - 1, last < 0 ? size + last : last) - rank + 1) }
 }
 
 export interface MultiPop<Side> {
-  /** The arguments that are keys. */
+  /** Indexes of the key arguments. */
   readonly keys: number[]
   readonly side: Side
   readonly count: number
 }
 
-/** Of LMPOP and ZMPOP, from the number of keys on. */
+/** Parses the arguments of LMPOP or ZMPOP, starting at the key count in argument `index`. */
 export function multiPopAt<Side extends string>(
   args: CommandArguments,
   index: number,
@@ -127,7 +133,10 @@ export function indexesFrom(first: number, count: number): number[] {
   return indexes
 }
 
-/** The LIMIT of SINTERCARD and ZINTERCARD, whose options begin there. */
+/**
+ * Parses the LIMIT option of SINTERCARD or ZINTERCARD, starting at argument `index`. Returns infinity if the limit is
+ * absent or 0.
+ */
 export function limitFrom(args: CommandArguments, index: number): number {
   let limit = 0
   for (let i = index; i < args.count; i += 2) {

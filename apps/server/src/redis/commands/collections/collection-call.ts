@@ -23,11 +23,21 @@ import { indexesFrom } from './arguments.js'
 
 const eventClasses: Record<CollectionType, string> = { hash: 'h', list: 'l', set: 's', zset: 'z', stream: 't' }
 
-/** How many commands run outside of a group, and their collections. RESTORE runs others within itself. */
+/**
+ * Number of nested commands running outside a write group (RESTORE runs other commands). `opened` holds their
+ * collections.
+ */
 let nestingDepth = 0
 const opened: OpenCollection[] = []
 
-/** One run of a command over collections. It can open them only inside one of the `run` methods. */
+/**
+ * One execution of a collection command. Holds the command's context, arguments and reply writer, and gives its
+ * collections access to the store.
+ *
+ * `keyCommand` creates a call for each command, as do keyspace commands such as DEL and RENAME. Collections may be
+ * opened only inside `run`, `runAtomically` or `runInGroup`. They return to the pool when the command ends or, in a
+ * write group, when the group is written.
+ */
 export class CollectionCall implements CollectionPlace {
   readonly context: CommandContext
   readonly args: CommandArguments
@@ -37,7 +47,7 @@ export class CollectionCall implements CollectionPlace {
   #hidden: CommandStore | undefined
   #isInGroup = false
 
-  /** `heads`: shows the database of the keys. */
+  /** `heads` is the view of the database that holds the collections' head records. */
   constructor(context: CommandContext, args: CommandArguments, out: ReplyWriter, heads = context.store) {
     this.context = context
     this.args = args
@@ -50,7 +60,9 @@ export class CollectionCall implements CollectionPlace {
     this.heads.atomic(() => this.run(body))
   }
 
-  /** For a command that only reads. */
+  /**
+   * Runs `body` and then closes the collections that it opened. Commands that write must use `runAtomically` instead.
+   */
   run(body: (call: CollectionCall) => void): void {
     const { length } = opened
     nestingDepth++
@@ -67,7 +79,10 @@ export class CollectionCall implements CollectionPlace {
     return this.deps.group.isOpen && nestingDepth === 0
   }
 
-  /** Its changes stay in the write group. */
+  /**
+   * Runs `body` in the open write group, which buffers its changes. If the command throws after changing a collection,
+   * the entire group fails.
+   */
   runInGroup(body: (call: CollectionCall) => void): void {
     const { cache, group } = this.deps
     const { changes } = cache
@@ -82,7 +97,7 @@ export class CollectionCall implements CollectionPlace {
     }
   }
 
-  // The place of its collections
+  // Implementation of `CollectionPlace`
 
   get hidden(): CommandStore {
     this.#hidden ??= hiddenViewOf(this.heads)
@@ -114,12 +129,18 @@ export class CollectionCall implements CollectionPlace {
     if (this.context.partition !== undefined) this.deps.budget?.add(count, this.args.count)
   }
 
-  /** Call it before work on so many members that uses no pages. */
+  /**
+   * Checks the work budget before processing `members` members in memory, where no page access would count the work.
+   * May throw to offload the command to a thread.
+   */
   expectMembers(members: number): void {
     if (this.context.partition !== undefined) this.deps.budget?.expectMembers(members)
   }
 
-  /** A command that waits for a page must choose the same members when it runs again. */
+  /**
+   * The command's random number source. If the command may be rerun after waiting for a page, the source is repeatable,
+   * so that the rerun picks the same members.
+   */
   get random(): () => number {
     const { cache, random } = this.deps
     return cache.loads.mayWait ? cache.loads.repeatableRandom(this.args.texts(0).join(), random) : random
@@ -127,7 +148,10 @@ export class CollectionCall implements CollectionPlace {
 
   // Opening
 
-  /** The collection under the key in this argument. It is empty if there is none. Counts a hit or a miss. */
+  /**
+   * Opens the collection at the key in argument `index` for reading, and counts a keyspace hit or miss. A missing key
+   * gives an empty collection.
+   */
   read(index: number, type: CollectionType): Collection {
     const { counters } = this.context
     const collection = this.#open(index, type)
@@ -136,12 +160,15 @@ export class CollectionCall implements CollectionPlace {
     return collection ?? wrongType()
   }
 
-  /** The same for a command that changes it. */
+  /**
+   * Opens the collection at the key in argument `index` for writing, without counting a hit or miss. A missing key
+   * gives an empty collection.
+   */
   open(index: number, type: CollectionType): Collection {
     return this.#open(index, type) ?? wrongType()
   }
 
-  /** `undefined`: the key has another type. */
+  /** Opens a collection, or returns `undefined` if the key holds another type. */
   #open(index: number, type: CollectionType): Collection | undefined {
     const { bytes } = this.args
     const start = this.args.start(index)
@@ -159,7 +186,7 @@ export class CollectionCall implements CollectionPlace {
     return cached.type === type ? cached : undefined
   }
 
-  /** Not in a group. `record`: the one that the key has. */
+  /** Opens a collection from `record`, the key's current record. Must not be called in a write group. */
   openRecord(key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined): Collection {
     if (record !== undefined && collectionTypeOf(record.tag) !== type) wrongType()
     return this.#take(key, 0, key.length, type, record)
@@ -187,12 +214,15 @@ export class CollectionCall implements CollectionPlace {
     return collection
   }
 
-  /** For a command that opens very many, one after another. */
+  /** Closes the most recently opened collection early, for commands that open many collections in sequence. */
   closeLast(): void {
     this.deps.pool.close(opened.pop()!)
   }
 
-  /** Of a command over very many keys. Those that are missing or repeated share their collection. `pool` reads one. */
+  /**
+   * Calls `open` for `count` key arguments, of which there may be very many. Repeated keys share one collection object,
+   * as do all missing keys.
+   */
   readAll(first: number, count: number, open: (index: number) => Collection): Collection[] {
     const byKey = new Map<string | undefined, Collection>()
     return indexesFrom(first, count).map((index) => {
@@ -204,12 +234,15 @@ export class CollectionCall implements CollectionPlace {
     })
   }
 
-  /** `Members.find` for this argument. */
+  /** Calls `Members.find` with the member in argument `index`. */
   find(members: Members, index: number): boolean {
     return members.find(this.args.bytes, this.args.start(index), this.args.end(index))
   }
 
-  /** If pages of the members in every `step`th argument are on disk, the request waits for all of them together. */
+  /**
+   * Prefetches the pages for the members in every `step`th argument, so that the request waits for all disk reads
+   * concurrently.
+   */
   loadMembers(members: Members, first: number, step = 1): void {
     const { args } = this
     const { loads } = this.cache
@@ -228,14 +261,17 @@ export class CollectionCall implements CollectionPlace {
 
   // Saving
 
-  /** Writes the changes, which have these keyspace events. */
+  /**
+   * Saves the collection's changes, and records the given keyspace events. In a write group, only marks the collection
+   * as dirty.
+   */
   save(collection: Collection, event?: string, secondEvent?: string): void {
     const { exists, key, type } = collection
     const remains = collection.size > 0 || type === 'stream'
     this.cache.changes++
     if (!exists && remains) this.deps.admit()
     if (collection.leaveRemovedPages()) this.deps.reportGarbage()
-    // Each owner applies the deletions in one turn.
+    // Count the page deletions against the work budget, because each replica applies them in one event loop turn.
     this.expectMembers(3 * collection.removedPages)
     if (this.#isInGroup) {
       const grouped = collection as OpenCollection
@@ -249,7 +285,10 @@ export class CollectionCall implements CollectionPlace {
     if (exists && !remains) recordEvent(this.heads, 'g', 'del', key)
   }
 
-  /** Makes what `fill` adds the whole content of a key, which may have any type. Returns the size. Not in a group. */
+  /**
+   * Replaces the value of a key, whatever its type, with a new collection that `fill` populates. Returns the new size.
+   * Must not be called in a write group.
+   */
   replace(index: number, type: CollectionType, event: string, fill: (collection: Collection) => void): number {
     const key = this.args.view(index)
     const collection = this.openRecord(key, type, undefined)
@@ -265,13 +304,16 @@ export class CollectionCall implements CollectionPlace {
     return collection.size
   }
 
-  /** Call it before the record of a key is deleted or replaced. */
+  /**
+   * Deletes a collection's pages, or leaves them to the garbage collector. Call this before deleting or replacing a
+   * key's record.
+   */
   dropPages(key: Uint8Array, record: BorrowedRecord): void {
     const type = collectionTypeOf(record.tag)
     try {
       if (type === undefined || this.openRecord(key, type, record).deletePages()) return
     } catch (error) {
-      // It must be possible to delete a damaged collection.
+      // Ignore corruption, so that a corrupt collection can still be deleted.
       if (!(error instanceof DamagedCollection)) throw error
     }
     this.deps.reportGarbage()

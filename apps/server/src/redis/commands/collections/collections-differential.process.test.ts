@@ -8,11 +8,11 @@ import { createTestCluster } from '../../../testing/test-cluster.js'
 import { testNode } from '../../../testing/test-node.js'
 
 const anyOrder = /^(hgetall|hkeys|hvals|smembers|sinter|sunion|sdiff|[hsz]scan|[hsz]rand\w+|exec|eval)$/i
-/** They tell times, or how an entry is stored. */
+/** Commands whose replies contain times or storage details. */
 const withTimes = /^(xpending|xinfo|exec|eval)$/i
 
 function comparable([name]: readonly string[], given: string): string {
-  // Redis does not always print the fewest digits: ZSCAN of a large set has 17.
+  // Normalise doubles, because Redis does not always print the shortest form: ZSCAN of a large set prints 17 digits.
   const reply = /^(z|exec|eval)/i.test(name!)
     ? given.replace(/(?:\$\d+\r\n|(?<=,))(-?\d+\.\d+(?:e[+-]\d+)?)(?=\r)/g, (_, text) => `${Number(text)}`)
     : given
@@ -22,7 +22,7 @@ function comparable([name]: readonly string[], given: string): string {
   return anyOrder.test(name!) ? timeless.split('\r\n').sort().join(' ') : timeless
 }
 
-/** Each command in ARGV follows the number of its words. */
+/** Runs a batch of commands. In ARGV, each command is preceded by its argument count. */
 const script = `local at, replies = 1, {}
 while at <= #ARGV do
   local reply = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
@@ -31,7 +31,10 @@ while at <= #ARGV do
 end
 return replies`
 
-/** Every second batch has commands of one type, so that they meet in a write group. */
+/**
+ * Generates a batch of commands. Half of the batches use a single collection type, so that their commands share a write
+ * group.
+ */
 function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): string[][] {
   const wanted = random.chance(0.5) ? /./ : random.pick([/^(H|DEL|EXP)/, /^(L|R|EXI)/, /^S/, /^Z/, /^X(A|L|T|D|RA)/])
   const batch: string[][] = []
@@ -40,8 +43,8 @@ function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): st
 }
 
 /**
- * Redis 7.2 truncates the index of LSET to 32 bits, and so overwrites an element where 7.0 and Caskade answer with an error.
- * It gets a shorter index that is also out of range. The command may be among the arguments of the script.
+ * Replaces a 64-bit LSET index with a 32-bit one that is also out of range, even among a script's arguments. Redis 7.2
+ * truncates the index to 32 bits and overwrites an element, whereas Redis 7.0 and Caskade return an error.
  */
 const forReference = (words: string[]): string[] =>
   words.map((word, i) =>
@@ -98,7 +101,7 @@ test.skipIf(!hasReference)('random commands cause the same keyspace notification
   const names = new Set<string>()
   for (let step = 0; step < 4000; step++) {
     const words = commands.next()
-    // Redis has no event if a BITFIELD that fails makes the value longer.
+    // Skip OVERFLOW FAIL: Redis emits no event if a failing BITFIELD extends the value.
     if (words.includes('FAIL')) continue
     const [theirs, ours] = await Promise.all(listeners.map((listener, i) => eventsOf(listener, writers[i]!, words)))
     expect(ours, words.slice(0, 12).join(' ')).toEqual(theirs)

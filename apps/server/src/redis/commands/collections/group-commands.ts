@@ -9,7 +9,7 @@ import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec, keyCommand } from './specs.js'
 import { anyIdOf, idAt, saveStream, writeEntries, writeEntry, writeId } from './stream-codec.js'
 
-/* XGROUP and XINFO. Their key is argument 2. */
+/* XGROUP and XINFO, whose subcommands take the key in argument 2. */
 
 const subcommandSyntaxError = (args: CommandArguments) =>
   new RangeError(
@@ -36,7 +36,7 @@ function saveGroup(call: CollectionCall, group: StreamGroup): void {
   saveStream(call, group.stream, `xgroup-${call.args.text(1).toLowerCase()}`)
 }
 
-/** Of CREATE and SETID. */
+/** Parses the options of XGROUP CREATE and XGROUP SETID. */
 function groupOptions(args: CommandArguments): { mkStream: boolean; read: number | undefined } {
   let [mkStream, read] = [false, -1]
   for (let i = 5; i < args.count; i++) {
@@ -93,7 +93,7 @@ function deleteConsumer(call: CollectionCall): void {
 
 // XINFO
 
-/** A function writes the value itself. */
+/** A field value in an XINFO reply. A function is called to write the value itself. */
 type InfoValue = number | string | Buffer | undefined | (() => void)
 
 function writeInfoMap(out: ReplyWriter, fields: Record<string, InfoValue>): void {
@@ -207,7 +207,7 @@ function describe(call: CollectionCall): void {
 
 const since = '5.0.0'
 
-/** `usages`: for HELP, the arguments of each subcommand. */
+/** Builds a container command with a HELP subcommand. `usages` gives each subcommand's argument syntax for HELP. */
 function containerCommand(
   name: string,
   summary: string,

@@ -49,7 +49,7 @@ function hdel(call: CollectionCall): void {
   out.integer(removed)
 }
 
-/** The values of all fields that the arguments name. */
+/** Writes the value of each field named in the arguments, or null for a missing field. */
 function writeValues(call: CollectionCall, fields: Fields): void {
   const { args, out } = call
   const { cursor } = fields.tree
@@ -83,7 +83,7 @@ const getAllCommand = (hasNames: boolean, hasValues: boolean) => (call: Collecti
 const zero = Buffer.from('0')
 const digits = new Uint8Array(32)
 
-/** Gives the field the value that `change` makes of its old one, and returns that. */
+/** Replaces the field's value with the result of `change`, and returns the new value. A missing field counts as 0. */
 function changeField<Value>(
   call: CollectionCall,
   event: string,

@@ -22,16 +22,16 @@ const sideAt = (args: CommandArguments, index: number) => choiceAt(args, index, 
 const events = { left: { push: 'lpush', pop: 'lpop' }, right: { push: 'rpush', pop: 'rpop' } }
 const eventsAt = (side: Side) => (side === 'left' ? events.left : events.right)
 
-/** Adds an element that then has this rank, or `replaces` the one there. */
+/** Inserts argument `index` at `rank`, or overwrites the element at that rank if `replaces` is set. */
 function put({ cursor }: Tree, rank: number, replaces: boolean, args: CommandArguments, index: number): void {
   cursor.seekRank(rank)
   cursor.put(replaces, noPage, 0, 0, args.bytes, args.start(index), args.end(index))
 }
 
-/** So many from this rank on. `isReverse`: the last one first. */
+/** Writes `count` elements starting at `rank` to the reply, in reverse order if `isReverse` is set. */
 function writeElements({ out }: CollectionCall, tree: Tree, rank: number, count: number, isReverse = false): void {
   const { cursor } = tree
-  // After `show`, a pop needs no second search.
+  // `show` leaves the cursor on the element, so a pop needs no second tree search.
   if (count === 1) return void out.bulkIn(tree.show(rank), cursor.keyEnd, cursor.end)
   if (count > 0) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
@@ -50,7 +50,7 @@ const pushCommand = (side: Side, onlyExisting: boolean) => (call: CollectionCall
   out.integer(list.size)
 }
 
-/** Writes the elements that it removes. The list must have so many. */
+/** Removes `count` elements and writes them to the reply. The list must have at least `count` elements. */
 function pop(call: CollectionCall, list: Collection, side: Side, count: number): void {
   const tree = treeOf(list)
   const rank = side === 'left' ? 0 : tree.count - count
@@ -70,7 +70,7 @@ const popCommand = (side: Side) => (call: CollectionCall) => {
   pop(call, list, side, count)
 }
 
-/** From the first of the keys that exists. `requested`: the elements come as an array. */
+/** Pops from the first key that exists. If a count is given in `requested`, the elements are written as an array. */
 function popFirst(call: CollectionCall, keys: readonly number[], side: Side, requested?: number): void {
   const { out } = call
   for (const index of keys) {
@@ -93,7 +93,7 @@ const blockingPopCommand = (side: Side) => (call: CollectionCall) => {
   popFirst(call, indexesFrom(1, call.args.count - 2), side)
 }
 
-/** `keyCountAt` 2: a timeout comes before. */
+/** Builds LMPOP, or BLMPOP if `keyCountAt` is 2, where a timeout precedes the key count. */
 const multiPopCommand = (keyCountAt: number) => (call: CollectionCall) => {
   const { keys, side, count } = multiPopAt(call.args, keyCountAt, 'left', 'right')
   if (keyCountAt === 2) timeoutAt(call.args, 1)
@@ -126,7 +126,7 @@ function lrange(call: CollectionCall): void {
   writeElements(call, tree, rank, count)
 }
 
-/** `undefined`: the list has no element with the index in argument 2. */
+/** Converts the list index in argument 2 to a rank, or returns `undefined` if the index is out of range. */
 function rankIn({ size }: Collection, args: CommandArguments): number | undefined {
   const index = integerAt(args, 2)
   return index >= size || index < -size ? undefined : index < 0 ? size + index : index
@@ -159,7 +159,10 @@ function ltrim(call: CollectionCall): void {
   call.out.ok()
 }
 
-/** The ranks of up to `count` elements that equal an argument, among the first `scannedMax` from that side. */
+/**
+ * Returns the ranks of up to `count` elements equal to argument `index`. Scans at most `scannedMax` elements, starting
+ * at `side`.
+ */
 function find(
   tree: Tree,
   side: Side,
@@ -198,7 +201,7 @@ function lrem(call: CollectionCall): void {
   const list = call.open(1, 'list')
   const ranks = find(treeOf(list), count < 0 ? 'right' : 'left', call.args, 3, Math.abs(count) || list.size)
   if (count >= 0) ranks.reverse()
-  // Neighbours go together.
+  // Delete each run of adjacent elements in one call.
   for (let i = 0, run = 1; i < ranks.length; i++, run++) {
     if (i + 1 < ranks.length && ranks[i + 1] === ranks[i]! - 1) continue
     treeOf(list).deleteAt(ranks[i]!, run)

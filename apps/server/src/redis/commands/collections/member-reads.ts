@@ -5,7 +5,7 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import { integerAt, signedCountAt, syntaxError } from './arguments.js'
 import type { CollectionCall } from './collection-call.js'
 
-/* Whole reads, scans and random members, which are alike for hashes, sets and sorted sets. */
+/* Full reads, scans and random sampling, shared by hashes, sets and sorted sets. */
 
 /** Writes the value of a member. */
 export type WriteValue = (out: ReplyWriter, value: Buffer) => void
@@ -25,7 +25,7 @@ export function writeAllMembers(
   }
 }
 
-/** So many different members, or all if there are fewer. */
+/** Picks `count` distinct random members, or all members if there are fewer. */
 function distinctMembers(members: Members, count: number, random: () => number): TreeEntry[] {
   if (3 * count > members.size) {
     const all = [...members.entries()]
@@ -44,7 +44,7 @@ function distinctMembers(members: Members, count: number, random: () => number):
   return [...found.values()]
 }
 
-/** HRANDFIELD, SRANDMEMBER and ZRANDMEMBER. `values`: the option that asks for them. */
+/** Runs HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. `values` describes the command's WITHVALUES or WITHSCORES option. */
 export function randomMembers(
   call: CollectionCall,
   open: () => Members,
@@ -78,7 +78,7 @@ export function randomMembers(
   }
 }
 
-/** HSCAN, SSCAN and ZSCAN. */
+/** Runs HSCAN, SSCAN or ZSCAN. */
 export function scanMembers(call: CollectionCall, open: () => Members, writeValue?: WriteValue): void {
   const { args, out } = call
   const cursor = args.text(2) || '0'

@@ -5,7 +5,7 @@ import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
 import { boundAt, idAt, isSeenTimeStale, readId, saveStream, writeEntry, writeId } from './stream-codec.js'
 
-/* The entries of a stream that a group has delivered, and that are not acknowledged yet. */
+/* Commands for pending stream entries, which a consumer group has delivered but which are not yet acknowledged. */
 
 const findGroup = (call: CollectionCall) => StreamGroup.find(new Stream(call.read(1, 'stream')), call.args.view(2))
 
@@ -54,7 +54,10 @@ function pendingSummary(call: CollectionCall): void {
   }
 }
 
-/** So many are read at a time, while some may not be idle for long enough. */
+/**
+ * Maximum number of pending entries that XPENDING reads at a time. It reads in batches because the IDLE filter may
+ * discard entries.
+ */
 const pendingBatchSize = 1000
 
 function xpending(call: CollectionCall): void {
@@ -86,7 +89,7 @@ function xpending(call: CollectionCall): void {
   }
 }
 
-/** Gives entries to the consumer in argument 3. */
+/** One XCLAIM or XAUTOCLAIM, which transfers pending entries to the consumer named in argument 3. */
 class Claim {
   readonly claimed: StreamEntry[] = []
   readonly deleted: StreamId[] = []
@@ -103,7 +106,10 @@ class Claim {
     this.deliveredMs = this.now = call.context.clock()
   }
 
-  /** If it has been idle for so long. One that the stream has lost is not pending any more. */
+  /**
+   * Claims a pending entry if it has been idle for at least `idleMs`. An entry that was deleted from the stream is
+   * removed from the pending list instead, unless `keepsDeleted` is set.
+   */
   tryClaim(group: StreamGroup, { id, deliveredMs, deliveries }: Omit<PendingEntry, 'consumer'>, idleMs: number): void {
     const entry = group.stream.get(id) ?? (this.keepsDeleted ? { id, fields: [] } : undefined)
     if (entry === undefined) {
@@ -120,7 +126,7 @@ class Claim {
     }
   }
 
-  /** Saves the group, and writes the entries that were claimed. */
+  /** Saves the group if it changed, and writes the claimed entries to the reply. */
   end(group: StreamGroup, hasChanged = false): void {
     const { args, out } = this.#call
     const isOnlySeen = this.claimed.length === 0 && isSeenTimeStale(group.consumer(args.view(3)), this.now)
@@ -169,7 +175,7 @@ function xclaim(call: CollectionCall): void {
   claim.end(group, isAdvanced)
 }
 
-/** XAUTOCLAIM looks at so many entries for each that it is to claim. */
+/** Maximum number of pending entries that XAUTOCLAIM scans, as a multiple of its COUNT. */
 const attemptsFactor = 10
 
 function xautoclaim(call: CollectionCall): void {

@@ -16,7 +16,7 @@ import { anyOrder, anyResult, type CollectionSpec, noFixedKeys } from './specs.j
 const membersOf = ({ trees }: Collection) => new Members(trees[0]!)
 const read = (call: CollectionCall, index = 1) => membersOf(call.read(index, 'set'))
 
-/** Of the member in an argument. Returns whether it has changed the set. */
+/** Adds or removes the member in argument `index`. Returns whether the set changed. */
 type Change = (call: CollectionCall, members: Members, index: number) => boolean
 
 const add: Change = (call, members, index) => {
@@ -27,7 +27,7 @@ const add: Change = (call, members, index) => {
 
 const remove: Change = ({ args }, members, index) => members.deleteFrom(args.bytes, args.start(index), args.end(index))
 
-/** SADD and SREM. */
+/** Builds SADD or SREM. */
 const changeCommand = (event: string, change: Change) => (call: CollectionCall) => {
   const set = call.open(1, 'set')
   const members = membersOf(set)

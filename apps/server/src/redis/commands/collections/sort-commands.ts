@@ -13,7 +13,7 @@ interface SortOptions {
   offset: number
   limit: number
   storeAt?: number
-  /** Patterns, as latin1. */
+  /** The BY pattern, decoded as latin1 like the GET patterns in `gets`. */
   by?: string
   readonly gets: string[]
 }
@@ -34,7 +34,7 @@ function sortOptions(args: CommandArguments): SortOptions {
   return options
 }
 
-/** `undefined`: they are wrong, so the command uses no other key. */
+/** Parses the options, or returns `undefined` if they are invalid. An invalid SORT uses no key besides its first. */
 function validOptions(args: CommandArguments): SortOptions | undefined {
   try {
     return sortOptions(args)
@@ -43,7 +43,7 @@ function validOptions(args: CommandArguments): SortOptions | undefined {
   }
 }
 
-/** The string or the field that a pattern such as `weight_*` or `user_*->name` names for this element. */
+/** Looks up the string or hash field that a pattern such as `weight_*` or `user_*->name` selects for `element`. */
 function valueFor(call: CollectionCall, pattern: string, element: Buffer): Buffer | undefined {
   if (pattern === '#') return element
   const [, before, after, field] = /^(.*?)\*(.*?)(?:->(.+))?$/s.exec(pattern) ?? []
@@ -83,7 +83,7 @@ function sorted(
     const value = valueFor(call, by, element)
     const score = isAlpha || !value?.length ? 0 : readDouble(value.toString('latin1').trimStart())
     if (Number.isNaN(score)) throw new RangeError("One or more scores can't be converted into double")
-    // Strings are compared much faster than buffers.
+    // Convert to strings, which compare much faster than buffers.
     return { element, text: (isAlpha ? value : element)?.toString('latin1'), score }
   })
   type Weighted = (typeof weighted)[number]
@@ -100,7 +100,7 @@ function sort(call: CollectionCall): void {
   const { isReverse, isAlpha, offset, limit, storeAt, by, gets } = sortOptions(args)
   const { type, elements } = elementsOf(call)
   const keepsOrder = by?.includes('*') === false
-  // A set has no order to keep.
+  // A BY pattern without `*` keeps the stored order. A set has no order, so it is sorted by bytes instead.
   const all =
     !keepsOrder || type === 'set'
       ? sorted(call, elements, keepsOrder ? '#' : (by ?? '#'), isAlpha || keepsOrder, isReverse ? -1 : 1)

@@ -5,17 +5,19 @@ import { readInteger } from '../../integer-text.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import { integerAt, type Ranks, ranksOf, readDouble, readShortDecimal, syntaxError } from './arguments.js'
 
-/* The ranges of sorted sets: by rank, by score, or by the bytes of members with equal scores. */
+/* Sorted set ranges: by rank, by score, or lexicographic among members with equal scores. */
 
 export type RangeKind = 'rank' | 'score' | 'lex'
 
-/** Finds its members in a set. */
+/** A parsed range. Calling it with a sorted set returns the ranks of the matching members. */
 export type Range = (members: SortedMembers) => Ranks
 
-/** How many members are before a bound. */
+/** A parsed range bound. Calling it with a sorted set returns the number of members before the bound. */
 type Bound = (members: SortedMembers) => number
 
-/** Of an argument, without so many first bytes. */
+/**
+ * Parses the score in a bound argument, after skipping its first `skipped` bytes. Returns NaN if the score is invalid.
+ */
 function boundScore(args: CommandArguments, index: number, skipped: number): number {
   const short = readShortDecimal(args.bytes, args.start(index) + skipped, args.end(index))
   if (!Number.isNaN(short)) return short
@@ -46,7 +48,8 @@ function lexBound(args: CommandArguments, index: number, isMax: boolean): Bound 
     const at = (rank: number) => [...members.range(rank, 1)][0]!
     const { score } = at(0)
     if (score === at(members.size - 1).score) return members.rankOf(score, member)
-    // As in Redis, it also works if the scores differ but keep the members in the order of their bytes.
+    // As in Redis, a lexicographic range also works with unequal scores, provided that the members are still in byte
+    // order.
     let [low, high] = [0, members.size]
     while (low < high) {
       const middle = (low + high) >>> 1
@@ -57,7 +60,7 @@ function lexBound(args: CommandArguments, index: number, isMax: boolean): Bound 
   }
 }
 
-/** From the arguments `index` and `index + 1`. `isReverse`: they begin at the high end. */
+/** Parses a range from arguments `index` and `index + 1`. With `isReverse`, the high end comes first. */
 export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, isReverse = false): Range {
   if (kind === 'rank') {
     const [first, last] = [integerAt(args, index), integerAt(args, index + 1)]
@@ -71,13 +74,13 @@ export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, 
   const max = bound(args, index + Number(!isReverse), true)
   return (members) => {
     const end = max(members)
-    // This search comes last, since the first member is mostly read next.
+    // Search for the minimum last, so that the cursor stays near the first member, which is usually read next.
     const rank = min(members)
     return { rank, count: Math.max(0, end - rank) }
   }
 }
 
-/** What the name of a command says. What it leaves open, options can say. */
+/** The options implied by a range command's name. Arguments such as BYSCORE and REV may set those left undefined. */
 export interface RangeForm {
   readonly kind?: RangeKind
   readonly isReverse?: boolean
@@ -90,7 +93,7 @@ export interface Selection {
   readonly range: Range
 }
 
-/** Of ZRANGE and its variants, whose bounds begin at `index`. */
+/** Parses the bounds and options of ZRANGE or one of its variants. The bounds begin at argument `index`. */
 export function selectionAt(args: CommandArguments, index: number, form: RangeForm): Selection {
   let { kind, isReverse } = form
   let hasScores = false
@@ -125,13 +128,16 @@ export function selectionAt(args: CommandArguments, index: number, form: RangeFo
   }
 }
 
-/** Begins an array of members. Returns whether each is an array with its score. */
+/**
+ * Writes the array header for `count` members. Returns whether each member must be nested in an array with its score
+ * (RESP3).
+ */
 export function beginMembers(out: ReplyWriter, count: number, hasScores: boolean): boolean {
   out.array(hasScores && out.protocol === 2 ? 2 * count : count)
   return hasScores && out.protocol === 3
 }
 
-/** `isReverse`: the highest first. */
+/** Writes the members in a rank range to the reply, highest first if `isReverse` is set. */
 export function writeMembers(
   out: ReplyWriter,
   { byScore }: SortedMembers,
@@ -143,7 +149,7 @@ export function writeMembers(
   const { cursor } = byScore
   if (count > 1) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
-    // After `show`, a pop needs no second search.
+    // `show` leaves the cursor on the member, so a pop needs no second tree search.
     if (count === 1) byScore.show(rank)
     else cursor.advance(isReverse)
     if (isPaired) out.array(2)

@@ -60,7 +60,7 @@ const setOperationCommand = (operation: SetOperation, isStore: boolean) => (call
   }
 }
 
-/** Makes them the content of the first key, and answers their number. */
+/** Stores `members` as the sorted set at the first key, and replies with their count. */
 export const storeMembers = (call: CollectionCall, event: string, members: ScoredList): void =>
   call.out.integer(call.replace(1, 'zset', event, (set) => members.fill(set)))
 

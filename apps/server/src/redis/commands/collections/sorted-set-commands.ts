@@ -18,7 +18,7 @@ const scoreIn = (members: SortedMembers, args: CommandArguments, index: number) 
 const addOptions = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'] as const
 type AddOptions = Partial<Record<(typeof addOptions)[number], true>>
 
-/** Returns where the scores and members begin. */
+/** Parses ZADD's flags into `options`, and returns the index of the first score argument. */
 function readAddOptions(args: CommandArguments, options: AddOptions): number {
   let first = 2
   for (; first < args.count; first++) {
@@ -137,7 +137,9 @@ function zrangestore(call: CollectionCall): void {
   storeMembers(call, 'zrangestore', found)
 }
 
-/** Writes the members that it removes, with their scores. The set must have so many. */
+/**
+ * Removes `count` members and writes them to the reply with their scores. The set must have at least `count` members.
+ */
 function pop(call: CollectionCall, set: Collection, side: Side, count: number, isPaired: boolean): void {
   const members = new SortedMembers(set)
   const rank = side === 'min' ? 0 : set.size - count
@@ -156,7 +158,7 @@ const popCommand = (side: Side) => (call: CollectionCall) => {
   pop(call, set, side, count, requested !== undefined && beginMembers(out, count, true))
 }
 
-/** From the first of the keys that exists. `requested`: the members come as an array. */
+/** Pops from the first key that exists. If a count is given in `requested`, the members are written as an array. */
 function popFirst(call: CollectionCall, keys: readonly number[], side: Side, requested?: number): void {
   const { out } = call
   for (const index of keys) {
@@ -179,7 +181,7 @@ const blockingPopCommand = (side: Side) => (call: CollectionCall) => {
   popFirst(call, indexesFrom(1, call.args.count - 2), side)
 }
 
-/** `keyCountAt` 2: a timeout comes before. */
+/** Builds ZMPOP, or BZMPOP if `keyCountAt` is 2, where a timeout precedes the key count. */
 const multiPopCommand = (keyCountAt: number) => (call: CollectionCall) => {
   const { keys, side, count } = multiPopAt(call.args, keyCountAt, 'min', 'max')
   if (keyCountAt === 2) timeoutAt(call.args, 1)

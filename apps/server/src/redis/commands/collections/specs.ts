@@ -1,7 +1,10 @@
 import type { KeyCommandSpec } from '../../command.js'
 import { CollectionCall } from './collection-call.js'
 
-/** What differs between commands over collections. Without `keys`, the first argument is the only key. */
+/**
+ * The definition of a collection command, which `keyCommand` completes with defaults. Without `keys`, the first
+ * argument is the only key.
+ */
 export interface CollectionSpec extends Partial<KeyCommandSpec> {
   readonly name: string
   readonly arity: number
@@ -24,7 +27,8 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
     complexity: 'O(log N) for each member that it uses, where N is the size of the collection.',
     emitsOwnEvents: true,
     usesPages: true,
-    // Even one that replaces a collection reads its head, to remove the pages.
+    // No collection command is a blind write: even replacing a collection reads its head record to remove the old
+    // pages.
     overwrites: () => false,
     runOnKeys(context, args, out) {
       const invocation = new CollectionCall(context, args, out)
@@ -36,7 +40,10 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
   }
 }
 
-/** For commands that check their arguments and keys before they change anything. Those with one or two keys join write groups. */
+/**
+ * Like `keyCommand`, but lets non-blocking commands with one or two keys join write groups. Use it only for commands
+ * that validate their arguments and keys before they change anything.
+ */
 export function groupedCommand(spec: CollectionSpec): KeyCommandSpec {
   const [, lastKey] = spec.keys ?? [1, 1]
   return keyCommand({ joinsGroup: lastKey > 0 && spec.blocking === undefined, ...spec })

@@ -14,11 +14,14 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import type { Ranks } from './arguments.js'
 import type { CollectionCall } from './collection-call.js'
 
-/* Ids and entries in the arguments and replies of commands over streams. */
+/* Parsing and reply encoding of stream ids and entries. */
 
 const invalidId = () => new RangeError('Invalid stream ID specified as stream command argument')
 
-/** `undefined`: it is no id. Without a sequence number it has `sequence`. */
+/**
+ * Parses a stream id, or returns `undefined` if it is invalid. `sequence` is the default for an omitted sequence
+ * number.
+ */
 export function readId(text: string, sequence = 0n): StreamId | undefined {
   const [, ms, given] = (text.length < 128 && /^\s*\+?(\d+)(?:-\s*\+?(\d+))?$/.exec(text)) || []
   if (ms === undefined) return undefined
@@ -34,11 +37,11 @@ export function idOf(text: string, sequence = 0n): StreamId {
 
 export const idAt = (args: CommandArguments, index: number): StreamId => idOf(args.text(index))
 
-/** It may also be `-` or `+`. */
+/** Parses a stream id, also accepting `-` for the lowest id and `+` for the highest. */
 export const anyIdOf = (text: string, sequence = 0n): StreamId =>
   text === '-' ? 0n : text === '+' ? streamIdMax : idOf(text, sequence)
 
-/** The first or the last id of a range. After `(`, the one that is named does not belong to it. */
+/** Parses a range bound, and returns the first or last id within the range. A leading `(` makes the bound exclusive. */
 export function boundAt(args: CommandArguments, index: number, side: 'start' | 'end'): StreamId {
   const text = args.text(index)
   const sequence = side === 'start' ? 0n : sequenceMax
@@ -57,7 +60,10 @@ export function writeEntry(out: ReplyWriter, { id, fields }: StreamEntry): void 
   for (const field of fields) out.bulkBytes(field)
 }
 
-/** Of an encoded one. Most halves fit into a number. */
+/**
+ * Writes the binary stream id at offset `at` to the reply. Avoids a bigint when both halves are safe integers, as they
+ * usually are.
+ */
 export function writeIdAt(out: ReplyWriter, bytes: Uint8Array, view: DataView, at: number): void {
   const ms = view.getUint32(at) * 2 ** 32 + view.getUint32(at + 4)
   const sequence = view.getUint32(at + 8) * 2 ** 32 + view.getUint32(at + 12)
@@ -65,7 +71,7 @@ export function writeIdAt(out: ReplyWriter, bytes: Uint8Array, view: DataView, a
   else out.bulkNumbers(ms, sequence)
 }
 
-/** `isReverse`: the highest first. */
+/** Writes the stream entries in a rank range to the reply, newest first if `isReverse` is set. */
 export function writeEntries(
   out: ReplyWriter,
   { collection }: Stream,
@@ -97,8 +103,9 @@ export function saveStream(call: CollectionCall, stream: Stream, event?: string,
 }
 
 /**
- * Whether a consumer that finds nothing is written as seen: once in each period. Each write wakes all that wait for the stream.
- * They share their periods, so they write together, and do not keep each other awake.
+ * Returns whether to update the seen time of a consumer that found no entries. The update is a write, which wakes all
+ * clients blocked on the stream, so it happens at most once per period. Periods are aligned to the clock, so that
+ * consumers write together instead of waking each other in turn.
  */
 export function isSeenTimeStale(consumer: Consumer | undefined, nowMs: number, isBlocking = false): boolean {
   return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? 5000 : 100))

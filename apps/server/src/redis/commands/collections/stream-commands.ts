@@ -6,16 +6,16 @@ import type { CollectionCall } from './collection-call.js'
 import { anyResult, type CollectionSpec } from './specs.js'
 import { boundAt, idAt, idOf, saveStream, writeEntries, writeIdAt } from './stream-codec.js'
 
-/** With `~` and without LIMIT, one command removes at most so many entries. */
+/** Maximum number of entries that approximate trimming (`~`) removes when no LIMIT is given. */
 const approximateLimit = 10_000
 
 interface AddOptions {
-  /** The length to which it is trimmed, or the lowest id that stays. */
+  /** The MAXLEN to trim to, or the MINID, which is the lowest id to keep. */
   bound: number | StreamId | undefined
   isApproximate: boolean
   limit: number | undefined
   onlyExisting: boolean
-  /** Where the options end. */
+  /** Index of the first argument after the options. */
   end: number
 }
 
@@ -25,7 +25,7 @@ function nonNegativeAt(args: CommandArguments, index: number, name: string): num
   return value
 }
 
-/** Of XADD, where they end at the id, and of XTRIM. */
+/** Parses the options of XTRIM or XADD. XADD's options end at the id. */
 function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
   const options: AddOptions = { bound: undefined, isApproximate: false, limit: undefined, onlyExisting: false, end: 2 }
   for (let i = 2; i < args.count; options.end = ++i) {
@@ -53,16 +53,16 @@ function addOptions(args: CommandArguments, isAdding: boolean): AddOptions {
   return options
 }
 
-/** The lowest id that the argument of XADD allows. `undefined`: the clock chooses it. */
+/** Returns the lowest id that XADD's id argument allows, or `undefined` for `*`, where the clock determines the id. */
 const requestedId = (args: CommandArguments, index: number): StreamId | undefined =>
   args.is(index, '*') ? undefined : idOf(args.text(index).replace(/-\*$/, '-0'))
 
 const idBytes = 16
-/** Of the entry that XADD adds. */
+/** Scratch buffer for the id of the entry that XADD adds. */
 const newId = new Uint8Array(idBytes)
 const newIdView = viewOf(newId)
 
-/** Puts the lowest id that is allowed into `newId`. Returns how many of its first bytes the argument has fixed. */
+/** Sets `newId` to the lowest allowed id. Returns how many of its leading bytes the argument fixes. */
 function beginNewId({ args, context }: CollectionCall, index: number): number {
   const requested = requestedId(args, index)
   if (requested === undefined) {
@@ -78,7 +78,10 @@ function beginNewId({ args, context }: CollectionCall, index: number): number {
   return idBytes
 }
 
-/** Makes `newId` the one after the last id, unless it is higher. */
+/**
+ * Raises `newId` to the successor of `last`, unless it is already higher. Throws if that would change its first
+ * `fixedBytes` bytes.
+ */
 function raiseNewId(last: Uint8Array, fixedBytes: number): void {
   let at = idBytes - 1
   while (at >= 0 && last[at] === 255) at--

@@ -11,12 +11,12 @@ import { idAt, isSeenTimeStale, saveStream, writeEntries, writeEntry, writeId } 
 interface ReadOptions {
   limit: number
   timeoutMs?: number
-  /** BLOCK comes twice: see `Waiter.argumentsAgain`. */
+  /** Whether a blocked command is being rerun, which `Waiter.retryArguments` signals by repeating the BLOCK option. */
   isRetry?: boolean
-  /** The argument with its name. That of the consumer follows. */
+  /** Index of the group name argument. The consumer name follows it. */
   groupAt?: number
   noAck: boolean
-  /** The arguments that are keys. Their ids follow them. */
+  /** Indexes of the key arguments. The ids follow the last key. */
   keys: number[]
 }
 
@@ -56,7 +56,7 @@ function readOptions(args: CommandArguments): ReadOptions {
   return options
 }
 
-/** None if the command is wrong before it reads a key. */
+/** Returns the indexes of the key arguments, or none if the options are invalid. */
 function streamKeys(args: CommandArguments): number[] {
   try {
     return readOptions(args).keys
@@ -65,7 +65,7 @@ function streamKeys(args: CommandArguments): number[] {
   }
 }
 
-/** A stream that has entries for the client, and what writes them. */
+/** The key of a stream that has entries for the client, and a function that writes those entries to the reply. */
 type StreamReply = [key: Uint8Array, write: () => void]
 
 function writeStreams({ out }: CollectionCall, streams: readonly StreamReply[]): void {
@@ -79,7 +79,9 @@ function writeStreams({ out }: CollectionCall, streams: readonly StreamReply[]):
   }
 }
 
-/** An id alone: the entry was deleted after it was delivered. */
+/**
+ * Writes the entries that XREADGROUP delivers. A bare id stands for an entry that was deleted after its first delivery.
+ */
 function writeDelivered({ out }: CollectionCall, entries: readonly (StreamEntry | StreamId)[]): void {
   out.array(entries.length)
   for (const entry of entries) {
@@ -119,7 +121,7 @@ function xreadgroup(call: CollectionCall): void {
   const { keys, limit, groupAt, noAck, timeoutMs, isRetry } = readOptions(args)
   const consumer = args.view(groupAt! + 1)
   const deliveredMs = context.clock()
-  // An error for a later key takes back what was done with the earlier ones.
+  // An error for a later key rolls back the changes to earlier keys.
   const found = keys.flatMap((index): StreamReply[] => {
     const stream = new Stream(call.read(index, 'stream'))
     const group = StreamGroup.find(stream, args.view(groupAt!))

@@ -20,11 +20,14 @@ import {
   setDenseRank,
 } from './hyperloglog-format.js'
 
-/* These are shared by all commands, and used only during one call. */
+/* Scratch state shared by all HyperLogLog commands, and valid only during one command. */
 const registers = new Uint8Array(registerCount)
 const hash = new ElementHash()
 
-/** Valid until the next call of the store. */
+/**
+ * Returns the record's HyperLogLog value after checking its header, or an empty one for a missing key. The bytes are
+ * valid until the next store call.
+ */
 function valueIn(record: BorrowedRecord | undefined): Uint8Array {
   const value = asString(record)?.bytes.subarray(record!.valueStart, record!.valueEnd) ?? emptyValue
   checkHeader(value)
@@ -34,7 +37,7 @@ function valueIn(record: BorrowedRecord | undefined): Uint8Array {
 const borrowTarget = ({ store }: CommandContext, args: CommandArguments): BorrowedRecord | undefined =>
   store.borrow(args.bytes, args.start(1), args.end(1))
 
-/** False after an error reply. */
+/** Writes `value` to the first key. Returns false after writing an error reply if the value is too large. */
 function putTarget(
   { store, now, valueBytesMax }: CommandContext,
   args: CommandArguments,
@@ -48,7 +51,7 @@ function putTarget(
   return fits
 }
 
-/** The new value, if a register has risen. */
+/** Adds the elements to a dense value. Returns the new value, or `undefined` if no register changed. */
 function addToDense(value: Uint8Array, args: CommandArguments): Uint8Array | undefined {
   let changed: Uint8Array | undefined
   for (let i = 2; i < args.count; i++) {
@@ -60,7 +63,9 @@ function addToDense(value: Uint8Array, args: CommandArguments): Uint8Array | und
   return changed
 }
 
-/** The new value, if a register has risen or the key is new. */
+/**
+ * Adds the elements to a sparse value. Returns the new value, or `undefined` if the key exists and no register changed.
+ */
 function addToSparse(value: Uint8Array, args: CommandArguments): Uint8Array | undefined {
   mergeValue(registers.fill(0), value)
   let hasChanged = value === emptyValue
@@ -81,9 +86,9 @@ function pfadd(context: CommandContext, args: CommandArguments, out: ReplyWriter
   else if (putTarget(context, args, out, changed, record?.expiresAt)) out.integer(1)
 }
 
-/** Sets `registers` to the union of all keys. Returns whether all are sparse. */
+/** Sets `registers` to the union of all keys. Returns whether all values are sparse. */
 function mergeKeys(context: CommandContext, args: CommandArguments): boolean {
-  // Otherwise a short command could unpack one value a million times.
+  // Skip repeated keys. Otherwise a short command could decode one value a million times.
   const merged = new Set<string>()
   let areSparse = true
   registers.fill(0)
@@ -108,7 +113,7 @@ function pfmerge(context: CommandContext, args: CommandArguments, out: ReplyWrit
   const areSparse = mergeKeys(context, args)
   const record = borrowTarget(context, args)
   const value = encodeValue(registers, valueIn(record), areSparse)
-  // Also without a change: in Redis it always causes an event, and ends a WATCH.
+  // Write even if nothing changed, because in Redis PFMERGE always emits a keyspace event and invalidates a WATCH.
   if (putTarget(context, args, out, value, record?.expiresAt)) out.ok()
 }
 

@@ -1,40 +1,45 @@
 import { ReplyError } from '../../record-type.js'
 
-/* The string in which Redis keeps a HyperLogLog: docs/server/rdb-format.md#hyperloglog-format. */
+/* Redis's string encoding of a HyperLogLog. See docs/server/rdb-format.md#hyperloglog-format. */
 
 export const indexBits = 14
 export const registerCount: number = 1 << indexBits
-/** No element gives a register more. */
+/** Highest rank that a register can hold. */
 export const rankMax: number = 64 - indexBits + 1
 
 const magic = Buffer.from('HYLL')
 const encodingAt = 4
 const encoding = { dense: 0, sparse: 1 } as const
 const headerBytes = 16
-/** In the last byte of the header: Redis must count again. */
+/** Flag in the last header byte that marks Redis's cached cardinality as stale. */
 const staleBit = 0x80
 const denseBytes = headerBytes + (registerCount * 6) / 8
-/** The default of Redis's `hll-sparse-max-bytes`. */
+/** Maximum size of a sparse value: the default of Redis's `hll-sparse-max-bytes`. */
 const sparseBytesMax = 3000
 const sparseRankMax = 32
 const longZerosBit = 0x40
 const ranksBit = 0x80
 
-/** Without elements. */
+/** The encoding of an empty HyperLogLog. */
 export const emptyValue: Uint8Array = Buffer.from([...magic, encoding.sparse, ...Buffer.alloc(11), 0x7f, 0xff])
 
 export const damaged = (): ReplyError => new ReplyError('INVALIDOBJ Corrupted HLL object detected')
 
 export const isDense = (value: Uint8Array): boolean => value[encodingAt] === encoding.dense
 
-/** The functions below take only values that have passed this. */
+/**
+ * Throws WRONGTYPE unless the value has a valid HyperLogLog header. The functions below require this check to have
+ * passed.
+ */
 export function checkHeader(value: Uint8Array): void {
   const fits = isDense(value) ? value.length === denseBytes : value[encodingAt] === encoding.sparse
   if (!fits || value.length < headerBytes || magic.some((byte, at) => value[at] !== byte))
     throw new ReplyError('WRONGTYPE Key is not a valid HyperLogLog string value.')
 }
 
-/** Three bytes of a dense value have four registers. */
+/**
+ * Returns the offset of the three-byte group that holds a register. A dense value packs four registers into each group.
+ */
 const groupStart = (index: number): number => headerBytes + (index >> 2) * 3
 const readGroup = (value: Uint8Array, at: number): number => value[at]! | (value[at + 1]! << 8) | (value[at + 2]! << 16)
 
@@ -57,7 +62,7 @@ export function setDenseRank(value: Uint8Array, index: number, rank: number): vo
   value[headerBytes - 1]! |= staleBit
 }
 
-/** Raises `registers`, which have a byte each, to those of the value. */
+/** Merges an encoded value into `registers` (one byte each), keeping the higher rank of each register. */
 export function mergeValue(registers: Uint8Array, value: Uint8Array): void {
   if (isDense(value)) mergeDense(registers, value)
   else mergeSparse(registers, value)
@@ -68,7 +73,7 @@ function mergeDense(registers: Uint8Array, value: Uint8Array): void {
     const group = readGroup(value, at)
     for (const end = index + 4; index < end; index++) {
       const rank = rankIn(group, index)
-      // The higher of the two, without a branch: the processor could not predict it.
+      // Compute the maximum without a branch, which the CPU could not predict.
       const rise = rank - registers[index]!
       registers[index] = rank - (rise & (rise >> 31))
     }
@@ -91,7 +96,10 @@ function mergeSparse(registers: Uint8Array, value: Uint8Array): void {
   if (index !== registerCount || at !== value.length) throw damaged()
 }
 
-/** The value that takes the place of `before`. It is sparse if it may be, and the registers allow it. */
+/**
+ * Encodes `registers` as the value that replaces `before`, whose header it keeps. Uses the sparse encoding if
+ * `mayBeSparse` is set and the registers fit.
+ */
 export function encodeValue(registers: Uint8Array, before: Uint8Array, mayBeSparse: boolean): Uint8Array {
   const sparse = mayBeSparse ? encodeSparse(registers) : undefined
   const value = sparse ?? encodeDense(registers)

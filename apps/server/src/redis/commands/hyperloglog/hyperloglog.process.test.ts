@@ -40,7 +40,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     await Promise.all([redis?.stop(), cluster?.close()])
   })
 
-  /** Expects the replies of Redis. */
+  /** Sends the commands to both servers, and expects identical replies. */
   async function same(...commands: (string | CommandArgs)[]): Promise<void> {
     const bytes = Buffer.concat(
       commands.map((each) => encodeCommand(typeof each === 'string' ? each.split(' ') : each)),
@@ -53,7 +53,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     const random = new SeededRandom(nodes)
     const element = () => Buffer.from(Array.from({ length: random.below(36) }, () => random.below(256)))
     for (let length = 0; length < 24_000; length += 1 + (length >> 3))
-      // With two keys, Redis does not write its count into the value.
+      // Count two keys, so that Redis does not cache the count in the value.
       await same(['PFADD', 'a', ...Array.from({ length }, element)], 'PFCOUNT a missing', 'GET a', 'PFADD a again')
     await same('PFCOUNT a')
   })
@@ -66,7 +66,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     ])
       await same(['SET', 'a', withRanks(rankAt)], 'PFMERGE b a', 'GET b', 'PFCOUNT a')
     expect(withRanks((i) => (i === 5 ? 33 : 0))).toHaveLength(12_304)
-    // Its rank comes from the high half of the hash.
+    // This element's rank comes from the high half of its hash.
     await same('PFADD c 632060', 'GET c')
   })
 

@@ -28,7 +28,7 @@ test.each(deployments)(
           )
       }
       expect(await last("EVAL redis.call('set',KEYS[1],1) 1 ")).toMatch(/^-ERR invalid key/)
-      // django-cacheops passes its prefix, by default none, as a key.
+      // django-cacheops passes its prefix, which is empty by default, as a key.
       expect(await last("EVAL return(redis.call('set',KEYS[1]..KEYS[2],'rows')) 2  a")).toBe('+OK')
       const many = Array.from({ length: 150 }, (_, i) => i).join(' ')
       expect(await all('MGET a  b', `EXISTS a  ${many}`, 'DEL b  a', 'DBSIZE')).toEqual([

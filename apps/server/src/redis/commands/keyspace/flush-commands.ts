@@ -8,7 +8,7 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import { type RespNode, type Session, writeState } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
-/** A database. `undefined`: all of them. */
+/** The database to flush, or `undefined` for all databases. */
 type FlushTarget = number | undefined
 
 function areValid(args: CommandArguments, out: ReplyWriter): boolean {
@@ -17,7 +17,7 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
   return false
 }
 
-/** Inside MULTI. */
+/** Deletes the keys synchronously, for use inside MULTI. */
 function flushNow({ store, notifications }: RespNode, database: FlushTarget): void {
   notifications.flushed(database)
   const range = database === undefined ? { keysOnly: true } : keysOf(database)
@@ -29,7 +29,8 @@ async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   node.dbsizeCache.clear()
   if (node.partitions !== undefined) session.writeStates.fill(writeState.acknowledged)
   await node.router.clear(database)
-  // The reply must also wait until the deletions of later turns are durable.
+  // Mark the session as having written again, so that the reply also waits until the deletions of later event loop
+  // turns are durable.
   session.wrote = true
   return (out) => out.ok()
 }

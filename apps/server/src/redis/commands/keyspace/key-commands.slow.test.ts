@@ -17,7 +17,7 @@ import { RespCounters } from '../../statistics/resp-counters.js'
 import { CommandTable } from '../command-table.js'
 
 const table = new CommandTable()
-/** Those of Redis. */
+/** The Redis commands that have keys, excluding scripts and Caskade's own commands. */
 const keyCommands = table.numbered.filter(
   ({ runOnKeys, script, group }) => runOnKeys !== undefined && script === undefined && group !== 'caskade',
 )
@@ -39,7 +39,7 @@ interface Call {
   args: CommandArguments
 }
 
-/** Here they answer at once. */
+/** Valid arguments for blocking commands, which return immediately in this test. */
 const waiting: Record<string, string> = {
   blmove: 'l1 l2 left right 0',
   blmpop: '0 1 l1 left',
@@ -48,7 +48,7 @@ const waiting: Record<string, string> = {
 
 const dumpedList = encodeDump('list', [encodeLength(1), encodeString(Buffer.from('a'))])
 
-/** Every command over keys, with arguments that it accepts in this number. */
+/** Generates random calls of every command with keys, each with a valid argument count. */
 class RandomCalls {
   readonly #commands: RandomCommands
   readonly #ofCollections: RandomCollectionCommands
@@ -75,7 +75,7 @@ class RandomCalls {
     }
   }
 
-  /** Also for commands that `RandomCommands` does not know. */
+  /** Builds generic arguments for any command, including those that `RandomCommands` does not generate. */
   #plain(command: Command): CommandArgs {
     const { random } = this.#commands
     const words: CommandArgs = command.fullName.split('|')
@@ -88,7 +88,7 @@ class RandomCalls {
   }
 }
 
-/** Each word of a command, for messages. */
+/** Formats a call's arguments for failure messages. */
 const shown = ({ args }: Call) => Array.from({ length: args.count }, (_, i) => args.text(i).slice(0, 50)).join(' ')
 
 class Subject {
@@ -118,7 +118,7 @@ test('a command over keys uses those that its table entry names, and does not re
   const read = new Set<string>()
   const touch = (bytes: Uint8Array, start = 0, end = bytes.length) => {
     const key = Buffer.from(bytes.subarray(start, end)).toString('latin1')
-    // A lock on the key of a collection covers its pages.
+    // Ignore hidden keys, because the lock on a collection's key covers its pages.
     if (!isHiddenKey(bytes, start, end)) touched.add(key)
     return key
   }
@@ -206,7 +206,7 @@ describe('a command over keys in a strong partition', () => {
           atLeader.run(call, view, () => view.nowMs),
           shown(call),
         ).toBe(expected)
-        // WATCH and conditions compare versions.
+        // The same versions must change, because WATCH and conditions compare versions.
         expect(
           versions(view).map((after, at) => after !== seen[at]),
           shown(call),

@@ -8,10 +8,10 @@ import type { KeylessContext } from '../../command-context.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 
-/** A count looks whether its clients still wait after so many keys. */
+/** Number of keys that DBSIZE counts between checks of whether any client is still waiting. */
 const keysPerCheck = 1024
 
-/** Inside MULTI or a script. */
+/** Runs DBSIZE synchronously, for use inside MULTI or a script. */
 export function countNow({ node, database }: KeylessContext, _: CommandArguments, out: ReplyWriter): void {
   out.integer(atOnce(countIn(node.store, { purpose: 'counted', database })))
 }
@@ -36,7 +36,10 @@ export function dbsizeInCluster(session: Session): Promise<Reply> {
   return sharedCount(session, (watcher) => node.router.count({ database }, watcher))
 }
 
-/** Clients that ask during a count share the next one, because the running one may lack their writes. */
+/**
+ * Shares one count among concurrent DBSIZE calls. Clients that arrive during a count share the next one, because the
+ * running count may miss their writes.
+ */
 async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => Promise<number>): Promise<Reply> {
   const { node, database } = session
   const { runningCounts } = node
@@ -52,7 +55,7 @@ async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => P
   return (out) => out.integer(keys)
 }
 
-/** A count is reused until the next write to the store. */
+/** Counts the keys on a standalone node. The result is cached until the next write to the store. */
 async function countStandalone({ node, database }: Session, watcher: RangeWatcher): Promise<number> {
   const { sequence } = node.store.stats()
   const cached = node.dbsizeCache.get(database)
@@ -65,7 +68,7 @@ async function countStandalone({ node, database }: Session, watcher: RangeWatche
       return true
     }),
   )
-  // With keys that expire, the count may be wrong at any later time.
+  // Do not cache a count that includes expiring keys, because it can become wrong without a write.
   if (!expiring) node.dbsizeCache.set(database, { sequence, keys })
   return keys
 }

@@ -3,11 +3,17 @@ import { databasePrefixes } from '@caskade/engine'
 import { Glob, literalStart } from '../../glob.js'
 import { typeOfTag } from '../../record-type.js'
 
-/** A longer prefix would hardly narrow the range further, and might be too long for a key. */
+/**
+ * Maximum length of the literal prefix used to narrow a scan. A longer prefix would gain little, and might exceed the
+ * key length limit.
+ */
 const prefixBytesMax = 1024
 const anyKey = Buffer.from('*')
 
-/** The options of a listing for MATCH and TYPE. Not every listing applies the filter, so its caller must filter again. */
+/**
+ * Converts MATCH and TYPE to scan options: a key prefix and a filter. Not every scan applies the filter, so the caller
+ * must filter the results again.
+ */
 export function narrowedBy(
   database: number,
   pattern: Uint8Array | undefined,
@@ -19,13 +25,13 @@ export function narrowedBy(
   let tags = 0
   for (let tag = 0; tag < 16; tag++) if (type === undefined || type === typeOfTag(tag)) tags |= 1 << tag
   return {
-    // Hidden keys begin with a zero byte.
+    // Do not narrow to a prefix that is empty or starts with a zero byte, as hidden keys do.
     ...(start[0] && { prefix: Buffer.concat([databasePrefix, start]) }),
     filter: { pattern: Buffer.from(pattern ?? anyKey), skippedBytes: databasePrefix.length, tags },
   }
 }
 
-/** At a leader. */
+/** Compiles the MATCH pattern of a forwarded scan at a leader. Returns `undefined` if the pattern is invalid. */
 export function compilePattern(pattern: Uint8Array): KeyFilter | undefined {
   const glob = Glob.compile(pattern)
   return glob instanceof Glob ? glob : undefined

@@ -9,11 +9,11 @@ import type { Session } from '../../sessions/session.js'
 import type { SessionCommandSpec } from '../command-spec.js'
 import { narrowedBy } from './key-filter.js'
 
-/** Some keys of the database of a session. */
+/** A search for keys in the session's database. */
 export interface KeySearch {
-  /** `undefined`: all. A node that is alone always searches all. */
+  /** The partitions to search, or `undefined` for all. A standalone node always searches all keys. */
   readonly partitions: ReadonlySet<number> | undefined
-  /** All keys that `matches` accepts have this pattern. */
+  /** A glob pattern that narrows the scan. Every key that `matches` accepts must also match this pattern. */
   readonly pattern?: Uint8Array
   readonly matches: (key: Uint8Array) => boolean
 }
@@ -50,7 +50,10 @@ export async function findKeys(session: Session, search: KeySearch, limit = Numb
   }
 }
 
-/** Inside MULTI or a script, where no other command may run in between. All keys that match begin with `start`. */
+/**
+ * Finds the matching keys without yielding, for use inside MULTI or a script, where no other command may interleave. If
+ * `start` is given, all matching keys must begin with it.
+ */
 export function findKeysNow(
   { node, database }: KeylessContext,
   matches: KeySearch['matches'],
@@ -67,7 +70,10 @@ export function findKeysNow(
   return keys
 }
 
-/** For a command that lists the store of this node: it takes turns with other clients, except inside MULTI or a script. */
+/**
+ * Builds the handlers of a command that scans the local store. The command yields to other clients between steps,
+ * except inside MULTI or a script.
+ */
 export const inSteps = (
   steps: (session: Session, args: CommandArguments) => Steps<Reply>,
 ): Pick<SessionCommandSpec, 'run' | 'runAsync'> => ({

@@ -26,15 +26,18 @@ import { localPosition, nextCursor, positionInCluster, sendCursorToLeader } from
 
 const sameKey = 'ERR source and destination objects are the same'
 const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stopped. Start again from 0'
-/** One SCAN takes at most so long, and may then return fewer than COUNT keys. */
+/** Time limit of one SCAN call, after which it may return fewer than COUNT keys. */
 const scanMs = 5
-/** But it does so much work, however long that takes: a few thousand writes never cause an empty answer. */
+/**
+ * Work that one SCAN call may spend on preparing its scan regardless of `scanMs`, so that a few thousand recent writes
+ * never cause an empty reply.
+ */
 const scanWorkMin = 4 * prepareStepWork
-/** And no more than this, however fast the machine is. */
+/** Maximum work of one SCAN call, however fast the machine is. */
 const scanWorkMax = 32 * prepareStepWork
-/** Redis reports longer strings as `raw`, shorter ones as `embstr`. */
+/** Longest string that Redis reports as `embstr`. Longer ones are `raw`. */
 const embeddedBytesMax = 44
-/** Those of large collections in Redis. */
+/** The encodings that Redis reports for large collections. */
 const encodings: Record<string, string> = {
   hash: 'hashtable',
   list: 'quicklist',
@@ -42,16 +45,16 @@ const encodings: Record<string, string> = {
   zset: 'skiplist',
   stream: 'stream',
 }
-/** Redis shares the objects of smaller integers, and reports INT_MAX references. */
+/** Redis shares the objects of integers below this bound, and reports INT_MAX references for them. */
 const sharedIntegers = 10_000
 const sharedReferences = 2_147_483_647
-/** In a cluster, one SCAN returns at most so many keys. */
+/** Maximum number of keys that one SCAN call returns in a cluster. */
 const scannedMax = 10_000
-/** In a cluster, RANDOMKEY chooses among so many keys that follow each other. */
+/** Number of consecutive keys among which RANDOMKEY chooses in a cluster. */
 const randomChoices = 64
-/** Estimated bytes of a record besides its key and value. */
+/** Estimated size of a record, excluding its key and value. */
 const recordOverheadBytes = 48
-/** MEMORY USAGE reads so many leaves of a tree, unless SAMPLES asks for more. */
+/** Number of leaves per tree that MEMORY USAGE reads, unless SAMPLES asks for more. */
 const sampledLeaves = 64
 
 function del(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
@@ -76,7 +79,7 @@ function deleteCollection(call: CollectionCall, index: number, head: BorrowedRec
   call.heads.deleteSync(call.args.view(index))
 }
 
-/** Writes a record under another key, or in another database, with its expiry. `isMoved`: it goes from its own key. */
+/** Copies a record and its expiry to another key or database. With `isMoved`, also deletes the source key. */
 function transfer(source: CollectionCall, entry: Entry, target: CommandStore, key: Uint8Array, isMoved: boolean): void {
   const { context, args, out, heads } = source
   const { value, expiresAt, tag } = entry
@@ -103,7 +106,7 @@ function type(context: CommandContext, args: CommandArguments, out: ReplyWriter)
   out.simple(record === undefined ? 'none' : typeOfTag(record.tag))
 }
 
-/** `undefined` after an error reply. */
+/** Compiles a pattern argument. Returns `undefined` after writing an error reply. */
 function globArgument(args: CommandArguments, index: number, out: ReplyWriter): Glob | undefined {
   const glob = Glob.compile(args.view(index))
   if (glob instanceof Glob) return glob
@@ -164,7 +167,7 @@ function scanOptions(args: CommandArguments, out: ReplyWriter): ScanOptions | un
   return options
 }
 
-/** The last MATCH counts. */
+/** Returns the ACL check for SCAN's pattern. If MATCH is repeated, the last one applies. */
 function scanAclChecks(args: CommandArguments): AclCheck[] {
   let pattern: Uint8Array = new Uint8Array()
   for (let i = 2; i + 1 < args.count; i += 2) if (args.is(i, 'match')) pattern = args.view(i + 1)
@@ -175,7 +178,7 @@ const coveredByPattern =
   'the [user](../operations/users.md#permissions-for-key-ranges) needs read access to all keys that share the ' +
   'literal prefix of the pattern'
 
-/** The cursor of SCAN, and its options. `undefined` after an error reply. */
+/** Parses SCAN's cursor and options. Returns `undefined` after writing an error reply. */
 function scanStart(args: CommandArguments, out: ReplyWriter): (ScanOptions & { cursor: string }) | undefined {
   // As in Redis, an empty cursor is 0.
   const cursorText = args.text(1) || '0'
@@ -205,8 +208,8 @@ function scanReply(
 }
 
 /**
- * Returns the next COUNT keys after the cursor, in the order of the store. A key that exists during the whole iteration
- * is returned exactly once, unless the cursor is lost. Keys that are written or deleted meanwhile may be missing.
+ * Returns the next COUNT keys after the cursor, in store order. A key that exists throughout the iteration is returned
+ * exactly once, unless the cursor is lost. Keys that are written or deleted meanwhile may be missing.
  */
 function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { node, database } = session
@@ -234,7 +237,7 @@ function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter)
   scanReply(session, start, entries, nextCursor(session, position, last), out)
 }
 
-/** The same for the cluster. */
+/** Runs SCAN across the partitions of a cluster. */
 function scanInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const start = scanStart(args, out)
   return start && scanPartitions(session, start)
@@ -263,7 +266,10 @@ function* randomkey({ node, database }: KeylessContext): Steps<Reply> {
   return (out) => (key === undefined ? out.null() : out.bulkBytes(withoutDatabasePrefix(database, key)))
 }
 
-/** One of the keys that follow a random one of this node, which may have only some of the partitions. */
+/**
+ * Runs RANDOMKEY in a cluster. This node may hold only some partitions, so it picks a random local key, and then
+ * chooses among the keys that follow it cluster-wide.
+ */
 async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const { store, random, router } = node
   const localKey = await inTurns(router.runtime, randomKey(store, database, random))
@@ -277,7 +283,7 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   return (out) => out.null()
 }
 
-/** RENAME and RENAMENX. The record keeps its expiry and tag. */
+/** Builds RENAME or RENAMENX. The record keeps its expiry and tag. */
 const rename =
   (onlyNew: boolean) =>
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {
@@ -346,7 +352,7 @@ function move(context: CommandContext, args: CommandArguments, out: ReplyWriter)
 
 type Describe = (value: { length: number; integer: number; encoding: string | undefined }, out: ReplyWriter) => void
 
-/** OBJECT: what Redis would answer for a value that was just SET. */
+/** Builds an OBJECT subcommand, which reports what Redis would for a newly written value. */
 const object =
   (describe: Describe) =>
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {
@@ -584,7 +590,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(N) where N is the length of the value.',
     summary: 'Copy the value and expiry of a key to another key',
-    // Its flags are those of Redis, but it looks whether the destination is free.
+    // The key flags match Redis's, but COPY is not a blind write: it checks whether the destination exists.
     overwrites: () => false,
     targetDatabase: copyTarget,
     event: 'copy_to',

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { redisClient } from '../../../testing/redis-client.js'
 import { deployments } from '../../../testing/test-node.js'
 
-/** With how often each member is stored. */
+/** For each collection type, the number of times that it stores a member, and a command that adds one. */
 const types: [copies: number, add: (member: string) => string][] = [
   [1, (member) => `HSET a ${member} 1`],
   [1, (member) => `RPUSH a ${member}`],
@@ -25,7 +25,7 @@ test.each(deployments)(
         await last('DEL a', ...Array.from({ length }, (_, i) => add(`${i}`.padEnd(bytes, 'x'))))
         const estimate = await usage()
         expect(Math.abs(Math.log2(estimate / (copies * length * bytes))), add(`${length}`)).toBeLessThan(1)
-        // These keys are in two partitions.
+        // The keys `a` and `b` are in different partitions.
         expect(await last('MULTI', 'GET b', 'MEMORY USAGE a', 'EXEC')).toBe(`*2 $-1 :${estimate}`)
       }
     await last('DEL a', `RPUSH a ${'x'.repeat(3e6)}${` ${'x'.repeat(500)}`.repeat(2000)}`)

@@ -1,7 +1,10 @@
 import { noConnection } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
-/** Makes a command over all keys leave a partition note when an EXEC runs it. Other commands stay as they are. */
+/**
+ * Wraps a whole-keyspace command so that running it inside EXEC records a partition note, which marks usage that needs
+ * a single partition. Returns other commands unchanged.
+ */
 export function withPartitionNote(spec: CommandSpec): CommandSpec {
   if (spec.isWholeKeyspace !== true) return spec
   const { name, run = spec.runWithoutSession! } = spec

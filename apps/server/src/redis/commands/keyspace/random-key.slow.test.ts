@@ -5,7 +5,7 @@ import { startRespServer } from '../../../testing/resp-server-start.js'
 
 const numbered = (length: number) => Array.from({ length }, (_, i) => `key:${i}`)
 
-/** How often each key of database 0 is among 1,000 draws. */
+/** Runs RANDOMKEY 1,000 times in database 0, and returns how often each key was drawn. */
 async function drawn(keys: string[], keysOfDatabase1: string[] = []) {
   const random = new SeededRandom(1)
   const { connect } = await startRespServer({ random: () => random.next() })

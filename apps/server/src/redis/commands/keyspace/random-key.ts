@@ -2,12 +2,12 @@ import { databasePrefixes, type Entry } from '@caskade/engine'
 import { firstIn, isListedIn, type ListableStore, listPage, type Steps } from '@caskade/engine/internal'
 import { keysOf } from '../../../keyspace/keys.js'
 
-/** Up to so many keys, each is equally likely. */
+/** Maximum number of keys for which the draw is exactly uniform. */
 const exactKeysMax = 256
-/** So often a drawn record may be of another database, or one that the node keeps for transactions. */
+/** Maximum number of draws. A draw fails if it hits a record of another database, or an internal transaction record. */
 const triesMax = 20
 const countedMax = exactKeysMax + 1
-/** After so many rejected branches, the last one is taken. */
+/** Maximum number of rejection sampling rounds. After that, the last branch picked is accepted. */
 const picksMax = 8 * countedMax
 
 interface Branch {
@@ -15,11 +15,11 @@ interface Branch {
   readonly limit: number
 }
 
-/** The first keys of a branch. */
+/** The first keys under a branch's prefix. */
 interface Group {
   readonly prefix: Uint8Array
   readonly entries: readonly Entry[]
-  /** How many of them are keys of the database. */
+  /** Number of entries that are keys of the requested database, but at least 1. */
   readonly weight: number
 }
 
@@ -29,13 +29,17 @@ function commonLength(a: Uint8Array, b: Uint8Array): number {
   return length
 }
 
-/** An unordered store scans by hash, so the key after a random position is random. */
+/**
+ * Draws a key from an unordered store, which scans in hash order, so the key after a random position is itself random.
+ */
 function* drawByHash(store: ListableStore, random: () => number): Steps<Entry | undefined> {
   const after = Uint8Array.from({ length: 16 }, () => Math.floor(random() * 256))
   return (yield* firstIn(store, { after })) ?? (yield* firstIn(store, {}))
 }
 
-/** A random stored key of a database, without a scan of the whole store. `undefined`: there are no keys. */
+/**
+ * Returns a random stored key of a database without scanning the entire store, or `undefined` if the database is empty.
+ */
 export function* randomKey(
   store: ListableStore,
   database: number,
@@ -43,7 +47,7 @@ export function* randomKey(
 ): Steps<Uint8Array | undefined> {
   for (let tries = 0; tries < triesMax; tries++) {
     const drawn = yield* draw(store, database, random)
-    // The keys with the drawn prefix may have been deleted meanwhile.
+    // The keys with the drawn prefix may have been deleted while the draw yielded.
     if (drawn === undefined) break
     if (isListedIn(keysOf(database), drawn)) return drawn.key
   }
@@ -51,8 +55,8 @@ export function* randomKey(
 }
 
 /**
- * Extends a prefix byte by byte until at most 256 keys have it, and draws one of them. Keys are counted only up to that number,
- * so two prefixes with more are equally likely.
+ * Extends a prefix byte by byte until at most 256 keys share it, and draws one of those keys. Keys are counted only up
+ * to that number, so all prefixes with more keys are equally likely.
  */
 function* draw(store: ListableStore, database: number, random: () => number): Steps<Entry | undefined> {
   if (!store.capabilities.ordered) return yield* drawByHash(store, random)
@@ -62,7 +66,7 @@ function* draw(store: ListableStore, database: number, random: () => number): St
     const branches = yield* branchesOf(store, group)
     if (branches.length === 0) break
     const counted: Group[] = []
-    // Rejection sampling: only the branches that come up are counted.
+    // Rejection sampling: only the branches that are picked need their keys counted.
     for (let picks = 0; picks < picksMax; picks++) {
       const index = Math.floor(random() * branches.length)
       counted[index] ??= yield* groupOf(store, database, branches[index]!)
@@ -76,12 +80,12 @@ function* draw(store: ListableStore, database: number, random: () => number): St
 function* groupOf(store: ListableStore, database: number, branch: Branch): Steps<Group> {
   const { entries } = yield* listPage(store, { ...branch, keysOnly: true })
   const wanted = keysOf(database)
-  // At least 1, because keys of the database may follow those of others.
+  // The weight is at least 1, because keys of this database may follow the listed keys of other databases.
   const weight = Math.max(1, entries.filter((entry) => isListedIn(wanted, entry)).length)
   return { prefix: branch.prefix, entries, weight }
 }
 
-/** Divides the keys of a group by the first byte in which they differ. */
+/** Splits the keys of a group into branches by the first byte in which they differ. */
 function* branchesOf(store: ListableStore, { prefix, entries }: Group): Steps<Branch[]> {
   const first = entries[0]!.key
   const last = (yield* firstIn(store, { prefix, reverse: true }))?.key ?? first

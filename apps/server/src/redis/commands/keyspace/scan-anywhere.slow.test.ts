@@ -30,7 +30,7 @@ const scanAt =
     client.call('SCAN', cursor, 'MATCH', 'key:*', 'COUNT', '4')
 const firstCursor = async (client: RespClient) => stringsIn(await scanAt(client)('0'))[0]!
 
-/** Takes the steps in turn until the scan ends. */
+/** Continues a scan to its end, using the given steps in rotation, and returns the keys found. */
 async function rest(steps: readonly Step[], from = '0'): Promise<string[]> {
   const found: string[] = []
   for (let [cursor, turn] = [from, 0]; turn === 0 || cursor !== '0'; turn++) {

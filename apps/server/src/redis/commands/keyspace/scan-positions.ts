@@ -3,20 +3,24 @@ import { restartsMax, type ScanCursors } from '../../scan-cursors.js'
 import type { RespNode, Session } from '../../sessions/session.js'
 
 /*
- * A cursor of SCAN works at every node: one that does not know it asks the others. If none knows it, its node has failed. Then the
- * scan begins again, because SCAN may repeat keys but must not miss one.
+ * SCAN cursors work on every node: a node that does not know a cursor queries its peers. If no node knows the cursor,
+ * the node that issued it has failed. The scan then restarts, because SCAN may repeat keys but must not miss any.
  */
 
-/** Where a scan goes on. */
+/** The position at which a scan resumes. */
 export interface ScanPosition {
-  /** A key of the store. Empty at the start. */
+  /** The stored key after which the scan resumes. Empty at the start. */
   readonly after: Uint8Array
-  /** For a cluster client: those that its first node led. */
+  /** The partitions to scan, or `undefined` for all. A cluster client scans only those that its first node led. */
   readonly partitions: ReadonlySet<number> | undefined
+  /** Number of times that the scan may still restart after losing its cursor. */
   readonly restartsLeft: number
 }
 
-/** With `place`, the other node keeps the cursor. Without, it tells the place. */
+/**
+ * A peer request about a SCAN cursor. With `place`, the scan position as JSON, the peer stores the cursor. Without it,
+ * the peer returns the position.
+ */
 export interface CursorRequest {
   readonly about: 'scan-cursor'
   readonly cursor: string
@@ -26,7 +30,7 @@ export interface CursorRequest {
 export const handleCursorRequest = (cursors: ScanCursors, { cursor, place }: CursorRequest): string | undefined =>
   place === undefined ? cursors.find(cursor) : void cursors.store(cursor, place)
 
-/** A place as JSON. The key is latin1. */
+/** The JSON form of a `ScanPosition`. The key is decoded as latin1. */
 type PositionJson = [database: number, after: string, restartsLeft: number, partitionBits: string | null]
 
 function bitsOf(partitions: ReadonlySet<number>): string {
@@ -40,7 +44,10 @@ function partitionsIn(base64: string): Set<number> {
   return new Set([...Array(8 * bits.length).keys()].filter((at) => (bits[at >> 3]! & (1 << (at & 7))) !== 0))
 }
 
-/** `last`: the key after which the scan goes on, if it has not ended. */
+/**
+ * Stores the position after the key `last`, and returns its cursor. If `last` is `undefined`, the scan has ended and
+ * the cursor is 0.
+ */
 export function nextCursor(
   { node, database }: KeylessContext,
   from: ScanPosition,
@@ -48,7 +55,7 @@ export function nextCursor(
 ): string {
   if (last === undefined) return '0'
   const { partitions } = from
-  // If this cursor is lost, so is the list of its partitions.
+  // A scan of selected partitions cannot restart, because losing the cursor also loses the partition list.
   const restartsLeft = partitions === undefined ? from.restartsLeft : 0
   const fields: PositionJson = [
     database,
@@ -59,7 +66,10 @@ export function nextCursor(
   return node.cursors.remember(JSON.stringify(fields), restartsLeft)
 }
 
-/** `undefined`: the scan can neither go on nor begin again. */
+/**
+ * Resolves a cursor from `known`, its stored position, or restarts the scan if that is missing. Returns `undefined` if
+ * no restarts are left.
+ */
 function positionOf(session: KeylessContext, cursor: string, known: string | undefined): ScanPosition | undefined {
   const start = { after: new Uint8Array(), partitions: undefined }
   if (cursor === '0') return { ...start, restartsLeft: restartsMax }
@@ -72,7 +82,7 @@ function positionOf(session: KeylessContext, cursor: string, known: string | und
   return restartsLeft < 0 ? undefined : { ...start, restartsLeft }
 }
 
-/** For a node alone, and for a leader in the middle of a script or an EXEC. */
+/** Resolves a cursor without querying peers, for a standalone node or a leader that is running a script or an EXEC. */
 export const localPosition = (session: KeylessContext, cursor: string): ScanPosition | undefined =>
   positionOf(session, cursor, session.node.cursors.find(cursor))
 
@@ -82,11 +92,14 @@ export async function positionInCluster(session: Session, cursor: string): Promi
   return positionOf(session, cursor, await findCursor(node, cursor))
 }
 
-/** Its place as JSON, if any node knows it. */
+/** Returns a cursor's position as JSON, or `undefined` if no node knows the cursor. */
 export const findCursor = async (node: RespNode, cursor: string): Promise<string | undefined> =>
   node.cursors.find(cursor) ?? requestPosition(node, cursor)
 
-/** The first node that knows the cursor ends the wait, so a silent one delays only its own scans. */
+/**
+ * Queries all live peers for a cursor's position. The first peer that knows it ends the wait, so an unresponsive node
+ * delays only scans that no other node can resume.
+ */
 function requestPosition(node: RespNode, cursor: string): Promise<string | undefined> {
   const partitions = node.partitions!
   const request: CursorRequest = { about: 'scan-cursor', cursor }
@@ -99,7 +112,10 @@ function requestPosition(node: RespNode, cursor: string): Promise<string | undef
   })
 }
 
-/** With one partition, the next SCAN may be in a script or an EXEC, where the leader cannot ask for its cursor. */
+/**
+ * Sends a new cursor to the leader of a single-partition cluster. The next SCAN may run inside a script or an EXEC,
+ * where the leader cannot query its peers.
+ */
 export async function sendCursorToLeader({ partitions, cursors }: RespNode, cursor: string): Promise<void> {
   if (partitions?.count !== 1) return
   const leader = partitions.node.topology!.rows[0]!.at(-1)!.leader

@@ -4,7 +4,10 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { startRespServer } from '../../../testing/resp-server-start.js'
 import { temporaryDirectory } from '../../../testing/test-node.js'
 
-/** 30,000 expired keys between `a` and `z`, and a clock by which each SCAN is overdue at once. */
+/**
+ * Starts a server with 30,000 expired keys between `a` and `z`, and a clock that makes every SCAN exceed its time limit
+ * immediately.
+ */
 async function start() {
   const store = await openStore(await temporaryDirectory())
   onTestFinished(() => store.close())

@@ -10,7 +10,10 @@ import type { ReplyWriter } from '../../reply-writer.js'
 import type { RespNode } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
-/** Asks a node for its subscriptions with these names, or with names that match the pattern, or for all. */
+/**
+ * A query for a node's subscriber counts: for the given names, for names that match `pattern`, or otherwise for all
+ * names.
+ */
 export interface ChannelRequest {
   readonly kind: SubscriptionKind
   readonly names?: readonly string[]
@@ -20,7 +23,7 @@ export interface ChannelRequest {
 type Counts = [name: string, subscribers: number][]
 type WriteCounts = (out: ReplyWriter, counts: Map<string, number>, request: ChannelRequest) => void
 
-/** Throws a RangeError if the pattern is too long. */
+/** Counts this node's subscribers for each requested name. Throws a `RangeError` if the pattern is too long. */
 function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: ChannelRequest): Counts {
   const glob = pattern === undefined ? undefined : Glob.compile(Buffer.from(pattern, 'latin1'))
   if (glob !== undefined && !(glob instanceof Glob)) throw new LimitError(glob.reason)
@@ -29,14 +32,17 @@ function countSubscribers({ subscribers }: Channels, { kind, names, pattern }: C
     .map((name) => [name, subscribers[kind].get(name)?.size ?? 0])
 }
 
-/** The lengths are added first: `JSON.stringify` throws if its result is too long for a string. */
+/**
+ * Returns whether the names fit into one peer message. Sums their lengths first, because `JSON.stringify` throws if its
+ * result exceeds the maximum string length.
+ */
 const canBeSent = (names: readonly string[]) =>
   names.reduce((bytes, { length }) => bytes + length, 0) <= relayedBytesMax &&
   Buffer.byteLength(JSON.stringify(names)) <= relayedBytesMax
 
 const namesTooLong = `in a cluster, the names that PUBSUB sends between two nodes have at most ${relayedBytesMax} bytes`
 
-/** For another node. `null`: the answer would be too long. */
+/** Answers a peer's PUBSUB query. Returns `null` if the response would be too long. */
 export function handleChannelRequest(channels: Channels, request: ChannelRequest): Counts | null {
   const counts = countSubscribers(channels, request)
   return canBeSent(counts.map(([name]) => name)) ? counts : null
@@ -61,7 +67,10 @@ async function countInCluster(node: RespNode, request: ChannelRequest, write: Wr
   return (out) => write(out, counts, request)
 }
 
-/** A subcommand. Inside MULTI and in a script it cannot wait for other nodes, and is about this one. */
+/**
+ * Builds a PUBSUB subcommand that counts subscribers cluster-wide. Inside MULTI or a script it cannot wait for other
+ * nodes, and covers only this node.
+ */
 const countingSubcommand = (
   description: Pick<CommandSpec, 'name' | 'arity' | 'since' | 'summary'>,
   requestOf: (args: CommandArguments) => ChannelRequest,

@@ -7,7 +7,7 @@ import type { KeylessContext, KeylessNode } from '../../command-context.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { CommandSpec } from '../command-spec.js'
 
-/** It bounds the time of matching a pattern. */
+/** Maximum length of a channel name, which bounds the time of matching it against a pattern. */
 const channelBytesMax = 65_535
 
 export const messageOf = (args: CommandArguments): PublishedMessage => ({
@@ -16,7 +16,10 @@ export const messageOf = (args: CommandArguments): PublishedMessage => ({
   payload: args.view(2),
 })
 
-/** `retryCode`: the code of the error if the message can be published later. */
+/**
+ * Returns the error reply if a message cannot be published, or else `undefined`. `retryCode` is the error code to use
+ * for transient failures.
+ */
 export function messageRefusal(
   { router, pubsub, partitions }: KeylessNode,
   args: CommandArguments,
@@ -29,10 +32,13 @@ export function messageRefusal(
   return pubsub.isFull ? `${retryCode} Too many messages wait for another node. This one was not published.` : undefined
 }
 
-/** At a node alone, inside MULTI and in a script. It cannot wait for other nodes, and counts the receivers at this one. */
+/**
+ * Publishes a message on a standalone node, inside MULTI or in a script. It cannot wait for other nodes, so the reply
+ * counts only local receivers.
+ */
 function publish({ node, inExecOrScript }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
-  // An EXEC that a leader has committed was checked before.
+  // Skip the check if a leader has already committed the EXEC, whose messages were checked beforehand.
   const problem = inExecOrScript && !out.canRollBack ? undefined : messageRefusal(node, args, 'ERR')
   if (problem !== undefined) limitReply(out, problem)
   else if (!inExecOrScript) out.integer(pubsub.publish(messageOf(args)))

@@ -5,16 +5,19 @@ import type { Session } from '../../sessions/session.js'
 interface Subscription {
   readonly kind: SubscriptionKind
   readonly name: string
-  /** The event that it receives. */
+  /** The Sentinel event channel that this subscription receives. */
   readonly channel: string
-  /** What the client must have sent as its `lib-name`. */
+  /** If set, the subscription applies only to clients whose `lib-name` matches. */
   readonly library?: RegExp
 }
 
-/** At the Redis port only these get Sentinel events. Others belong to programs, which expect only their own messages. */
+/**
+ * The only subscriptions that receive Sentinel events on the Redis port. Any other subscription belongs to an
+ * application, which expects only its own messages.
+ */
 const subscriptions: readonly Subscription[] = [
   { kind: 'channel', name: switchChannel, channel: switchChannel },
-  // node-redis asks for the master after each message.
+  // node-redis subscribes to this pattern, and queries the master after each message.
   { kind: 'pattern', name: '[-+]sdown', channel: downChannel },
   { kind: 'pattern', name: '*', channel: switchChannel, library: /^lettuce/i },
 ]
@@ -26,7 +29,10 @@ const subscriptionsOf = ({ subscriber, libraryName }: Session): Subscription[] =
 
 export const listensToSentinel = (session: Session): boolean => subscriptionsOf(session).length > 0
 
-/** Call it after each new subscription at the Redis port. */
+/**
+ * Registers the connection for Sentinel events if its new subscription is eligible. Call this after each new
+ * subscription on the Redis port.
+ */
 export function onSubscribed(session: Session, kind: SubscriptionKind, name: string): void {
   const added = subscriptionsOf(session).find((each) => each.kind === kind && each.name === name)
   if (added !== undefined)

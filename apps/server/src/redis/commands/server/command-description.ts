@@ -1,7 +1,7 @@
 import { type Command, firstScriptKey } from '../../command.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 
-/** One entry of COMMAND and COMMAND INFO. */
+/** Writes one entry of the reply to COMMAND or COMMAND INFO. */
 export function writeCommandInfo(out: ReplyWriter, command: Command | undefined): void {
   if (command === undefined) {
     out.null()
@@ -34,14 +34,14 @@ function writeKeySpecs(out: ReplyWriter, command: Command): void {
   const specs = command.keyFlags ?? []
   out.set(specs.length)
   for (const [i, flags] of specs.entries()) {
-    // The last entry is for all remaining keys.
+    // The last key spec covers all remaining keys.
     const single = i < specs.length - 1
     const keyCountAt = single ? undefined : command.script === undefined ? command.keyCountAt : firstScriptKey - 1
     const index = keyCountAt ?? command.firstKey + i
     out.map(3)
     out.bulkText('flags')
     writeSet(out, flags.split(' '))
-    // Clients then ask with COMMAND GETKEYS.
+    // Report the key positions as unknown, so that clients use COMMAND GETKEYS.
     if (command.findKeys !== undefined && command.keyCountAt === undefined && (index === 0 || i > 0)) {
       writeUnknownKeys(out)
       continue

@@ -8,7 +8,7 @@ import type { ConfigChange } from '../../sessions/config-parameters.js'
 import type { RespNode, Session } from '../../sessions/session.js'
 import type { SessionCommandSpec } from '../command-spec.js'
 
-/** A text is the error. */
+/** Validates the arguments of CONFIG SET. Returns the change to apply, or an error message. */
 function prepareChange({ config }: RespNode, args: CommandArguments): ConfigChange | string {
   if (args.count % 2 === 1) return syntaxError
   const pairs: [string, string][] = []
@@ -17,7 +17,10 @@ function prepareChange({ config }: RespNode, args: CommandArguments): ConfigChan
   return typeof change === 'string' ? `ERR ${change}` : change
 }
 
-/** An EXEC cannot wait for the disk or for other nodes. */
+/**
+ * Runs CONFIG SET inside MULTI. Rejects changes to eviction settings, because EXEC cannot wait for the disk or for
+ * other nodes.
+ */
 function setInMulti({ node }: Session, args: CommandArguments, out: ReplyWriter): void {
   const change = prepareChange(node, args)
   const { settings } = node.router.eviction
@@ -37,14 +40,17 @@ function set({ node }: Session, args: CommandArguments, out: ReplyWriter): Promi
   const apply = () => {
     const { setting } = notifications
     change.apply()
-    // Leaders make the keyspace notifications, so the reply waits until all nodes know which are wanted.
+    // Each leader emits its own keyspace notifications, so the reply waits until all nodes know the new setting.
     return notifications.setting === setting ? undefined : notifications.broadcast()
   }
   const pending = change.eviction === undefined ? apply() : router.eviction.set(change.eviction).then(apply)
   return pending === undefined ? void out.ok() : pending.then(() => (later) => later.ok())
 }
 
-/** Eviction may delete any key. Each of its two settings may be the one that switches it on. */
+/**
+ * Requires write access to all keys to enable eviction, which may delete any key. Either of the two eviction settings
+ * can be the one that enables it.
+ */
 function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
   const change = prepareChange(node, args)
   if (typeof change === 'string' || change.eviction === undefined) return []
@@ -52,7 +58,10 @@ function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
   return maxmemory > 0 || policy !== 'noeviction' ? writesAllKeys() : []
 }
 
-/** By the name before it, also one that only Redis has. With a missing argument, names may stand anywhere. */
+/**
+ * Returns whether an argument may be a secret, judging by the parameter name before it, even one that only Redis has.
+ * If an argument is missing, names and values may be misaligned, so any position may be a value.
+ */
 function isSecret(index: number, args: CommandArguments): boolean {
   const mayBeValue = index % 2 === 1 || args.count % 2 === 1
   return index > 2 && mayBeValue && /pass|auth|secret|user|key(?!space)/i.test(args.printable(index - 1, 64))

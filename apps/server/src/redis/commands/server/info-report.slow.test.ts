@@ -15,7 +15,7 @@ async function start(keys: number) {
   return { last, write }
 }
 
-/** The number of records that memtables sort meanwhile. */
+/** Returns the number of memtable records that are sorted while `run` executes. */
 async function sortedBy(run: () => unknown): Promise<number> {
   const sorts = vi.spyOn(Uint32Array, 'from').mockClear()
   onTestFinished(() => sorts.mockRestore())

@@ -6,7 +6,10 @@ import { redisVersion } from '../../redis-version.js'
 import type { RespNode, Session } from '../../sessions/session.js'
 
 const fewKeys = 1000
-/** Few keys may have had many writes, as those of a queue. After so many records, INFO takes the estimate. */
+/**
+ * Maximum number of records that INFO reads for an exact key count before it falls back to the estimate. Even a few
+ * keys, such as those of a queue, may have had many writes.
+ */
 const countingWorkMax = 4096
 
 type Fields = Record<string, string | number>
@@ -22,7 +25,10 @@ function humanBytes(bytes: number): string {
 
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
-/** `fraction`: of the cluster's keys, the fraction that this node has. */
+/**
+ * Formats one database's line of INFO keyspace. Local counts are scaled up by `fraction`, the share of the cluster's
+ * keys that this node holds.
+ */
 function keyspaceLine(size: DatabaseSize, fraction: number, nowMs: number): string {
   const keys = Math.round(size.keys / fraction)
   const { keys: expiring = 0, expirySum = 0 } = size.expiring ?? {}
@@ -31,10 +37,10 @@ function keyspaceLine(size: DatabaseSize, fraction: number, nowMs: number): stri
   return `keys=${keys},expires=${expires},avg_ttl=${Math.max(0, Math.round(expirySum / expiring - nowMs))}`
 }
 
-/** The most that an INFO of this process has seen. */
+/** Highest `used_memory` that INFO has reported in this process. */
 let usedBytesMax = 0
 
-/** In the order of the report. */
+/** The sections of INFO, in report order. */
 const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes: readonly DatabaseSize[]) => Fields> = {
   server: (node, isClusterClient) => {
     const uptime = Math.max(0, Math.floor((node.clock() - node.startedAt) / 1000))
@@ -64,7 +70,8 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     const { rss, heapUsed } = process.memoryUsage()
     const { memoryBytes } = storeStats(node.store, node.router.partitions)
     const { settings, bytes } = node.router.eviction
-    // Tools compare it with `maxmemory`.
+    // With eviction enabled, report the size that eviction limits, because monitoring tools compare `used_memory` with
+    // `maxmemory`.
     const used = evicts(settings) ? (bytes ?? 0) : heapUsed + memoryBytes
     usedBytesMax = Math.max(usedBytesMax, used)
     return {
@@ -164,7 +171,11 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
 const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
-/** Estimates: DBSIZE counts exactly. Clients send INFO when they connect, and reading keys in order sorts the memtable. */
+/**
+ * Estimates the size of each database (only DBSIZE is exact). Clients send INFO when they connect, and an ordered read
+ * sorts the memtable, so this avoids scanning where it can, unless the keyspace section was requested by name
+ * (`isNamed`).
+ */
 function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { keysEstimate } = node.store.stats()
   const { databaseUses } = node
@@ -175,18 +186,21 @@ function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSi
   return yield* databaseSizes(node.store)
 }
 
-/** Also notes whether other databases than 0 are in use. */
+/**
+ * Returns the database sizes with expiry statistics. Also records in `databaseUses` whether any database other than 0
+ * has keys.
+ */
 function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { databaseUses } = node
   const sizes = yield* readSizes(node, isNamed)
   const hasDatabases = sizes.some((size, database) => database > 0 && size.keys > 0)
   if (hasDatabases) node.databaseUses++
-  // Unless a client has used another database meanwhile.
+  // Reset the counter, unless a client has used another database meanwhile.
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
   return yield* withExpiries(node.store, sizes)
 }
 
-/** `requested`: names of sections, in any case. Empty: the default sections. */
+/** Builds the reply to INFO. `requested` holds case-insensitive section names, or is empty for the default sections. */
 export function* infoReport({ node, isClusterClient }: Session, requested: readonly string[]): Steps<string> {
   const names = requested.map((name) => name.toLowerCase())
   const all = names.includes('all') || names.includes('everything')

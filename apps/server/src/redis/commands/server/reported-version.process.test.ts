@@ -5,7 +5,7 @@ import { hasReference, startReference } from '../../../testing/reference-redis.j
 import { deployments } from '../../../testing/test-node.js'
 import { doubleText } from '../../double-text.js'
 
-/* What is new in Redis 7.2, and random commands do not reach. */
+/* Tests the features added in Redis 7.2 that the random commands do not cover. */
 
 async function reference(): Promise<{ resp: { port: number } }> {
   const resp = await startReference()
@@ -21,7 +21,7 @@ test.skipIf(!hasReference)('doubles have the notation of Redis', async () => {
     numbers.push(Number(`${(random.next() - 0.5).toPrecision(1 + random.below(15))}e${random.below(45) - 15}`))
   const texts = await all(...numbers.map((number, i) => `ZINCRBY z ${number} ${i}`))
   expect(numbers.map((number) => Number(doubleText(number)))).toEqual(numbers)
-  // Redis does not always find the fewest digits.
+  // Redis does not always print the shortest form of a double.
   const others = texts.filter((text, i) => text !== doubleText(numbers[i]!))
   expect(others.filter((text) => !/[1-9]\d{15}/.test(text.replace('.', '')))).toEqual([])
   expect(others.length).toBeLessThan(numbers.length / 100)

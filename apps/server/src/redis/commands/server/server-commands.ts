@@ -27,7 +27,7 @@ function* info(session: Session, args: CommandArguments): Steps<Reply> {
   return (out) => out.verbatim(report)
 }
 
-/** `name`: `get` or `client|list`. */
+/** Finds a command by a name such as `get` or `client|list`. */
 function namedCommand(session: Session, name: string): Command | undefined {
   const [parent = '', child, ...rest] = name.split('|')
   const command = session.node.commands.findText(parent)
@@ -313,7 +313,7 @@ const commandSubcommands: readonly CommandSpec[] = [
   },
   {
     name: 'getkeys',
-    // They are the arguments of any command, also of AUTH.
+    // Hide the inspected command's arguments, because it may be AUTH.
     isSecret: (index) => index >= 3,
     arity: -3,
     flags: readFlags,

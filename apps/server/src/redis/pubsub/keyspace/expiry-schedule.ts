@@ -1,18 +1,21 @@
-/** Keys that expire within the same so many milliseconds are one group. */
+/** Width of a time bucket: keys that expire within the same interval form one group. */
 export const groupMs = 100
-/** Estimated memory of a key besides its bytes. */
+/** Estimated memory overhead of a scheduled key, excluding the key itself. */
 const keyBytes = 200
 
 const groupOf = (time: number) => Math.ceil(time / groupMs)
 
-/** When keys expire, in bounded memory. If there are too many, it keeps those that expire first. */
+/**
+ * The expiry times of keys, grouped into time buckets, in bounded memory. When full, the schedule keeps the keys that
+ * expire first.
+ */
 export class ExpirySchedule {
-  /** Keys that expire after this time may be missing. */
+  /** Time up to which the schedule is complete. Keys that expire later may have been dropped. */
   completeUntil = Number.POSITIVE_INFINITY
   readonly #bytesMax: number
   readonly #times = new Map<string, number>()
   readonly #groups = new Map<number, Set<string>>()
-  /** No key is in an earlier group. */
+  /** Lower bound on the groups that hold keys. */
   #firstGroup = Number.POSITIVE_INFINITY
   #bytes = 0
 
@@ -28,7 +31,7 @@ export class ExpirySchedule {
     return this.#times.keys()
   }
 
-  /** `time` 0: the key does not expire. */
+  /** Sets a key's expiry time. A `time` of 0 means no expiry, and removes the key. */
   set(key: string, time: number): void {
     this.delete(key)
     if (time === 0 || time > this.completeUntil) return
@@ -59,7 +62,10 @@ export class ExpirySchedule {
       }
   }
 
-  /** The keys of the groups that have ended, earlier groups first. They stay until they are deleted. */
+  /**
+   * Returns the keys of all groups whose interval has ended, earliest group first. The keys stay scheduled until they
+   * are deleted.
+   */
   due(now: number): string[] {
     const last = Math.floor(now / groupMs)
     const count = Math.max(0, last - this.#firstGroup + 1)

@@ -4,7 +4,7 @@ import { RespServer } from '../../../resp/resp-server.js'
 import { redisClient } from '../../../testing/redis-client.js'
 import { ExpirySchedule } from './expiry-schedule.js'
 
-/** A server whose clock stands still, and a subscriber of its events. */
+/** Starts a server with a frozen clock, and a subscriber to its keyspace events. */
 async function start(expiriesBytesMax = 1 << 20) {
   const time = { now: 1e12 }
   const clock = () => time.now

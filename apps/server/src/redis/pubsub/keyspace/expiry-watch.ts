@@ -13,23 +13,26 @@ export interface ExpiryNode extends EventLog {
   readonly clock: () => number
 }
 
-/** After so many expired keys, clients are served. */
+/** Maximum number of expired keys to process before yielding to clients. */
 const keysInARowMax = 1000
-/** Between two scans of the store. */
+/** Minimum pause between two scans of the store. */
 const pauseMsMin = 1000
-/** After a scan that has failed. */
+/** Delay before a failed scan is retried. */
 const retryMs = 60_000
 
 /**
- * Tells when keys expire, which the store does not: it only stops showing them. Every owner of a partition keeps the
- * times of its keys, so that a new leader goes on. Only the leader tells. Keys are as stored, latin1.
+ * Detects key expiry for the `expired` keyspace event. The store itself reports nothing: it merely hides expired keys.
+ *
+ * `KeyspaceNotifications` creates the watch while that event is enabled, and reports each write to it. Background scans
+ * find all other keys. Every replica tracks the expiry times of its keys, so that a new leader can take over, but only
+ * the leader emits events. Keys include their database prefix, and are decoded as latin1.
  */
 export class ExpiryWatch {
   readonly #node: ExpiryNode
   readonly #expired: (key: string) => void
   readonly #schedule: ExpirySchedule
   readonly #tasks: TaskHandle[]
-  /** When the latest scan ended. `undefined`: none has, it has failed, or it is running. */
+  /** End time of the latest scan. `undefined` before the first scan, during a scan, and after a failed one. */
   #scannedAt: number | undefined
 
   constructor(node: ExpiryNode, expired: (key: string) => void) {
@@ -53,20 +56,26 @@ export class ExpiryWatch {
     for (const task of this.#tasks) task.stop()
   }
 
-  /** Call it for each write that has reached the store. `expiresAt` is 0 for a deletion. */
+  /**
+   * Updates a key's expiry time, first emitting the event if its old value had already expired. Call this for each
+   * write that reaches the store. `expiresAt` is 0 for a deletion.
+   */
   written(key: string, expiresAt: number, writtenAt: number): void {
     const before = this.#schedule.get(key)
     if (before !== undefined && before <= writtenAt && this.#leaderOf(key) === 'self') this.#expired(key)
     this.#schedule.set(key, expiresAt)
   }
 
-  /** `undefined`: all databases. */
+  /** Forgets the keys of a flushed database, or of all databases if `database` is `undefined`. */
   flushed(database: number | undefined): void {
     for (const key of this.#schedule.keys())
       if (database === undefined || databaseOfKey(Buffer.from(key, 'latin1')) === database) this.#schedule.delete(key)
   }
 
-  /** The first scan finds the keys that were written before. Later ones find those that had no room, halfway to the first of them. */
+  /**
+   * Whether to scan the store. The first scan finds the keys written before the watch started. Later scans find the
+   * keys that did not fit into the schedule, and start halfway to the earliest of their expiry times.
+   */
   get #isScanDue(): boolean {
     const last = this.#scannedAt
     return (
@@ -80,12 +89,12 @@ export class ExpiryWatch {
     const { completeUntil } = schedule
     schedule.completeUntil = Number.POSITIVE_INFINITY
     this.#scannedAt = undefined
-    // A key that expires before the scan reaches it causes no event.
+    // Scan at full speed, because a key that expires before the scan reaches it produces no event.
     round.pace = 'full'
     const steps = visitRecords(store, { purpose: 'listed', keysOnly: true }, ({ key, expiresAt }) => {
       round.done++
       if (expiresAt === 0 || expiresAt > schedule.completeUntil) return
-      // It may have been written since the scan began.
+      // Read the record again, because it may have been overwritten since the scan began.
       const record = store.borrow(key, 0, key.length)
       if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
     })
@@ -104,7 +113,10 @@ export class ExpiryWatch {
     }
   }
 
-  /** A key that stays in the schedule is looked at again. */
+  /**
+   * Removes a due key from the schedule, and emits its event if this node is the leader. If there is no leader or the
+   * expiry is unconfirmed, the key stays scheduled and is retried.
+   */
   async #notify(key: string): Promise<void> {
     const time = this.#schedule.get(key)
     const leader = this.#leaderOf(key)

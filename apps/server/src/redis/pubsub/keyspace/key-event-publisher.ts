@@ -7,14 +7,20 @@ import { latin1 } from '../channels.js'
 import type { ExpiryWatch } from './expiry-watch.js'
 import { type EventCause, type KeyEvent, keyEvents } from './key-events.js'
 
-/** Estimated memory of a write and its events, besides the key. */
+/** Estimated memory overhead of a write and its events, excluding the key. */
 const accessBytes = 100
 
 export interface PublishingNode extends Pick<KeylessNode, 'effects' | 'pubsub'> {
   readonly clock: () => number
 }
 
-/** Publishes what commands do to keys, on Redis's channels `__keyspace@…` and `__keyevent@…`. */
+/**
+ * Publishes keyspace events on Redis's `__keyspace@…` and `__keyevent@…` channels.
+ *
+ * Command bodies run through `observe`, which records their key accesses and defers the resulting events until the
+ * writes commit. The thread for large commands uses this class directly, and a node uses the subclass
+ * `KeyspaceNotifications`.
+ */
 export class KeyEventPublisher {
   isOn = false
   #classes = ''
@@ -25,24 +31,27 @@ export class KeyEventPublisher {
     this.select(classes)
   }
 
-  /** `classes`: the letters of `notify-keyspace-events`. */
+  /** Enables the event classes given as the letters of `notify-keyspace-events`. */
   protected select(classes: string): void {
     this.#classes = classes
     this.isOn = /[KE]/.test(classes)
   }
 
-  /** The watch that must learn the expiry times of writes to this store. */
+  /** Returns the expiry watch to notify of writes to this store, if any. */
   protected watchOf(_store: CommandStore): ExpiryWatch | undefined {
     return undefined
   }
 
-  /** Calls `run`, and publishes the events of what it does with the store: in a cluster, when that is committed. */
+  /**
+   * Calls `run`, and publishes the events for its store accesses. In a cluster, the events are published once the
+   * writes commit.
+   */
   readonly observe = <T>(store: CommandStore, run: (store: CommandStore) => T, cause?: EventCause): T => {
     if (!this.isOn) return run(store)
     const isRead = cause?.command.isWrite === false
     if (isRead && !this.wants('m')) return run(store)
     const record = () => this.#record(store, run, cause)
-    // If there is no room for the events, the writes are taken back.
+    // Run atomically, so that the writes are rolled back if their events exceed the memory limit.
     return this.#node().effects.atomic(isRead ? record : () => store.atomic(record))
   }
 

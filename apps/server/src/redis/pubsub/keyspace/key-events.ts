@@ -2,7 +2,10 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { KeyAccess } from '../../../keyspace/key-view.js'
 import type { Command } from '../../command.js'
 
-/** `letter`: its class in `notify-keyspace-events`. `key`: as stored, latin1. */
+/**
+ * A keyspace event. `letter` is its class in `notify-keyspace-events`. `key` includes the database prefix, and is
+ * decoded as latin1.
+ */
 export type KeyEvent = readonly [letter: string, name: string, key: string]
 
 export interface EventCause {
@@ -10,7 +13,10 @@ export interface EventCause {
   readonly args: CommandArguments
 }
 
-/** The events that Redis has for what a command did. Without a command, puts count as SET and deletions as DEL. */
+/**
+ * Converts a command's key accesses to the events that Redis would emit. Without a command, puts count as SET and
+ * deletions as DEL.
+ */
 export function keyEvents(accesses: readonly KeyAccess[], cause: EventCause | undefined): KeyEvent[] {
   const event = cause?.command.event
   const isRead = cause?.command.isWrite === false || cause?.command.notifiesMiss === true
@@ -24,7 +30,7 @@ export function keyEvents(accesses: readonly KeyAccess[], cause: EventCause | un
     } else if (cause?.command.emitsOwnEvents === true) {
       if (access.event !== undefined) events.push([...access.event, key])
     } else if (event === 'rename' || event === 'move') {
-      // The put of the new key comes just before the deletion of the old one.
+      // The put of the new key immediately precedes the deletion of the old key.
       if (kind === 'delete') events.push(['g', `${event}_from`, key], ['g', `${event}_to`, accesses[i - 1]!.key])
     } else if (kind === 'delete') events.push(['g', 'del', key])
     else events.push(...putEvents(cause, access))
@@ -32,7 +38,10 @@ export function keyEvents(accesses: readonly KeyAccess[], cause: EventCause | un
   return events
 }
 
-/** RESTORE runs other commands, of which only the outcome is told. With a time in the past, the key is gone. */
+/**
+ * Returns the events for RESTORE, which reflect only the net result of the commands that it runs internally. An expiry
+ * time in the past leaves the key deleted.
+ */
 function restoreEvents(accesses: readonly KeyAccess[]): KeyEvent[] {
   const writes = accesses.filter(({ kind }) => kind !== 'miss' && kind !== 'event')
   const last = writes.at(-1)

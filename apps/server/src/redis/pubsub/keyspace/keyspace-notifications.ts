@@ -5,17 +5,24 @@ import { latin1 } from '../channels.js'
 import { type ExpiryNode, ExpiryWatch } from './expiry-watch.js'
 import { KeyEventPublisher, type PublishingNode } from './key-event-publisher.js'
 
-/** The value of `notify-keyspace-events`. All nodes take the latest one. */
+/** The value of `notify-keyspace-events`. All nodes adopt the most recently set value. */
 export interface NotificationSetting {
-  /** See `readEventClasses`. */
+  /** The letters of the enabled event classes, as returned by `readEventClasses`. */
   readonly classes: string
-  /** When CONFIG SET made it. 0: it is from the start of this node. */
+  /** Time of the CONFIG SET, in Unix milliseconds, or 0 for this node's startup configuration. */
   readonly setAt: number
 }
 
 type NotifyingNode = ExpiryNode & PublishingNode & { readonly partitions: Partitions | undefined }
 
-/** The keyspace notifications of a node: adds their cluster-wide setting, and the events of expiry and eviction. */
+/**
+ * A node's keyspace notifications. Extends the publisher with the cluster-wide `notify-keyspace-events` setting, and
+ * with the `expired` and `evicted` events.
+ *
+ * `RespServer` owns the instance, broadcasts its setting periodically, and passes it the settings of peers. The setting
+ * with the latest timestamp wins, so all nodes converge. The `ExpiryWatch` exists only while `expired` events are
+ * enabled.
+ */
 export class KeyspaceNotifications extends KeyEventPublisher {
   setting: NotificationSetting = { classes: '', setAt: 0 }
   readonly #node: () => NotifyingNode
@@ -26,12 +33,12 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     this.#node = node
   }
 
-  /** CONFIG SET. */
+  /** Applies a CONFIG SET, with a timestamp later than that of the current setting. */
   set(classes: string): void {
     this.adopt({ classes, setAt: Math.max(this.#node().clock(), this.setting.setAt + 1) })
   }
 
-  /** Takes the setting if it is later than the present one. */
+  /** Adopts a setting if it is newer than the current one. Ties are broken by comparing the classes. */
   adopt({ classes, setAt }: NotificationSetting): void {
     if (setAt < this.setting.setAt || (setAt === this.setting.setAt && classes <= this.setting.classes)) return
     const node = this.#node()
@@ -44,7 +51,10 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     node.partitions.node.onRecord = this.#expiries && this.#applied
   }
 
-  /** Tells the other nodes what CONFIG SET has set. Call it again and again, for nodes that start later. */
+  /**
+   * Sends the setting to all peers, provided that it came from CONFIG SET. Call this periodically, so that nodes that
+   * start later receive it too.
+   */
   async broadcast(): Promise<void> {
     const { partitions } = this.#node()
     const request = { about: 'notifications', ...this.setting }
@@ -56,7 +66,10 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     this.#expiries = undefined
   }
 
-  /** At a node alone. `undefined`: all databases. */
+  /**
+   * Removes the keys of a flushed database from the expiry watch on a standalone node. `undefined` stands for all
+   * databases.
+   */
   flushed(database: number | undefined): void {
     this.#node().effects.add(() => this.#expiries?.flushed(database))
   }
@@ -69,7 +82,10 @@ export class KeyspaceNotifications extends KeyEventPublisher {
   readonly #applied: RecordListener = (source, start, end, expiresAt, writtenAt) =>
     this.#expiries?.written(latin1(source, start, end), expiresAt, writtenAt)
 
-  /** Writes that go through a journal are noted by each owner when it applies them. */
+  /**
+   * Returns the watch only for direct writes to the local store. Replicated writes reach each replica's watch through
+   * `#applied`.
+   */
   protected override watchOf(store: CommandStore): ExpiryWatch | undefined {
     return baseStoreOf(store) === this.#node().store ? this.#expiries : undefined
   }
