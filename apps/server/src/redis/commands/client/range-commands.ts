@@ -104,8 +104,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
-      // The node that issued an unknown handle may still be deleting. Delay completion until its lease, and then the
-      // leaders' leases, have expired.
+      // The node that issued an unknown handle may still be deleting keys. Delay completion until that node's lease,
+      // and then the leaders' leases, have expired.
       const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }

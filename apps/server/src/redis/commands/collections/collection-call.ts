@@ -24,8 +24,8 @@ import { indexesFrom } from './arguments.js'
 const eventClasses: Record<CollectionType, string> = { hash: 'h', list: 'l', set: 's', zset: 'z', stream: 't' }
 
 /**
- * Number of nested commands running outside a write group (RESTORE runs other commands). `opened` holds their
- * collections.
+ * Nesting depth of the commands running outside a write group, which exceeds 1 when RESTORE runs other commands.
+ * `opened` holds their collections.
  */
 let nestingDepth = 0
 const opened: OpenCollection[] = []
@@ -305,8 +305,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Deletes a collection's pages, or leaves them to the garbage collector. Call this before deleting or replacing a
-   * key's record.
+   * Deletes a collection's pages, or leaves them to the background task that removes orphaned pages. Call this before
+   * deleting or replacing a key's record.
    */
   dropPages(key: Uint8Array, record: BorrowedRecord): void {
     const type = collectionTypeOf(record.tag)

@@ -29,8 +29,8 @@ const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stoppe
 /** Time limit of one SCAN call, after which it may return fewer than COUNT keys. */
 const scanMs = 5
 /**
- * Work that one SCAN call may spend on preparing its scan regardless of `scanMs`, so that a few thousand recent writes
- * never cause an empty reply.
+ * Work that one SCAN call may spend on preparation, such as sorting the memtable, regardless of `scanMs`. A few
+ * thousand recent writes thus never cause an empty reply.
  */
 const scanWorkMin = 4 * prepareStepWork
 /** Maximum work of one SCAN call, however fast the machine is. */

@@ -97,8 +97,8 @@ export const findCursor = async (node: RespNode, cursor: string): Promise<string
   node.cursors.find(cursor) ?? requestPosition(node, cursor)
 
 /**
- * Queries all live peers for a cursor's position. The first peer that knows it ends the wait, so an unresponsive node
- * delays only scans that no other node can resume.
+ * Queries all live peers for a cursor's position. The first peer that knows the cursor ends the wait, so an
+ * unresponsive node delays only its own scans.
  */
 function requestPosition(node: RespNode, cursor: string): Promise<string | undefined> {
   const partitions = node.partitions!

@@ -33,8 +33,8 @@ export function messageRefusal(
 }
 
 /**
- * Publishes a message on a standalone node, inside MULTI or in a script. It cannot wait for other nodes, so the reply
- * counts only local receivers.
+ * Publishes a message on a standalone node, inside MULTI or in a script. In these cases the command cannot wait for
+ * other nodes, so the reply counts only local receivers.
  */
 function publish({ node, inExecOrScript }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
