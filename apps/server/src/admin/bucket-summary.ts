@@ -1,7 +1,7 @@
 import { bucketLabel, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import type { Explanation } from './cluster-schema.js'
 
-/** Why a read of a key in a multi-master bucket answers as it does, in sentences. */
+/** Explains the result of reading a key in a multi-master bucket, in human-readable sentences. */
 export function multiMasterSummary(bucket: MultiMasterBucket, replicas: Explanation['copies']): string[] {
   const responders = replicas.filter(({ state }) => state === 'alive')
   const [r, w] = [bucket.replication.r, bucket.replication.w].map((each) => Math.min(each, replicas.length))

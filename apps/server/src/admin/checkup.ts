@@ -10,40 +10,46 @@ import type { TransitWarning } from '../tls/transit-warnings.js'
 import type { ClusterView } from './cluster-view.js'
 import { failureReason, tcpExchange } from './reach.js'
 
-/** What a node finds out about its machine for `caskade doctor`. */
+/** A node's measurements of its machine, disk and peer connectivity, for `caskade doctor`. */
 export interface Checkup {
   node: number
-  /** Its address for other nodes, and the `run_id` of its INFO. They tell it from a node of another cluster. */
+  /**
+   * The node's peer address. Together with `runId` (the `run_id` in `INFO`), it distinguishes the node from a node of
+   * another cluster.
+   */
   peers?: string | undefined
   runId?: string | undefined
-  /** The other living nodes to whose address for nodes it cannot connect. */
+  /** Live peers to whose peer address this node cannot connect. */
   unreached: { node: number; reason: string }[]
-  /** Why the node serves no client, and what to do. */
+  /** The reason why the node refuses all clients, with advice. Absent if it serves them. */
   refusal?: string | undefined
   userRisks?: UserRisk[]
-  /** What is unsafe about its connections. Earlier releases do not tell. */
+  /** Warnings about unsafe connection settings. Earlier releases omit this field. */
   transit?: TransitWarning[]
-  /** Absent with one partition, and in earlier releases. */
+  /**
+   * Recorded usage patterns that need a single partition. Absent if the node can never have several partitions, and in
+   * earlier releases.
+   */
   partitionNotes?: NodeNotes | undefined
   directory: string
   isEncrypted?: boolean
   dataBytes: number
   freeBytes: number
   fileSystem: 'memory' | 'network' | 'other'
-  /** To write and sync 4 KiB, the shortest of three tries. */
+  /** Time to write and fsync 4 KiB, as the best of three tries. */
   syncMs?: number
   writeFailure?: string | undefined
-  /** Absent: there is no limit, or it is not known. */
+  /** The process's open-file limit. Absent if it is unlimited or unknown. */
   openFilesMax?: number | undefined
   maxClients: number
-  /** What this process may use. */
+  /** Number of CPU cores available to this process. `memoryBytes` is its memory limit. */
   cores: number
   memoryBytes: number
-  /** Without mapped files, which the system can drop. */
+  /** Memory in use by the process, excluding mapped files, which the kernel can evict. */
   usedMemoryBytes: number
 }
 
-/** By the types of statfs on Linux: tmpfs, ramfs, NFS, CIFS, SMB2. */
+/** File system kinds by Linux `statfs` magic number, in hex: tmpfs, ramfs, NFS, CIFS and SMB2. */
 const fileSystems: Record<string, Checkup['fileSystem']> = {
   '1021994': 'memory',
   '858458f6': 'memory',
@@ -60,7 +66,8 @@ export async function checkup(
 ): Promise<Checkup> {
   const { self = 0, members = [] } = overview ?? {}
   const others = members.filter(({ number, deadForMs }) => number !== self && deadForMs === undefined)
-  // Two nodes share one connection, so a wrong address shows only when the other node has to open it.
+  // Dial each peer's address. Two nodes share one connection, so a wrong address otherwise goes unnoticed until that
+  // connection has to be opened from this side.
   const reasons = await Promise.all(others.map(({ address }) => tcpExchange(address, '').then(() => '', failureReason)))
   const { directory } = store
   const { type, bsize, bavail } = await statfs(directory)
@@ -92,7 +99,7 @@ async function timeSync(directory: string): Promise<{ syncMs: number }> {
   const path = join(directory, `checkup-${randomUUID()}`)
   const file = await open(path, 'wx')
   try {
-    // At once, so that a crash leaves no file.
+    // Unlink the file immediately, so that a crash does not leave it behind.
     await rm(path)
     let syncMs = Number.POSITIVE_INFINITY
     for (let i = 0; i < 3; i++) {

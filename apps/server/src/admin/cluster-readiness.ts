@@ -1,6 +1,9 @@
 import type { RunningNode } from '@caskade/cluster'
 
-/** Why nodes that reach each other cannot answer for all keys at once; `undefined` if they can. */
+/**
+ * Returns the reason why a group of mutually reachable nodes cannot yet serve all keys without delay, or `undefined` if
+ * it can. Test clusters use this to wait until they are ready.
+ */
 export function notReadyReason(nodes: readonly RunningNode[]): string | undefined {
   if (nodes.every(({ isAlone }) => isAlone)) return undefined
   if (nodes.some(({ strong }) => strong === undefined)) return 'a node is starting'
@@ -17,17 +20,19 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
     const { leader, owners, settled } = configs.at(-1)!
     const replication = settled ? members.get(leader)?.copies(partition, 0) : undefined
     if (replication === undefined) return `partition ${partition} has no leader`
-    // Of two nodes, the second is no owner.
+    // In a two-node cluster, the second node stays a learner, so `owners` does not list it.
     const desired = target[partition]!
     const isCaughtUp = (node: number) =>
       replication.followers.includes(node) && (desired.length === 2 || owners.includes(node))
     const behind = desired.find((replica) => replica !== leader && members.has(replica) && !isCaughtUp(replica))
     if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
-    // A killed node may have lost entries. Until its leader has confirmed them, its vote cannot replace that of a node that fails.
+    // A killed node may have lost entries. Until the leader confirms that its log is intact, its vote cannot replace
+    // that of a failed node.
     const notIntact = owners.find((replica) => members.get(replica)?.status(partition)?.whole === false)
     if (notIntact !== undefined) return `node ${notIntact} may have lost entries of partition ${partition}`
   }
-  // Moves of multi-master buckets wait for nodes that do not run.
+  // Moves of multi-master buckets cannot finish while a node is down, so wait for them only if all replicas are
+  // running.
   const canMove = prefixes !== undefined && [...claim, ...target].flat().every((replica) => members.has(replica))
   const isMoved = target.every((desired, partition) => desired.every((replica) => claim[partition]!.includes(replica)))
   return canMove && !isMoved ? 'multi-master buckets are being copied' : undefined

@@ -6,7 +6,7 @@ const NodeNumber = Type.Integer({ description: 'The number of a node. A node tha
 const Summary = Type.Array(Type.String(), { description: 'The same in sentences, for people.' })
 const Address = (description: string) => Type.Optional(Type.String({ description: `${description}, as HOST:PORT.` }))
 
-/** As the node advertises them. Absent for a moment after it has joined. */
+/** The client addresses that a node advertises. They are briefly absent after the node joins. */
 const addresses = {
   resp: Address('For Redis clients'),
   http: Address('For HTTP'),
@@ -30,7 +30,10 @@ const Task = Type.Object({
 })
 export type TaskReport = Static<typeof Task>
 
-/** What a node tells of itself. Version and memory are absent if it has not answered since the asked node started. */
+/**
+ * The fields that a node reports about itself. Version and memory are absent if the node has not responded since the
+ * queried node started.
+ */
 const selfReportFields = {
   version: Type.Optional(Type.String()),
   ...addresses,

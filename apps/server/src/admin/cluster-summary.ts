@@ -9,7 +9,7 @@ import { lossMessages, missingDataMessages } from './scrub/damage-summary.js'
 
 const copiesText = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
 
-/** How safe the data is, in sentences. */
+/** Describes the cluster's availability and redundancy in human-readable sentences. */
 export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[] {
   const { nodes, partitions, withoutLeader, copiesWanted, withFewerCopies, fewestCopies, copyingTo } = report
   if (nodes.length === 1 && nodes[0]!.peers === '') return ['One node has all records.']
@@ -72,7 +72,10 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
 
 const namedPartitionsMax = 8
 
-/** One sentence if partitions commit nothing although writes wait. */
+/**
+ * Returns one sentence that names the stalled partitions, if any. A stalled partition commits nothing although writes
+ * are waiting.
+ */
 export function stallMessages(nodes: ClusterReport['nodes']): string[] {
   const reporters = nodes.filter(
     ({ state, stalledPartitions = [] }) => state === 'alive' && stalledPartitions.length > 0,
@@ -94,7 +97,7 @@ export function pairMessages(pair: ClusterReport['pair']): string[] {
   ]
 }
 
-/** Why a read of a key answers as it does, in sentences. */
+/** Explains the result of reading a key in a strong bucket, in human-readable sentences. */
 export function readSummary({ partition, leader, copies: all }: Omit<Explanation, 'summary' | 'slot'>): string[] {
   const leaderReplica = all.find(({ node }) => node === leader)
   if (leaderReplica?.leads !== true) {

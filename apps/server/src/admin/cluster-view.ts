@@ -12,31 +12,37 @@ import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { NodeSample } from './live/node-sampler.js'
 import { effectiveRedundancy } from './scrub/damage-summary.js'
 
-/** What one node asks another, as JSON. */
+/** The JSON requests that `ClusterView` sends to peers. */
 type ViewRequest = { about: 'node' } | { about: 'behind' } | { about: 'sample' } | { about: 'record'; key: string }
 
 export interface ClusterViewOptions {
   store: Store
-  /** Absent: the node can have no others. */
+  /** `undefined` if the node cannot be part of a cluster. */
   partitions: Partitions | undefined
   machine: string
   zone: string
-  /** Milliseconds since the epoch. */
+  /** Returns the time in milliseconds since the epoch. */
   clock: () => number
-  /** The node runs at the address of a member without being that member. */
+  /** Whether this node runs at a cluster member's address without being that member. */
   isStranger?: () => boolean
 }
 
 const strangerMessage = 'This node is no member of the cluster that calls it, and serves no client.'
 
-/** The cluster as this node sees it, for people who look after it. */
+/**
+ * Builds the cluster reports for operators: cluster status, the slot map, and the replicas of a key. The HTTP cluster
+ * routes, the admin page, `INFO` and the metrics call it.
+ *
+ * Reports show the cluster as this node sees it. The class queries peers for what only they know, and handles the same
+ * queries from them. It never changes the cluster. A standalone node is reported as a cluster that consists of node 1.
+ */
 export class ClusterView {
-  /** What this node tells of itself. Absent until it listens. */
+  /** Returns this node's report about itself. Unset until the node's ports are open. */
   selfReport: (() => NodeSelfReport) | undefined
-  /** The same for somebody who watches the cluster. */
+  /** Returns this node's latest statistics for the admin page. `LiveView` sets it. */
   sample: (() => NodeSample | undefined) | undefined
   readonly #options: ClusterViewOptions
-  /** By node: the last answer, so that the version of a dead node is known. */
+  /** The last self-report received from each node, retained so that a dead node's version can still be shown. */
   readonly #lastSelfReports = new Map<number, NodeSelfReport>()
 
   constructor(options: ClusterViewOptions) {
@@ -45,7 +51,7 @@ export class ClusterView {
       options.partitions?.requestHandlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
   }
 
-  /** `undefined`: the node has not joined its cluster yet. */
+  /** Membership and replication status, or `undefined` if the node has not joined its cluster yet. */
   get overview(): ClusterOverview | undefined {
     const { partitions, machine: host, zone } = this.#options
     if (partitions?.isClustered === true) return partitions.node.overview
@@ -78,7 +84,10 @@ export class ClusterView {
     }
   }
 
-  /** `localHost`: where the client has reached this machine. */
+  /**
+   * Builds the cluster status, querying all live nodes. `localHost` is the address at which the client reached this
+   * machine.
+   */
   async report(localHost = '127.0.0.1'): Promise<ClusterReport> {
     const { overview } = this
     if (overview === undefined) return notJoined
@@ -91,7 +100,7 @@ export class ClusterView {
         const isDead = deadForMs !== undefined
         const call = <Result>(request: ViewRequest) =>
           isDead ? undefined : this.#callNode<Result>(number, self, request)
-        // A node that is starting answers only the second question.
+        // A node that is still starting responds only to the `behind` request.
         const [selfReport, partitionsBehind] = await Promise.all([
           call<NodeSelfReport>({ about: 'node' }),
           call<number>({ about: 'behind' }),
@@ -142,7 +151,7 @@ export class ClusterView {
     }
   }
 
-  /** By node, of those that answer. */
+  /** Collects statistics from all live nodes, keyed by node number. Nodes that do not respond are omitted. */
   async samples({ node: self, nodes }: ClusterReport): Promise<Map<number, NodeSample>> {
     const alive = nodes.filter(({ state }) => state === 'alive').map(({ node }) => node)
     const responses = await Promise.all(

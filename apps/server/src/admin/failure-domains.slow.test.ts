@@ -23,7 +23,7 @@ async function found(configs: Partial<NodeConfig>[]) {
   )
   const run = async (...args: string[]) => {
     const { out, err, code } = await caskade([...args, '--url', nodes.at(-1)!.url])
-    // These two report problems with their exit code.
+    // `status` and `doctor` report cluster problems through their exit code, so they may exit with an error.
     if (!['status', 'doctor'].includes(args[0]!)) expect(code, err).toBe(0)
     return out
   }
@@ -31,7 +31,7 @@ async function found(configs: Partial<NodeConfig>[]) {
   return { nodes, run }
 }
 
-/** Resolves when all partitions of both kinds of bucket take a write through this node, over both protocols. */
+/** Resolves when this node accepts writes to all partitions of both bucket kinds, over both Redis and HTTP. */
 async function writesAll({ node, url }: Awaited<ReturnType<typeof testNode>>, value: string) {
   const redis = await RespClient.connect(node.resp.port)
   onTestFinished(() => redis.close())

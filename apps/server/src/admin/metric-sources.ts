@@ -6,7 +6,7 @@ import type { MetricSources } from './metrics/node-metrics.js'
 import { taskStatuses } from './node-status.js'
 import type { ReportedNode } from './reported-node.js'
 
-/** Connects the Prometheus metrics to the parts of a node. */
+/** Connects the Prometheus metrics to a node's components. */
 export function metricSources(node: ReportedNode): MetricSources {
   const { startedAt, health, store, router, partitions, cluster, clusterClock, certificate, backups, scrub, resp } =
     node

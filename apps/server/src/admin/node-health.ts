@@ -11,7 +11,10 @@ import {
   watchMember,
 } from './readiness.js'
 
-/** Collects the facts that decide whether a running node is ready. */
+/**
+ * Gathers a running node's readiness inputs: lifecycle phase, write failures, event loop delay and membership status.
+ * `/readyz`, the status and the metrics read it, and `node.ts` sets `phase`. The rules are in `readiness.ts`.
+ */
 export class NodeHealth {
   phase: ReadinessInputs['phase'] = 'starting'
   readonly loopDelay: LoopDelay = watchLoopDelay()
@@ -27,12 +30,12 @@ export class NodeHealth {
     this.#memberStatus = watchMember(partitions)
   }
 
-  /** Why the node must serve no client. */
+  /** The reason why the node must refuse all clients, or `undefined` if it may serve them. */
   get refusal(): string | undefined {
     return this.#stranger.reason
   }
 
-  /** Why the node refuses writes. */
+  /** The reason why the node refuses writes, or `undefined` if it accepts them. */
   get writesRefused(): string | undefined {
     return (
       storeStats(this.#store, this.#partitions).writesRefused ??

@@ -6,11 +6,11 @@ import { nodeStatus, nodeTransitWarnings } from './node-status.js'
 import type { ReadinessScope } from './readiness.js'
 import type { ReportedNode } from './reported-node.js'
 
-/** What the HTTP port asks about its node. */
+/** The node's readiness, status and metrics, as the HTTP routes need them. */
 export interface NodeProbes {
-  /** Empty if the node is ready. */
+  /** Returns the reasons why the node is not ready, or an empty list if it is ready. */
   notReadyReasons(scope: ReadinessScope): string[]
-  /** Why the node must serve no client. */
+  /** Returns the reason why the node must refuse all clients, or `undefined` if it may serve them. */
   refusal(): string | undefined
   needsLogin(): boolean
   metrics(): Promise<{ type: string; text: string }>
@@ -18,7 +18,7 @@ export interface NodeProbes {
   checkup(): Promise<Checkup>
 }
 
-/** Metrics and the checkup are loaded on first use, so that the node starts faster. */
+/** Creates a node's probes. The metrics and checkup modules are loaded on first use, so that the node starts faster. */
 export function nodeProbes(node: ReportedNode): NodeProbes {
   const { config, health, store, cluster, resp, partitionNotes } = node
   const stores = { directory: store.directory, stats: () => storeStats(store, node.partitions) }

@@ -39,7 +39,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
   }
 }
 
-/** What the node contributes to the status of its cluster. */
+/** Builds this node's entry in the cluster status. */
 export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): NodeSelfReport {
   const { health, router, partitions, clusterClock } = node
   return {

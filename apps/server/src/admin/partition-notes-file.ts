@@ -16,14 +16,17 @@ export const partitionNotesPath = (directory: string): string => join(directory,
 export interface PartitionNotesFile {
   readonly notes: PartitionNotes
   report(): NodeNotes
-  /** Resolves when the file has all notes so far. */
+  /** Resolves when all pending writes of the notes file have finished. */
   written(): Promise<void>
 }
 
 export const readPartitionNotes = async (directory: string): Promise<PartitionNote[]> =>
   decodePartitionNotes(await readFile(partitionNotesPath(directory), 'utf8').catch(() => ''))
 
-/** Logs and saves the partition notes of a node. `undefined`: it will not have several partitions. */
+/**
+ * Sets up the logging and saving of usage patterns that need a single partition. Returns `undefined` if the node can
+ * never have several partitions.
+ */
 export function openPartitionNotes(
   config: NodeConfig,
   { directory, saved }: { directory: string; saved: readonly PartitionNote[] },
@@ -50,7 +53,7 @@ export function openPartitionNotes(
     clock: config.clock,
     onChange(note, isNew) {
       if (isNew) logWarnings([note])
-      // They stay in memory, and the store reports a full or broken disk.
+      // Ignore write errors. The notes remain in memory, and the store already reports a full or broken disk.
       writing = writing.then(save).catch(() => {})
     },
   })

@@ -16,7 +16,7 @@ const listing = ['EVAL', "return #redis.call('keys', '*')", '0']
 const declared = (...keys: string[]) => ['EVAL', "return redis.call('incr', KEYS[1])", `${keys.length}`, ...keys]
 const undeclared = (key: string, other: string) => ['EVAL', "return redis.call('incr', ARGV[1])", '1', key, other]
 
-/** The reply to the last one. */
+/** Sends the commands on a new connection, and returns the reply to the last one. */
 async function send(node: Node, ...commands: string[][]) {
   const client = await RespClient.connect(node.resp.port)
   onTestFinished(() => client.close())

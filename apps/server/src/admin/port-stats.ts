@@ -3,25 +3,25 @@ import type { LatencyHistogram } from '../redis/statistics/reply-statistics.js'
 import type { RespCounters } from '../redis/statistics/resp-counters.js'
 import type { HttpCounters } from './metrics/http-counters.js'
 
-/** Totals of one command since the start or CONFIG RESETSTAT. */
+/** Totals for one command since startup or the last `CONFIG RESETSTAT`. */
 export interface CommandStats {
-  /** Such as `get` or `client|list`. */
+  /** The command name, such as `get` or `client|list`. */
   name: string
   kind: string
   /** Time from arrival to reply, for the clients of this node. */
   latency: LatencyHistogram
-  /** Runs of its body on this node, for the clients of any node. */
+  /** Number of executions on this node, including those forwarded by other nodes. */
   calls: number
   microseconds: number
   /** Calls with an error reply. */
   failed: number
   /** Calls that were refused before they ran. */
   rejected: number
-  /** Calls that took less than each number of microseconds, both in ascending order. */
+  /** Cumulative histogram in ascending order: the number of calls that took less than each duration. */
   histogram: [microseconds: number, calls: number][]
 }
 
-/** What metrics and the admin page read of the Redis port. */
+/** The Redis port's statistics, as read by the metrics and the admin page. */
 export interface RespStats {
   readonly counters: Readonly<RespCounters>
   readonly connections: number
@@ -32,7 +32,7 @@ export interface RespStats {
   bucketsByKind(): number[][]
 }
 
-/** What metrics read of the HTTP port. */
+/** The HTTP port's statistics, as read by the metrics. */
 export interface HttpStats {
   readonly counters: HttpCounters
   connections(): Promise<number>

@@ -7,7 +7,10 @@ import { tlsFailureOf } from '../tls/failure-advice.js'
 export const probeTimeoutMs = 3000
 const responseCharsMax = 64 * 1024
 
-/** Connects to HOST:PORT, sends the request, and returns what comes until the other side closes. '' only connects. */
+/**
+ * Connects to `address` (HOST:PORT), sends `request`, and returns what it receives until the peer closes or the size
+ * limit is exceeded. An empty `request` only tests the connection.
+ */
 export async function tcpExchange(address: string, request: string, tls?: Pems): Promise<string> {
   const socket = connectTo({ ...addressFrom(address)!, tls })
   const timer = setTimeout(() => socket.destroy(new Error(`no answer within ${probeTimeoutMs} ms`)), probeTimeoutMs)

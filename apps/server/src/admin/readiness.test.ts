@@ -13,14 +13,14 @@ const standalone: ReadinessInputs = {
 interface Situation extends Partial<MemberStatus> {
   nodes?: number
   dead?: number[]
-  /** Members whose replicas were made again elsewhere. */
+  /** Members that hold no partitions, because their replicas were re-created elsewhere. */
   empty?: number[]
   withoutLeader?: number
   leads?: number
   state?: 'up' | 'leaving'
 }
 
-/** As node 1 sees it. */
+/** Builds the readiness inputs for a situation, from the viewpoint of node 1. */
 function member(situation: Situation): ReadinessInputs {
   const { nodes = 3, dead = [], empty = [], withoutLeader = 0, leads = 4, state = 'up', ...rest } = situation
   const members = Array.from({ length: nodes }, (_, i) => ({

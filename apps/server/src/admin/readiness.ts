@@ -1,16 +1,22 @@
 import type { ClusterOverview } from '@caskade/cluster'
 import type { Partitions } from '../routing/partitions.js'
 
-/** `cluster`: can this node answer for all keys? `node`: does it serve as well as the other nodes can? */
+/**
+ * The scope of a readiness check. `cluster` checks that this node can serve all keys. `node` only checks that it serves
+ * no worse than other nodes could.
+ */
 export type ReadinessScope = 'cluster' | 'node'
 
 export interface ReadinessInputs {
   phase: 'starting' | 'running' | 'draining'
   writesRefused: string | undefined
   loopDelayP99Ms: number
-  /** Why the node serves no client: it runs at the address of a member without being that member. */
+  /**
+   * Set if the node runs at a cluster member's address without being that member. It is the reason given for refusing
+   * clients.
+   */
   stranger: string | undefined
-  /** Absent: the node is alone. */
+  /** Membership status, or `undefined` on a standalone node. */
   member: MemberStatus | undefined
 }
 
@@ -19,22 +25,25 @@ interface Overview extends Pick<ClusterOverview, 'self' | 'partitions' | 'withou
 }
 
 export interface MemberStatus {
-  /** Absent: the node has not joined yet. */
+  /** `undefined` if the node has not joined its cluster yet. */
   overview: Overview | undefined
-  /** The members that appoint leaders. Empty with etcd. */
+  /** The members that vote on topology changes, such as new leaders. Empty if the topology is in etcd. */
   voters: readonly number[]
   partitionsBehind: number
-  /** Those of `partitionsBehind` that have a leader to catch up with. */
+  /** How many of the `partitionsBehind` have a leader from which this node can catch up. */
   partitionsCatchingUp: number
-  /** It has not caught up since it started or last led nothing. Other lag can hit all nodes at once, under overload. */
+  /**
+   * Whether the node has not yet caught up since it started or last led no partition. Only this lag fails the `node`
+   * scope, because under overload other lag can affect all nodes simultaneously.
+   */
   isReturning: boolean
   unfitReasons: readonly string[]
 }
 
-/** With a longer delay a load balancer should use other nodes. */
+/** Event loop delay above which the node reports not ready, so that a load balancer uses other nodes. */
 const loopDelayReadyMaxMs = 500
 
-/** Returns a function that reads the facts of a member, and remembers between calls whether it has caught up. */
+/** Returns a function that reads the member's status, and remembers between calls whether the member has caught up. */
 export function watchMember(
   partitions: Pick<Partitions, 'isClustered' | 'node'> | undefined,
 ): () => MemberStatus | undefined {
@@ -50,14 +59,16 @@ export function watchMember(
 }
 
 /**
- * Why a load balancer should not send requests to the node; empty if it should. The scope `node` leaves out what all nodes
- * can have at once, because Kubernetes has no fallback for a Service without a ready pod.
+ * Returns the reasons why a load balancer should not send requests to this node, or an empty list if the node is ready.
+ * The `node` scope omits conditions that can affect all nodes simultaneously, because Kubernetes has no fallback for a
+ * Service without a ready pod.
  */
 export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope): string[] {
   const { phase, stranger, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
-  // A full or unfit node keeps its partitions only if no other replica is better off.
+  // In the `node` scope, faults count only once the node leads nothing. A full or unfit node remains a leader only if
+  // no other replica is healthier.
   if (scope === 'cluster' || selfEntry(member?.overview)?.leads === 0) reasons.push(...faults(inputs))
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))
@@ -93,7 +104,10 @@ function memberReasons(member: MemberStatus, scope: ReadinessScope): string[] {
   return reasons
 }
 
-/** A node cannot tell dead members from unreachable ones. It is cut off if those it misses could serve more than it does. */
+/**
+ * Whether this node is on the minority side of a possible network partition. It cannot distinguish dead members from
+ * unreachable ones, so it counts as cut off if the unreachable members could serve more than its own side.
+ */
 function isCutOff({ members, withoutLeader, partitions }: Overview, voters: readonly number[]): boolean {
   if (withoutLeader === 0) return false
   const reachable = members.filter(({ deadForMs }) => deadForMs === undefined)

@@ -42,7 +42,10 @@ function recopyMessage(
 const isUnavailable = ({ state, unfitReasons }: ClusterReport['nodes'][number]) =>
   state === 'dead' || unfitReasons !== undefined
 
-/** What the cluster does about dead nodes. Those of which the same is to say share a sentence, as the nodes of a machine do. */
+/**
+ * Describes the re-replication of dead nodes' partitions. Nodes with the same status, such as the nodes of one machine,
+ * share a sentence.
+ */
 export function recopyMessages(nodes: ClusterReport['nodes']): string[] {
   const groups = new Map<string, ClusterReport['nodes']>()
   for (const each of nodes) {

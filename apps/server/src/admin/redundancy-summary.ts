@@ -5,24 +5,30 @@ import { nodeNames } from './node-names.js'
 type Report = Omit<ClusterReport, 'summary'>
 type Member = ClusterReport['nodes'][number]
 
-/** The failures that the cluster tolerates, with what the nodes have told about themselves. */
+/** Returns how many failures the cluster tolerates, taking each node's reported condition into account. */
 export const reportedTolerance = ({ spareNodes, spareMachines = 0, spareZones = 0, nodes }: Report): Tolerance =>
   toleratedFailures(
     { nodes: spareNodes, machines: spareMachines, zones: spareZones },
     nodes.map((node) => ({ ...node, host: node.machine })),
   )
 
-/** The number of different machines or zones among the nodes. */
+/** Counts the distinct machines or zones of the nodes. */
 export const countDomains = (nodes: readonly Member[], kind: 'machine' | 'zone'): number =>
   new Set(nodes.map(({ machine, zone }) => JSON.stringify([zone, kind === 'machine' && machine]))).size
 
 const quantity = (count: number, name: string): string => (count === 1 ? name : `${count} ${name}s`)
 
-/** Whether machines or zones fail otherwise than single nodes or the whole cluster do. */
+/**
+ * Whether machine and zone failures need their own report: there are several zones, or several machines of which at
+ * least one runs multiple nodes.
+ */
 const hasDomains = (nodes: readonly Member[]): boolean =>
   countDomains(nodes, 'zone') > 1 || ![1, nodes.length].includes(countDomains(nodes, 'machine'))
 
-/** Which failures are tolerated. `unavailableCount`: the number of nodes that are dead or cannot help. */
+/**
+ * Describes which failures the cluster tolerates. `unavailableCount` is the number of nodes that are dead, unfit or
+ * missing data.
+ */
 export function toleranceMessages(report: Report, unavailableCount: number): string[] {
   const { nodes, machines, zones } = reportedTolerance(report)
   if (nodes === 0)
@@ -40,7 +46,7 @@ export function toleranceMessages(report: Report, unavailableCount: number): str
 export const noRedundancyMessages = ({ replicas }: Report): string[] =>
   replicas === 1 ? ['There is no redundancy: with one replica, the records on a lost disk are lost.'] : []
 
-/** One sentence for each broken link, whichever of its two nodes report it. */
+/** Returns one sentence per broken link, whether one or both of its nodes report it. */
 export function linkMessages(nodes: readonly Member[]): string[] {
   const relays = new Map<string, Set<number>>()
   for (const { node, state, brokenLinks = [] } of nodes)
@@ -54,7 +60,10 @@ export function linkMessages(nodes: readonly Member[]): string[] {
   })
 }
 
-/** The replication factor, the voters, and what the summary omits about machines. Empty for an earlier release. */
+/**
+ * Describes the replication factor, the voters, and the machine failure tolerance if the summary omits it. Returns an
+ * empty list for a report from an earlier release.
+ */
 export function layoutMessages({ replicas, voters = [], nodes, spareMachines = 0 }: Report): string[] {
   if (replicas === undefined) return []
   const machinesText =

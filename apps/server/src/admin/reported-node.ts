@@ -14,7 +14,7 @@ import type { PartitionNotesFile } from './partition-notes-file.js'
 import type { HttpStats, RespStats } from './port-stats.js'
 import type { Scrub } from './scrub/scrub.js'
 
-/** The parts of a node that its status, probes and metrics read. */
+/** The node components that the status, probes and metrics read. */
 export interface ReportedNode {
   readonly config: NodeConfig
   readonly directory: string
@@ -35,8 +35,10 @@ export interface ReportedNode {
     readonly users: Pick<Users, 'needsLogin' | 'risks'>
     readonly addresses: ClientAddresses | undefined
   }
-  /** The HTTP port is created after the probes that it serves. */
+  /**
+   * Returns the HTTP port's statistics. This is a function because the port is created after the probes that it serves.
+   */
   http(): HttpStats
-  /** `undefined` until all ports are open. */
+  /** Returns the port numbers, or `undefined` until all ports are open. */
   ports(): (OpenedPorts & { tls?: OpenedPorts }) | undefined
 }

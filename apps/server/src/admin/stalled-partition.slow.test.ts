@@ -13,7 +13,7 @@ test('a partition that commits nothing, although all nodes are alive, shows in t
   onTestFinished(() => cluster.close())
   const leader = cluster.leaderOf('a')
   const { url } = cluster.nodes.find((node) => node !== leader)!
-  // The network loses long frames.
+  // Simulate a network that drops large frames.
   const { send } = PeerTransport.prototype
   const lossy = vi.spyOn(PeerTransport.prototype, 'send').mockImplementation(function (this: PeerTransport, to, frame) {
     if (frame.length < 50_000) send.call(this, to, frame)

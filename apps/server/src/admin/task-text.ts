@@ -1,8 +1,8 @@
-// Background tasks, for people. The admin page imports this file too, so it uses nothing of Node.
+// Formats background task status for display. The admin page also imports this file, so it must not use Node APIs.
 import { bytesText, countText, durationText } from '../number-text.js'
 import type { TaskReport } from './cluster-schema.js'
 
-/** The tasks of a node, and what their progress counts: docs/engine/tasks.md. */
+/** A node's background tasks, with the unit in which each counts its progress. See docs/engine/tasks.md. */
 export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>> = {
   collector: 'records',
   evictor: 'records',

@@ -1,10 +1,13 @@
 import Negotiator from 'negotiator'
 import { RequestError } from '../keyspace/request-error.js'
 
-/** The offered media type that an `Accept` header prefers; the first one if it has no preference. */
+/**
+ * Returns the offered media type that an `Accept` header prefers, or the first offered type if the header has no
+ * preference.
+ */
 export function preferredType<T extends string>(accept: string | undefined, offered: readonly [T, ...T[]]): T {
   if (accept === undefined || accept === '*/*' || accept.trim() === '') return offered[0]
-  // A parameter such as `charset` would rule out a type that is offered without it.
+  // Strip all parameters except `q`. A parameter such as `charset` would rule out a type that is offered without it.
   const ranges = accept.replace(/;(?!\s*q=)[^;,]*/gi, '')
   const best = new Negotiator({ headers: { accept: ranges } }).mediaType([...offered]) as T | undefined
   if (best === undefined)
@@ -17,7 +20,10 @@ export function preferredType<T extends string>(accept: string | undefined, offe
 
 const cachedMax = 64
 
-/** `preferredType` with a cache. A client sends the same header with every request, and parsing it takes longer than a read. */
+/**
+ * Returns a cached version of `preferredType`. A client sends the same header with every request, and parsing it takes
+ * longer than reading a key.
+ */
 export function typeChooser<const T extends string>(offered: readonly [T, ...T[]]): (accept: string | undefined) => T {
   const cache = new Map<string | undefined, T>()
   return (accept) => {

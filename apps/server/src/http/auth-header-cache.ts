@@ -1,19 +1,25 @@
 const headersMax = 8
-/** Longer headers are not remembered. */
+/** Headers longer than this are not cached. */
 const lengthMax = 256
 
 interface CachedHeader<T> {
-  /** The characters of the header, padded with zeros. */
+  /** The header's character codes, padded with zeros. */
   readonly codes: Uint16Array
   readonly length: number
   readonly login: T
 }
 
-/** The latest `Authorization` headers that were accepted, so that the next request with one of them needs no hash. */
+/**
+ * Caches the most recently accepted `Authorization` headers, so that later requests with the same header need no
+ * password hashing.
+ */
 export class AuthHeaderCache<T> {
   readonly #entries: CachedHeader<T>[] = []
 
-  /** The time for an unknown header does not depend on the contents or lengths of the remembered ones. */
+  /**
+   * Returns the login cached for a header. To prevent timing attacks, the time of a miss does not depend on the
+   * contents or lengths of the cached headers.
+   */
   find(header: string): T | undefined {
     if (header.length > lengthMax) return undefined
     for (const { codes, length, login } of this.#entries) {

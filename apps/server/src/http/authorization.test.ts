@@ -33,12 +33,12 @@ test('a header that was accepted before is checked again after each change of us
     if (change !== undefined) expect(await admin.last(`ACL ${change}`)).toMatch(/^[+:]/)
     const headers = { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
     const statuses = new Set<number>()
-    // The first login needs scrypt, the second is remembered, and the third is found.
+    // The first login runs scrypt, the second adds the header to the cache, and the third hits the cache.
     for (let i = 0; i < 3 && !statuses.has(401); i++)
       statuses.add((await fetch(`${url}/api/v1/kv/a`, { headers })).status)
     return [...statuses]
   }
-  // An unknown name means the user default.
+  // An unknown user name resolves to the `default` user.
   expect(await statusAfter(undefined, 'ada:open sesame')).toEqual([404])
   expect(await statusAfter('SETUSER ada on >one ~* +@all', 'ada:open sesame')).toEqual([401])
   expect(await statusAfter(undefined, 'ada:one')).toEqual([404])

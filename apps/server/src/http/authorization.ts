@@ -4,18 +4,22 @@ import type { RequestHead } from './request-head.js'
 
 const digest = (text: string) => createHash('sha256').update(text).digest()
 
-/** The time of a comparison does not depend on the password. */
+/** Compares digests in constant time, so that the timing does not reveal the password. */
 const matchesDigest = (text: string, expected: Buffer): boolean => timingSafeEqual(digest(text), expected)
 
-/** Checks an `Authorization` header: `Bearer <password>`, or `Basic` with any user name. */
+/**
+ * Returns a function that checks an `Authorization` header against the password. It accepts `Bearer <password>`, or
+ * `Basic` with any user name.
+ */
 export function passwordChecker(password: string): (header: string | undefined) => boolean {
   const exact = digest(password)
-  // A header loses the blanks at its ends.
+  // Compare bearer tokens with the trimmed password, because HTTP strips whitespace from both ends of a header value.
   const trimmed = digest(password.replace(/^[ \t]+|[ \t]+$/g, ''))
   return (header) => {
     const [, scheme, credential] = /^(bearer|basic)[ \t]+([^ \t](?:.*[^ \t])?)[ \t]*$/is.exec(header ?? '') ?? []
     if (credential === undefined) return false
-    // Node decodes headers as latin1. That is what `fetch` and Python send, while curl and haproxy send UTF-8.
+    // Try both encodings. Node decodes headers as Latin-1, which `fetch` and Python send, but curl and HAProxy send
+    // UTF-8.
     if (scheme!.toLowerCase() === 'bearer')
       return matchesDigest(credential, trimmed) || matchesDigest(Buffer.from(credential, 'latin1').toString(), trimmed)
     const pair = Buffer.from(credential, 'base64')
@@ -27,7 +31,10 @@ export function passwordChecker(password: string): (header: string | undefined) 
   }
 }
 
-/** Of an `Authorization` header with `Basic`. The password is UTF-8, also if the client has sent latin1. */
+/**
+ * Extracts the user name and password from a `Basic` authorization header. The password is returned as UTF-8, even if
+ * the client sent Latin-1.
+ */
 export function basicLogin(header: string | undefined): { name: string; password: Buffer } | undefined {
   const pair = Buffer.from(/^basic[ \t]+(.*)/is.exec(header ?? '')?.[1] ?? '', 'base64')
   const colon = pair.indexOf(':')
@@ -40,8 +47,8 @@ export function basicLogin(header: string | undefined): { name: string; password
 }
 
 /**
- * The host that a request names, without the port. An absolute URL has precedence over the `Host` header (RFC 9112,
- * section 3.2). `undefined` if there are several `Host` headers, or none with HTTP/1.1.
+ * Returns the host that a request names, without the port. An absolute URL takes precedence over the `Host` header (RFC
+ * 9112, section 3.2). Returns `undefined` if there are several `Host` headers, or if an HTTP/1.1 request has none.
  */
 export function requestedHost(request: RequestHead, target: string): string | undefined {
   const { rawHeaders } = request
@@ -55,8 +62,9 @@ export function requestedHost(request: RequestHead, target: string): string | un
 }
 
 /**
- * Whether a page of another site has made a browser send the request. The browser adds the password that its user has typed
- * for the admin page. It sends `Sec-Fetch-Site` only over HTTPS and to loopback addresses, but `Origin` with every write.
+ * Whether a browser sent this request on behalf of another site (CSRF). Such a request carries the password that the
+ * user entered for the admin page. Browsers send `Sec-Fetch-Site` only over HTTPS and to loopback addresses, but they
+ * send `Origin` with every write.
  */
 export function isFromOtherSite({ headers }: RequestHead): boolean {
   const { 'sec-fetch-site': site, origin, host } = headers
@@ -64,7 +72,10 @@ export function isFromOtherSite({ headers }: RequestHead): boolean {
   return origin !== undefined && origin.replace(/^https?:\/\//, '') !== host
 }
 
-/** Whether a request needs no password. A probe that comes with one is checked, and then gets more details. */
+/**
+ * Whether a request may skip authentication. A remote health probe that does send credentials is authenticated, and
+ * then gets more details.
+ */
 export function isPublic(config: object, isLocal: boolean, authorization: string | undefined): boolean {
   const { openOnLoopback, isProbe } = config as { openOnLoopback?: boolean; isProbe?: boolean }
   return (openOnLoopback === true && isLocal) || (isProbe === true && authorization === undefined)

@@ -11,9 +11,9 @@ import { itemsJson } from './record-json.js'
 import { checkDeadline } from './request-headers.js'
 import { batchSiblingsMax, readKey, readLine, readOperation, unknownMember, writeTypes } from './write-decoder.js'
 
-/* The requests for several records. Each function sets the headers of its answer, and returns the body. */
+/* Handlers for multi-record requests. Each sets the response headers and returns the response body. */
 
-/** `POST /api/v1/kv/batch`. */
+/** Handles `POST /api/v1/kv/batch`, which reads several records. */
 export async function readBatch(
   { router }: KvContext,
   query: Static<typeof BatchReadQuery>,
@@ -30,7 +30,7 @@ export async function readBatch(
   return itemsJson('{', keys, entries)
 }
 
-/** `POST /api/v1/kv/batch/write`. */
+/** Handles `POST /api/v1/kv/batch/write`. */
 export async function writeBatch(
   { router, valueBytesMax }: KvContext,
   query: Static<typeof WriteQuery>,
@@ -48,7 +48,7 @@ export async function writeBatch(
   return JSON.stringify({ success: true, count: writes.length, version, warning: pastExpiryWarning(writes) })
 }
 
-/** `POST /api/v1/transactions`, which takes no query parameters. */
+/** Handles `POST /api/v1/transactions`, which takes no query parameters. */
 export async function runTransaction(
   { router, valueBytesMax }: KvContext,
   _query: unknown,
@@ -69,7 +69,10 @@ function checkAtMost(count: number, max: number, what: string): void {
   if (count > max) throw new RequestError('CASKADE_TOO_LARGE', `a request has at most ${max} ${what}: split it`)
 }
 
-/** Reads `{"<name>": [...]}`, perhaps with a member `token`, which is returned. */
+/**
+ * Parses a body of the form `{"<name>": [...]}`, calling `element` for each item. If `acceptsToken` is set, the body
+ * may also have a `token`, which is returned.
+ */
 function readArray(
   body: Buffer,
   name: string,

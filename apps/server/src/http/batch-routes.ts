@@ -21,7 +21,7 @@ import {
   WriteQuery,
 } from './kv-schema.js'
 
-/** `POST` of `/api/v1/kv/batch`, which reads, `/api/v1/kv/batch/write` and `/api/v1/transactions`. */
+/** Registers the `POST` routes `/api/v1/kv/batch` (reads), `/api/v1/kv/batch/write` and `/api/v1/transactions`. */
 export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(

@@ -9,7 +9,7 @@ import { jsonBytesMaxOf } from './write-decoder.js'
 export const bodyTypes = ['application/json', 'application/x-ndjson', 'application/octet-stream'] as const
 export type BodyType = (typeof bodyTypes)[number]
 
-/** Reads the bodies of all routes, within the limits of their types. */
+/** Reads request bodies for all routes, and enforces the size limit of each content type. */
 export class BodyReader {
   readonly #valueBytesMax: number
   readonly #budget: ByteBudget
@@ -38,7 +38,7 @@ export class BodyReader {
   check(body: Buffer, headers: IncomingHttpHeaders, type: BodyType): void {
     const isText = type !== 'application/octet-stream'
     if (isText) checkCharset(headers['content-type']!, body)
-    // For the routes: in lower case, and without parameters.
+    // Routes expect the content type in lower case and without parameters.
     headers['content-type'] = type
     if (isText && !isUtf8(body))
       throw new RequestError(
@@ -49,8 +49,8 @@ export class BodyReader {
 }
 
 /**
- * Reads a whole body of at most `bytesMax`. The declared length is checked before "100 Continue" is sent. Bytes count
- * in the budget from their arrival until the response is closed.
+ * Reads a complete body of at most `bytesMax` bytes. The declared length is checked before "100 Continue" is sent. The
+ * bytes count against the budget from their arrival until the response closes.
  */
 function readBody(
   request: IncomingMessage,
@@ -63,7 +63,7 @@ function readBody(
     const chunks: Buffer[] = []
     let length = 0
     const stop = (error: Error) => {
-      // The connection may linger, while these bytes no longer count in the budget.
+      // Free the chunks now, because the connection may linger after they have stopped counting against the budget.
       chunks.length = 0
       request.off('data', onData)
       request.off('end', onEnd)

@@ -18,7 +18,9 @@ const itemSchema = {
 
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
-/** `/api/v1/buckets`. `partitions` is absent if the node can have no others. */
+/**
+ * Registers the routes under `/api/v1/buckets`. `partitions` is `undefined` if the node cannot be part of a cluster.
+ */
 export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {
   function changes() {
     if (partitions !== undefined) return partitions.bucketChanges

@@ -1,25 +1,27 @@
 /** Bytes that the node keeps in memory for one client. */
 export interface Reservation {
   bytes: number
-  /** When `bytes` last became more than 0, in milliseconds of the budget's clock. */
+  /** The time at which `bytes` last rose above 0, by the budget's clock. */
   sinceMs: number
-  /** Frees the bytes by ending the request or the connection. `undefined`: the request must not be ended any more. */
+  /**
+   * Frees the bytes by aborting the request or closing the connection. `undefined` if the request must not be aborted.
+   */
   abort: (() => void) | undefined
 }
 
 /**
- * A limit on the bytes that the node keeps in memory for all clients together. Beyond it the client with the greatest
- * product of bytes and time is cut, so that clients which stall make room for the others.
+ * Limits the total bytes that the node buffers for all clients. When the limit is exceeded, it aborts the reservation
+ * with the largest product of size and age, so that stalled clients are evicted first.
  */
 export class ByteBudget {
   readonly #limit: number
   readonly #now: () => number
   readonly #reservations = new Set<Reservation>()
   #used = 0
-  /** Clients cut so far. */
+  /** Number of reservations aborted so far. */
   abortedCount = 0
 
-  /** `now` is in milliseconds and never goes back. */
+  /** `now` is a monotonic clock in milliseconds. */
   constructor(limit: number, now: () => number = () => performance.now()) {
     this.#limit = limit
     this.#now = now
@@ -43,7 +45,7 @@ export class ByteBudget {
     while (this.#used > this.#limit && this.#abortOne());
   }
 
-  /** Does nothing for a client that was cut, as its bytes no longer count. */
+  /** Returns bytes to the budget. Does nothing for an aborted reservation, whose bytes have already been released. */
   release(reservation: Reservation, bytes: number = reservation.bytes): void {
     if (!this.#reservations.has(reservation)) return
     reservation.bytes -= bytes

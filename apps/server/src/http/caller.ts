@@ -7,7 +7,7 @@ import { describeDenial, type User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
 import type { RequestHead } from './request-head.js'
 
-/** An operation needs the rights of this Redis command for its key. */
+/** The Redis command and key permission that each operation type requires. */
 const operationPermissions = {
   get: ['get', keyPermission.read],
   check: ['exists', keyPermission.any],
@@ -21,11 +21,14 @@ export function originOf({ socket }: RequestHead): Origin {
   return { context: 'http', address, describe: () => `addr=${address}` }
 }
 
-/** A key as the store has it. One that begins with a zero byte may be of another database, which no pattern names. */
+/**
+ * Returns the ACL check for a stored key. A key that starts with a zero byte may belong to another database, which ACL
+ * patterns cannot name, so it requires access to all keys.
+ */
 export const storedKeyCheck = (name: Uint8Array, permission: number): AclCheck =>
   name[0] === 0 ? allKeys(permission) : { kind: 'key', name, permission }
 
-/** The user of one request. Rights are named by Redis commands. */
+/** The authenticated user of one HTTP request. Permissions are checked in terms of the equivalent Redis commands. */
 export class Caller {
   readonly user: User
   readonly #users: Users
@@ -37,7 +40,7 @@ export class Caller {
     this.#request = request
   }
 
-  /** False: nothing needs a check. */
+  /** Whether the user is restricted or disabled. If not, permission checks can be skipped. */
   get isLimited(): boolean {
     return this.user.isRestricted || !this.user.stored.isOn
   }
@@ -46,7 +49,10 @@ export class Caller {
     return this.user.stored.isOn && this.user.denial(this.#users.commands.named(command)!, aclChecks) === undefined
   }
 
-  /** @throws RequestError */
+  /**
+   * Checks that the user may run the command, and logs a denied permission.
+   * @throws RequestError if the user is disabled or does not have the permission
+   */
   check(command: string, aclChecks: readonly AclCheck[] = noAclChecks): void {
     const { user } = this
     if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is switched off`)
@@ -68,7 +74,7 @@ export class Caller {
   checkRead(commands: readonly string[], key: Uint8Array): void {
     const aclChecks = [storedKeyCheck(key, keyPermission.read)]
     if (commands.some((command) => this.may(command, aclChecks))) return
-    // With a command that the user has, the refusal names the key.
+    // Check a command that the user may run, if there is one, so that the error names the key instead of the command.
     this.check(commands.find((command) => this.may(command)) ?? commands[0]!, aclChecks)
   }
 
@@ -76,7 +82,7 @@ export class Caller {
     this.#users.log.action(this.user.name, action, originOf(this.#request).address)
   }
 
-  /** Cuts an answer that does not end by itself, when the user loses this right. */
+  /** Destroys a streaming response if the user later loses this permission. */
   abortIfRevoked(command: string, aclChecks: readonly AclCheck[], response: ServerResponse): void {
     const { listeners } = this.#users
     const recheck = () => {

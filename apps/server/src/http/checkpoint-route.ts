@@ -32,7 +32,7 @@ const CheckpointResponse = Type.Object({
   ),
 })
 
-/** `POST /api/v1/checkpoint`: a backup. */
+/** Registers `POST /api/v1/checkpoint`, which creates a backup. */
 export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
@@ -57,7 +57,7 @@ export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
             new RequestError('CASKADE_BAD_REQUEST', 'the client closed the connection before the backup was complete'),
           ),
         )
-        // Where files must be copied, nothing is sent for longer than other requests may take.
+        // Disable the idle timeout. If the backup has to copy files, the connection can stay idle for longer than that.
         request.socket.setTimeout(0)
         const backup = await backups.make({ ...options, signal: disconnected.signal })
         return reply.type(jsonType).send(JSON.stringify(backup))

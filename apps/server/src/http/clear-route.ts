@@ -26,7 +26,7 @@ const ClearLine = Type.Object({
   error: Type.Optional(Type.Object({ code: Type.String(), message: Type.String() })),
 })
 
-/** Deletes or counts the keys of database 0 with a prefix. */
+/** Registers `POST /api/v1/kv/batch/clear`, which deletes or counts the keys with a prefix in database 0. */
 export function clearRoute(
   { router, onFailure }: KvContext & { onFailure: OnFailure },
   port: HttpPort,

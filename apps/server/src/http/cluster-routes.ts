@@ -6,7 +6,7 @@ import { jsonType } from './kv-context.js'
 import { KeyParams, NoQuery, responseSchemas } from './kv-schema.js'
 import { checkKey } from './write-decoder.js'
 
-/** `/api/v1/cluster` and `/api/v1/explain/{key}`. */
+/** Registers `/api/v1/cluster`, `/api/v1/cluster/slots` and `/api/v1/explain/{key}`. */
 export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(

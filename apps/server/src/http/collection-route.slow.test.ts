@@ -12,9 +12,9 @@ const path = '/api/v1/collections/members'
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${100_000 + i}`)
 const valuesOf = ({ members }: Pick<MemberPage, 'members'>): string[] =>
   members.map(({ value }) => (value as { text: string }).text)
-/** Longer than the part of a member that a cursor holds. */
+/** A prefix that is longer than the part of a member that a cursor stores. */
 const longPrefix = 'p'.repeat(300)
-/** These two have the same hash. */
+/** Two members with the same hash. */
 const colliding = ['2081c8ea', '37c72121'].map((end) => longPrefix + end)
 
 async function connect(node: Node) {
@@ -24,7 +24,7 @@ async function connect(node: Node) {
     expect(status, text).toBe(200)
     return body
   }
-  /** Reads all members, and checks that the way back has the same pages. */
+  /** Reads all members, and checks that paging backwards returns the same pages. */
   async function walk(key: string, limit: number): Promise<Pick<MemberPage, 'members'>> {
     const pages = [await read(key, limit)]
     const { size, previous } = pages[0]!

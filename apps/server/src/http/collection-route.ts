@@ -12,7 +12,7 @@ import { readKey, unknownMember } from './write-decoder.js'
 const limitDefault = 50
 const limitMax = 100
 
-/** The Redis command whose right a page of each type needs. */
+/** The Redis command that a user must be allowed to run in order to read each collection type. */
 const readCommands: Readonly<Record<CollectionType, string>> = {
   hash: 'hscan',
   list: 'lrange',
@@ -20,7 +20,7 @@ const readCommands: Readonly<Record<CollectionType, string>> = {
   zset: 'zrange',
   stream: 'xrange',
 }
-/** A user with none of these for a key must not learn whether it exists, or its type. */
+/** Commands that reveal a key's existence and type. A user who may run none of them on a key must learn neither. */
 const revealingCommands: readonly string[] = ['type', 'get', ...Object.values(readCommands)]
 
 const Query = Type.Object(
@@ -77,7 +77,10 @@ function keyInBody(body: Buffer): Buffer {
   return key
 }
 
-/** `POST /api/v1/collections/members` only reads. The key is in the body, because a URL cannot hold every key. */
+/**
+ * Registers `POST /api/v1/collections/members`, which only reads. The key is in the body, because not every key fits in
+ * a URL.
+ */
 export function collectionRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(
@@ -100,7 +103,7 @@ export function collectionRoute({ router }: KvContext): FastifyPluginAsyncTypebo
         const page = await router.readMemberPage({ key, cursor, limit: query.limit ?? limitDefault })
         if (page === undefined)
           throw new RequestError('CASKADE_NOT_FOUND', 'there is no hash, list, set, sorted set or stream with this key')
-        // Checked after the read, because the type may change at any time before it.
+        // Check the type-specific permission after the read, because the key's type can change until then.
         caller!.checkRead([readCommands[page.type]], key)
         return reply.type(jsonType).send(Buffer.from(JSON.stringify(page)))
       },

@@ -11,7 +11,7 @@ const NodeQuery = Type.Object(
   { additionalProperties: false },
 )
 
-/** What `caskade compact` uses. */
+/** Registers the routes that `caskade compact` uses. */
 export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(

@@ -16,11 +16,11 @@ const put = (key: string, length: number, more = '') =>
   `${more}content-length: ${length}\r\n\r\n`
 const livez = 'GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n'
 const close = 'GET /livez HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n'
-/** The status codes of all answers in a text. */
+/** Returns the status codes of all responses in the received text. */
 const statuses = (received: string) =>
   [...received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status))
 
-/** Sends `text` and does not read the answers. */
+/** Sends `text` and never reads the responses. */
 function stuckClient(port: number, text: string): Socket {
   const socket = connect(port, '127.0.0.1')
   socket.on('error', () => {})
@@ -33,7 +33,8 @@ function stuckClient(port: number, text: string): Socket {
 async function putBig({ resp }: Node, length: number): Promise<void> {
   const { last } = await redisClient({ resp })
   let reply: string
-  // So long a write needs some 20 turns of the event loop, too many on a very busy machine. It is safe to repeat.
+  // Retry on timeout. A write this large takes about 20 event loop turns, which can be too slow on a very busy machine.
+  // It is idempotent.
   do reply = await last(`SETRANGE big ${length - 1} x`)
   while (/^-(UNCERTAIN|TRYAGAIN) /.test(reply))
   expect(reply).toBe(`:${length}`)
@@ -46,7 +47,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
       await putBig(node, value.length)
       stuckClient(node.http.port, getBig.repeat(500))
       const inMemory = () => metric(node.http.port, 'caskade_http_answer_bytes')
-      // The first answers fit into the buffers of the operating system. Then the figure stays as it is.
+      // Wait for the metric to stabilise, which happens once the first responses have filled the kernel's socket
+      // buffers.
       await vi.waitFor(async () => {
         const bytes = await inMemory()
         expect(bytes).toBeGreaterThan(value.length)
@@ -69,7 +71,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
       const length = 8 * 1024 * 1024
       await putBig(node, length)
       let client: Socket | undefined
-      // On a busy machine, a connection can time out before another node has sent the value.
+      // Retry with a new connection, because on a busy machine it can time out before another node has sent the value.
       for (
         let askAtMs = 0;
         !client || (await metric(node.http.port, 'caskade_http_answer_bytes')) === 0;
@@ -81,7 +83,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
       }
       const inMemory = () => metric(node.http.port, 'caskade_http_answer_bytes')
       await expect.poll(inMemory, { timeout: 30_000 }).toBe(0)
-      // The client gets what the operating system had taken, and then the end of the connection.
+      // The client receives only what the kernel had buffered, and then the connection closes.
       let received = 0
       client.on('data', (chunk: Buffer) => (received += chunk.length)).resume()
       await expect.poll(() => client.closed, { timeout: 30_000 }).toBe(true)
@@ -91,7 +93,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
 
     test('is disconnected when the answers in memory reach the limit', async () => {
       const { node, url } = await testNode({ valueBytesMax: 6 * 1024 * 1024, httpLimits: { bytesInFlightMax: 1 } })
-      // More than the buffers of the operating system can take.
+      // Use a value that is larger than the kernel's socket buffers.
       await putBig(node, 6 * 1024 * 1024)
       const evicted = () => metric(node.http.port, 'caskade_http_clients_evicted_total')
       for (let i = 0; i < 10 && (await evicted()) === 0; i++) {
@@ -129,7 +131,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
 
   test('when the bodies in memory reach the limit, slow ones are refused, not fast ones', async () => {
     const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 1 } })
-    // The limit is at least twice the longest body: 2 × 2.4 MB.
+    // The effective limit is twice the maximum body size: 2 × 2.4 MB.
     const slow = Array.from({ length: 6 }, (_, i) => {
       const socket = stuckClient(node.http.port, put(`slow${i}`, value.length))
       socket.write(value.subarray(1))

@@ -8,32 +8,38 @@ import { errorBody, errorStatus } from './http-error.js'
 import { jsonType } from './kv-context.js'
 import { closeLingering } from './lingering-close.js'
 
-/** Longest request line with headers, in bytes. It is also Node's default. */
+/** Maximum size of the request line and headers, in bytes. This equals Node's default. */
 export const headerBytesMax = 16 * 1024
-/** Estimated memory of a request that waits for the one before it. */
+/** Estimated memory use of a pipelined request that is waiting for its predecessor. */
 const waitingRequestBytes = 4096
 
 interface Connection {
   /** The response to the latest request. */
   latest: ServerResponse | undefined
-  /** `latest` is not closed. Under Deno a response does not tell that. */
+  /** Whether `latest` is still open. It is tracked here because Deno's responses do not expose it. */
   isBusy: boolean
-  /** Requests that wait for the one before them. */
+  /** Number of pipelined requests that are waiting for their predecessors. */
   waiting: number
-  /** `socket.bytesRead` when `latest` was closed. If it is greater now, another request has begun to arrive. */
+  /**
+   * The value of `socket.bytesRead` when `latest` closed. A higher current value means that another request has started
+   * to arrive.
+   */
   bytesRead: number
-  /** A malformed request came, or the connection is closing: later requests are ignored. */
+  /** Set after a malformed request, or when the connection is closing. Later requests are ignored. */
   failed: boolean
-  /** Unsent answers and waiting requests. */
+  /** Memory reserved for unsent responses and waiting requests. */
   reservation: Reservation
 }
 
 const methods = new Set(METHODS)
 
 /**
- * Runs the requests of each connection one after another. A request starts when the answer before it has been handed to
- * the operating system, so that a client which pipelines requests and reads slowly has one answer in memory, not all of
- * them.
+ * Tracks the connections that node:http serves, and runs each connection's requests one at a time. `HttpPort` passes it
+ * every request and client error.
+ *
+ * A request starts only after the previous response has been handed to the operating system. A client that pipelines
+ * requests and reads slowly therefore has only one response in memory. Waiting requests and large unsent responses
+ * count against the response budget.
  */
 export class Connections {
   readonly #open = new Map<Socket, Connection>()
@@ -63,15 +69,16 @@ export class Connections {
       this.#open.delete(socket)
       this.#responseBudget.release(reservation)
     })
-    // Node resumes the socket at the end of every request.
+    // Keep the socket paused while requests are waiting. Node would otherwise resume it at the end of every request.
     const resume = socket.resume.bind(socket)
     socket.resume = () => (connection.waiting > 0 ? socket : resume())
-    // node:http calls it after a response with "connection: close".
+    // node:http calls `destroySoon` after a response with "connection: close".
     socket.destroySoon = () => {
       socket.destroySoon = () => {}
       socket.resume = resume
       const { failed, waiting, latest } = connection
-      // A client that did not ask for the close may have pipelined more. A stopping node does not wait for idle clients.
+      // Linger if more input may arrive. A client that did not ask to close may have pipelined more requests, but a
+      // stopping node does not wait for idle clients.
       const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
       connection.failed = true
       if (maySendMore) closeLingering(socket, this.#limits, latest?.req)
@@ -79,7 +86,7 @@ export class Connections {
     }
   }
 
-  /** Calls `run` when the requests before this one are done. */
+  /** Calls `run` once the connection's earlier requests have finished. */
   queue(request: IncomingMessage, response: ServerResponse, run: () => void): void {
     const { socket } = request
     const connection = this.#open.get(socket)
@@ -93,7 +100,7 @@ export class Connections {
       connection.isBusy = false
       if (this.#closing) socket.destroySoon()
     })
-    // Node's parser accepts RTSP, whose methods no route can have.
+    // Reject RTSP methods, which Node's parser accepts but no route can handle.
     if (!methods.has(request.method!)) {
       this.fail(socket, undefined)
       return
@@ -111,11 +118,11 @@ export class Connections {
       if (connection.waiting === 0) socket.resume()
       if (socket.writable && !response.writableEnded) run()
     }
-    // One request per turn of the event loop: other connections must not wait for a long pipeline.
+    // Run one request per event loop turn, so that a long pipeline does not starve other connections.
     previous.once('close', () => setImmediate(next))
   }
 
-  /** Counts the bytes of an answer until it is sent. */
+  /** Counts a response's bytes against the budget until the response has been sent. */
   countResponse(response: ServerResponse, bytes: number): void {
     const connection = response.socket === null ? undefined : this.#open.get(response.socket)
     if (connection === undefined) return
@@ -123,7 +130,10 @@ export class Connections {
     response.once('close', () => this.#responseBudget.release(connection.reservation, bytes))
   }
 
-  /** Answers a malformed or late request, after the requests before it, and closes the connection. */
+  /**
+   * Sends an error response for a malformed or timed-out request, after the responses to earlier requests, and closes
+   * the connection.
+   */
   fail(socket: Socket, code: string | undefined): void {
     const connection = this.#open.get(socket)
     if (connection?.failed === true) return
@@ -133,7 +143,8 @@ export class Connections {
       return
     }
     connection.failed = true
-    // Requests that will be ignored must not pile up in node:http while earlier ones are answered.
+    // Discard further input, so that ignored requests do not pile up in node:http while earlier responses are being
+    // sent.
     socket.removeAllListeners('data').on('data', () => {})
     const { latest } = connection
     const [status, body] = failure(code)
@@ -149,7 +160,7 @@ export class Connections {
     else latest.writeHead(status, headers).end(body)
   }
 
-  /** Closes idle connections now, and the others when their answers are sent. */
+  /** Closes idle connections immediately, and the others once their responses have been sent. */
   closeIdle(): void {
     this.#closing = true
     for (const [socket, { isBusy, bytesRead }] of this.#open)

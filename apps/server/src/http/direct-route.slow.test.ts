@@ -7,21 +7,23 @@ import { RawHttpClient } from '../testing/raw-http-client.js'
 import { testCertificates } from '../testing/test-certificates.js'
 import { type TestNode, testNode } from '../testing/test-node.js'
 
-/** Fastify behind node:http, then `DirectRoute` behind node:http, then the socket path. */
+/** The three request paths: Fastify behind node:http, `DirectRoute` behind node:http, and the socket path. */
 const paths = [{ hasDirectRoute: false }, { hasSocketPath: false }, {}]
 const authorization = `Bearer ${password}`
 const last = `GET /api/v1/kv/last HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${authorization}\r\nConnection: close\r\n\r\n`
 
-/** The pieces to send, and after how many responses. */
+/** The chunks to send on a connection. Each group is sent once `after` responses have arrived. */
 type Script = { after: number; pieces: string[] }[]
 
-/** The requests of one connection. The last one shows where the node thinks that the one before it ends. */
+/**
+ * Generates the requests of one connection. The final request reveals where the node considers the previous one to end.
+ */
 function randomScript(random: SeededRandom): Script {
   const requests = [randomRequest(random)]
   while (requests.at(-1)!.isComplete && random.chance(0.6)) {
     const request = randomRequest(random)
-    // Node finds a bad encoding only after the headers. On any path, the request then counts for its route only if it has not
-    // waited for the one before it.
+    // Allow a bad `Transfer-Encoding` only in the first request. Node detects it after the headers, so on any path the
+    // request counts for its route only if it did not wait behind another request.
     if (!/Transfer-Encoding:(?! chunked)/.test(request.text)) requests.push(request)
   }
   const texts = [...requests.map(({ text }) => text), last]
@@ -46,7 +48,7 @@ async function ask({ url }: TestNode, path: string, body?: object): Promise<stri
   return response.text()
 }
 
-/** Versions and contexts of two clusters differ, and so may their lengths. */
+/** Removes versions, contexts and content lengths, which differ between two clusters. */
 const withoutTimes = (text: string) =>
   text.replace(/\d{12,}|"context":"[^"]*"|^(caskade-session|caskade-context|content-length): .*/gm, '$1')
 

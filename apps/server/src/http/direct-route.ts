@@ -17,7 +17,7 @@ import { recordRoute } from './request-headers.js'
 import { countedResponseBytesMin, type ResponseRules } from './response-rules.js'
 
 type ResponseBody = string | Buffer | undefined
-/** `query` has passed the endpoint's schema. */
+/** A route handler. `query` has already been validated against the endpoint's schema. */
 type Handler = (
   context: KvContext,
   key: Buffer,
@@ -62,7 +62,7 @@ const recordPath = recordRoute.slice(0, keyStart)
 const noKey = Buffer.alloc(0)
 const noQuery = { value: {} }
 
-/** The usual spellings of `Content-Type`. Fastify parses the others. */
+/** Common spellings of `Content-Type`. Requests with any other spelling are left to Fastify. */
 const commonTypes = new Map<string | undefined, BodyType>(
   bodyTypes.flatMap((type) =>
     ['', '; charset=utf-8', ';charset=utf-8', '; charset=UTF-8', ';charset=UTF-8'].map(
@@ -71,7 +71,7 @@ const commonTypes = new Map<string | undefined, BodyType>(
   ),
 )
 
-/** A request that has passed the checks, and its response. */
+/** A request that `DirectRoute` has accepted, together with the response being built for it. */
 export class DirectCall implements Reply {
   readonly startMs = performance.now()
   readonly head: RequestHead
@@ -79,13 +79,13 @@ export class DirectCall implements Reply {
   readonly endpoint: Endpoint
   readonly key: Buffer
   readonly query: unknown
-  /** `undefined`: the request has no body. */
+  /** The body's content type, or `undefined` if the request has no body. */
   readonly bodyType: BodyType | undefined
   status = 200
-  /** Names and values of the response's headers, in turn. */
+  /** The response headers, as alternating names and values. */
   readonly headers: (string | number)[] = []
   body: ResponseBody = undefined
-  /** The response has `connection: close`. */
+  /** Whether the response has `connection: close`. */
   closes = false
 
   constructor(head: RequestHead, caller: Caller, matched: Endpoint, key: Buffer, query: unknown, type?: BodyType) {
@@ -112,8 +112,12 @@ export class DirectCall implements Reply {
 }
 
 /**
- * Runs the usual requests for keys and batches without Fastify, which would take longer than all the rest. It has no rule of
- * its own: checks, handlers and answers are those of Fastify's routes. What is unusual, or fails a check, is left to Fastify.
+ * Fast path that serves common single-key, batch and transaction requests without Fastify, whose overhead exceeds all
+ * the other work. `SocketConnection` calls `match` and `handle`, and `HttpPort` calls `tryServe` for requests that
+ * node:http has parsed.
+ *
+ * It shares its checks, handlers and response rules with the Fastify routes, so both behave identically. A request that
+ * is unusual or fails a check is left to Fastify.
  */
 export class DirectRoute {
   readonly #context: KvContext
@@ -137,7 +141,10 @@ export class DirectRoute {
     this.#responseRules = responseRules
   }
 
-  /** Has no effect. Returns the call, or the reason why the request is for Fastify. */
+  /**
+   * Routes and checks a request without executing it. Returns the call, or the reason why Fastify must handle the
+   * request.
+   */
   match(head: RequestHead): DirectCall | 'route' | 'syntax' | 'checks' {
     const { method, url = '', headers } = head
     const queryStart = url.indexOf('?')
@@ -165,7 +172,10 @@ export class DirectRoute {
     return caller === undefined ? 'checks' : new DirectCall(head, caller, matched, key, query.value, type)
   }
 
-  /** Runs the handler, and leaves the response in `call`. `bodySource`: the request's body, or a promise of it. Never rejects. */
+  /**
+   * Runs the handler and stores the response in `call`. `bodySource` is the request body, or a promise for it. Never
+   * rejects.
+   */
   async handle(call: DirectCall, bodySource: Buffer | Promise<Buffer> | undefined): Promise<void> {
     const { head, bodyType, endpoint: matched } = call
     let isRead = false
@@ -176,17 +186,20 @@ export class DirectRoute {
       isRead = true
       body = await matched.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
     } catch (error) {
-      // Fastify does the same after a body that it could not read.
+      // Close the connection if the body could not be read, as Fastify does.
       if (!isRead) call.header('connection', 'close')
       body = this.#responseRules.renderError(error, head, matched.route, call)
     }
     call.body = body
     if (body !== undefined) call.header('content-length', Buffer.byteLength(body))
-    // Long answers must not pile up before they are counted.
+    // Defer only small responses. Large ones would pile up in memory before they count against the budget.
     if (body === undefined || body.length < countedResponseBytesMin) await this.#endOfTurn()
   }
 
-  /** Answers that are written one after the other take less time than with a request between each two. */
+  /**
+   * Resolves at the end of the event loop turn. Writing responses back to back is faster than interleaving them with
+   * request handling.
+   */
   #endOfTurn(): Promise<void> {
     this.#turn ??= new Promise((resolve) =>
       setImmediate(() => {
@@ -197,21 +210,23 @@ export class DirectRoute {
     return this.#turn
   }
 
-  /** Counts a call whose response is sent. Returns the milliseconds that it took. */
+  /** Records the metrics of a sent response, and returns the request's duration in milliseconds. */
   recordSent(call: DirectCall, status = call.status): number {
     const elapsedMs = performance.now() - call.startMs
     this.#responseRules.recordSent(call.head.method!, call.endpoint.route, status, elapsedMs)
     return elapsedMs
   }
 
-  /** Serves a request that node:http has parsed. False: nothing has happened, and the request is for Fastify. */
+  /**
+   * Serves a request that node:http has parsed. Returns false, without touching the request, if Fastify must handle it.
+   */
   tryServe(request: IncomingMessage, response: ServerResponse): boolean {
     const call = this.match(request)
     if (typeof call === 'string') return false
     response.on('finish', () => this.recordSent(call, response.statusCode))
     const body = call.bodyType && this.#bodies.receive(request, response, call.bodyType)
     void this.handle(call, body).then(() => {
-      // The port has answered that the body is late or malformed.
+      // `Connections.fail` has already responded, because the body timed out or was malformed.
       if (response.headersSent) return
       this.#responseRules.beforeSend(request, response, call, call.body)
       response.writeHead(call.status, call.headers as string[]).end(call.body)

@@ -9,7 +9,7 @@ import { deployments } from '../testing/test-node.js'
 describe('the same as DynamoDB', () => {
   let moto: ChildProcess | undefined
   let url = ''
-  /** Of TransactWriteItems and TransactGetItems. moto does not know tokens. */
+  /** Calls TransactWriteItems or TransactGetItems on moto, which does not support idempotency tokens. */
   const dynamo = async (target: string, body: unknown) => {
     const headers = {
       'x-amz-target': `DynamoDB_20120810.${target}`,
@@ -98,7 +98,7 @@ describe('the same as DynamoDB', () => {
         const { items } = (await client.transact(gets)).body
         expect(items.map(({ value }: { value?: unknown }) => value)).toEqual(values)
       }
-      // Everything has happened: success, the same key twice, and one or more conditions that fail.
+      // Check that every outcome occurred: success, a duplicate key, and one or several failed conditions.
       expect([...seen]).toEqual(expect.arrayContaining(['200 undefined', '400 undefined', '412 1', '412 2']))
     })
   })

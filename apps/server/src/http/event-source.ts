@@ -1,17 +1,23 @@
 import type { RequestHead } from './request-head.js'
 
 /*
- * An EventSource gives up for good on any status but 200, and connects again if a stream ends. So a failure that may pass
- * is answered with a stream that ends at once.
+ * A browser's EventSource gives up permanently on any status other than 200, but reconnects when a stream ends.
+ * Transient failures are therefore sent as a stream that ends immediately.
  */
 
 export const eventsType = 'text/event-stream'
 
 const streamPaths = /^\/(api\/v1\/changes|page\/events)(\?|$)/
 
-/** An EventSource sends both headers. Other readers of the streams get the status of a failure. */
+/**
+ * Whether a request for a stream comes from an EventSource, which sends both of these headers. Other clients get the
+ * real status code on failure.
+ */
 export const isEventSource = ({ url = '', headers }: RequestHead): boolean =>
   headers.accept === eventsType && headers['cache-control'] === 'no-cache' && streamPaths.test(url)
 
-/** The error is a comment. There is no empty line: that would end an event without an id, and may clear Last-Event-ID. */
+/**
+ * Returns a stream that carries the error as a comment and makes the client reconnect after a second. It has no blank
+ * line, because that would end an event without an id, which may clear Last-Event-ID.
+ */
 export const retryStream = (errorJson: string): string => `retry: 1000\n: ${errorJson}\n`

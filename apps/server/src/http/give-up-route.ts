@@ -14,7 +14,7 @@ const GiveUpQuery = Type.Object(
   { additionalProperties: false },
 )
 
-/** `/api/v1/cluster/give-up`. `giveUpCoordinator` is absent if the node can have no others. */
+/** Registers `/api/v1/cluster/give-up`. `giveUpCoordinator` is `undefined` if the node cannot be part of a cluster. */
 export function giveUpRoute(giveUpCoordinator: GiveUpCoordinator | undefined): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(

@@ -60,7 +60,7 @@ interface HistoryRouteOptions {
   readonly onFailure: OnFailure
 }
 
-/** `/api/v1/history` switches the history, and `/api/v1/changes` reads it. */
+/** Registers `/api/v1/history`, which enables and configures the history, and `/api/v1/changes`, which streams it. */
 export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: HttpPort): FastifyPluginAsyncTypebox {
   const { history, env } = router
   const status = async () => JSON.stringify(await history.status())
@@ -125,11 +125,12 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         const records = () => strongRecords(router, prefix)
         const batches = followHistory(history, { since, prefix, database: 0, signal, records }, env.runtime)
         try {
-          // So a refusal has its status, and "now" is before the client sees the headers.
+          // Read once before sending the headers, so that an error still gets its status code, and a stream from "now"
+          // has its position before the client sees the headers.
           const first = since === undefined ? (await batches.next()).value : await checkCanStream(router, since, prefix)
           reply.hijack()
           const type = isEvents ? eventsType : ndjsonType
-          // Without the last header, nginx holds changes back.
+          // Without `x-accel-buffering`, nginx would buffer the changes.
           response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
           response.flushHeaders()
           if (first !== undefined) await send(port, response, bytesOf(first, isEvents), signal)
@@ -144,7 +145,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
             response.write(isEvents ? `data: ${json}\n\n` : `${json}\n`)
           }
         }
-        // A node that stops does not wait for a reader that has stalled.
+        // Destroy the response of a stalled reader, so that a stopping node does not wait for it.
         if (signal.aborted && response.writableNeedDrain) response.destroy()
         else response.end()
       },
@@ -152,7 +153,10 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
   }
 }
 
-/** Throws if the stream cannot begin. It can while a partition has no leader, and waits then. */
+/**
+ * Throws if the stream cannot start. A partition without a leader is not an error, because the stream then waits for
+ * one.
+ */
 async function checkCanStream({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
   const request = { since: since === 'snapshot' ? undefined : since, prefix, limit: 1, waitMs: 1 }
   await history.read(request).catch((error: RequestError) => {
@@ -160,7 +164,10 @@ async function checkCanStream({ history }: Router, since: string, prefix: Uint8A
   })
 }
 
-/** The history has nothing of multi-master buckets. */
+/**
+ * Yields the records for a stream's initial snapshot. Multi-master buckets are skipped, because the history does not
+ * cover them.
+ */
 async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerator<ListedRecord[]> {
   const range = {
     ...(prefix.length > 0 && { prefix }),
@@ -177,7 +184,10 @@ async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerato
   } while (after !== undefined)
 }
 
-/** Resolves when there is room for more. Until then the bytes count as an unsent answer. */
+/**
+ * Writes to the stream with backpressure. While it waits for the stream to drain, the bytes count against the response
+ * budget.
+ */
 async function send(port: HttpPort, response: ServerResponse, bytes: Buffer, signal: AbortSignal): Promise<void> {
   if (response.write(bytes)) return
   const reservation = { bytes: 0, sinceMs: 0, abort: () => void response.destroy() }
@@ -195,7 +205,7 @@ function bytesOf(events: readonly StreamEvent[], isEvents: boolean): Buffer {
   })
 }
 
-/** Writes an event up to its cursor. */
+/** Writes the start of an event's JSON object. The caller appends the cursor and the closing brace. */
 function writeChange(json: JsonWriter, event: StreamEvent): void {
   const { type, key, value, tag, version, expiresAt } = event
   if (type === 'put') {

@@ -18,7 +18,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** A client of a node that leads nothing. The records of earlier tests are gone. */
+/** Deletes the records of earlier tests, and returns a client of a node that leads no partition. */
 async function clusterApi() {
   const node = cluster.nodes[2]!
   expect(await redis(node.resp.port, 'FLUSHALL')).toBe('+OK\r\n')
@@ -311,7 +311,7 @@ describe('the timestamp', () => {
     const first = now
     now += 5000
     for (const key of 'abcde') expect([key, await timestamp(key)]).toEqual([key, first])
-    // These change nothing, so the timestamp stays.
+    // These commands change nothing, so the timestamp stays the same.
     expect((await put('a', '{"value": "x", "condition": "ifNotExists"}')).status).toBe(412)
     await resp('SETNX', 'a', 'x')
     await resp('PERSIST', 'a')

@@ -60,7 +60,7 @@ export interface ErrorResponse {
 const isKnown = (code: unknown): code is RequestErrorCode =>
   typeof code === 'string' && Object.hasOwn(errorStatus, code)
 
-/** Errors of Fastify that have a code of this API. */
+/** Fastify error codes that have an equivalent in this API. */
 const fastifyCodes = new Map<unknown, RequestErrorCode>(
   Object.entries({
     FST_ERR_CTP_BODY_TOO_LARGE: 'CASKADE_TOO_LARGE',
@@ -69,8 +69,8 @@ const fastifyCodes = new Map<unknown, RequestErrorCode>(
 )
 
 /**
- * The answer to a failed request. Unexpected errors get a fixed message, since their own may contain data; they are
- * logged.
+ * Converts an error into its HTTP response. An unexpected error gets a fixed message, because its own message may
+ * contain data. The caller logs such errors.
  */
 export function errorResponse(error: unknown): ErrorResponse {
   const code: unknown = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined
@@ -93,7 +93,7 @@ export function errorResponse(error: unknown): ErrorResponse {
     return { status: errorStatus[translated], code: translated, message, version: undefined }
   if (typeof code === 'string' && code.startsWith('FST_') && (error as { statusCode?: number }).statusCode! < 500)
     return { status: 400, code: 'CASKADE_BAD_REQUEST', message, version: undefined }
-  // Of the engine, which the command line does not load.
+  // An engine error that has no HTTP status of its own keeps its message.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))
     return { status: 500, code: 'CASKADE_INTERNAL', message, version: undefined }
   return {

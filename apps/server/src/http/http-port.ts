@@ -24,23 +24,29 @@ export interface HttpRouter {
 export interface HttpPortOptions {
   limits: Partial<HttpLimits> | undefined
   bodyBytesMax: number
-  /** Makes what answers the requests. Called once. */
+  /** Creates the request handlers. Called once. */
   createRouter: () => Promise<HttpRouter>
   onError: (error: unknown) => void
-  /** Must end the answers that would never end by themselves. */
+  /** Called when the port closes. It must end any streaming responses that are not in `openStreams`. */
   onClose: () => void
 }
 
-/** The HTTP ports of a node, with and without TLS: their connections and their limits. */
+/**
+ * Owns a node's HTTP servers, with and without TLS, along with their connections, memory budgets and counters.
+ * `createHttpServer` creates it, and the node calls `listen` and `close`.
+ *
+ * Each request takes the first path that accepts it: the socket path, `DirectRoute` behind node:http, or Fastify. All
+ * servers share the same budgets. See docs/server/internals.md#the-http-socket-path.
+ */
 export class HttpPort {
   readonly counters = new HttpCounters()
-  /** Request bodies and answers in memory. */
+  /** Memory budget for request bodies. `responseBudget` is the budget for unsent responses. */
   readonly bodyBudget: ByteBudget
   readonly responseBudget: ByteBudget
   readonly openConnections: Connections
-  /** Of answers that never end by themselves. `close` aborts them. */
+  /** Abort controllers of the streaming responses, which never end by themselves. `close` aborts them. */
   readonly openStreams = new Set<AbortController>()
-  /** `undefined` until `prepare` is done. */
+  /** The fast path that bypasses Fastify. `undefined` until `prepare` has finished. */
   direct: DirectRoute | undefined
   readonly #options: HttpPortOptions
   readonly #limits: HttpLimits
@@ -77,7 +83,8 @@ export class HttpPort {
       connectionsCheckingInterval: limits.checkIntervalMs,
       maxHeaderSize: headerBytesMax,
       insecureHTTPParser: false,
-      // `requestedHost` checks it. Node would send its own answer, and a second one if the request is also malformed.
+      // `requestedHost` checks the Host header instead. Node would send its own error response, and a second one if the
+      // request is also malformed.
       requireHostHeader: false,
       ...(isNode && { IncomingMessage: IncomingRequest }),
     }
@@ -87,7 +94,7 @@ export class HttpPort {
     // Without these listeners Node sends "100 Continue" before the request is checked.
     server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
     const event = tls ? 'secureConnection' : 'connection'
-    // The HTTP servers of Bun and Deno do not read from a socket of node:net.
+    // The socket path needs Node, because the HTTP servers of Bun and Deno do not read from a node:net socket.
     const hasSocketPath = isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false
     const socketPath = hasSocketPath ? new SocketPath(server, event, this, limits) : undefined
     if (socketPath !== undefined) this.#socketPaths.push(socketPath)
@@ -96,7 +103,7 @@ export class HttpPort {
       this.openConnections.fail(socket as Socket, code ?? ''),
     )
     server.on('drop', () => this.counters.connectionsDropped++)
-    // Node's own version cuts answers that are half sent, and keeps connections that never sent a byte.
+    // Replace Node's implementation, which cuts off partly sent responses and keeps connections that never sent a byte.
     server.closeIdleConnections = () => {
       socketPath?.closeIdle()
       this.openConnections.closeIdle()
@@ -106,7 +113,7 @@ export class HttpPort {
     return server
   }
 
-  /** Makes the router. Otherwise the first request waits for that. */
+  /** Creates the router, once. If this is not called in advance, the first request triggers it and waits. */
   prepare(): Promise<void> {
     this.#prepared ??= this.#options.createRouter().then(({ routing, direct }) => {
       this.direct = direct
@@ -134,8 +141,8 @@ export class HttpPort {
   }
 
   /**
-   * Refuses new requests and closes connections, after `drainMs` also those with running requests. A second call with 0
-   * closes all at once.
+   * Stops accepting requests and closes the connections. Running requests get up to `drainMs` to finish. A second call
+   * with 0 closes all connections immediately.
    */
   async close(drainMs: number): Promise<void> {
     const closeAll = () => {

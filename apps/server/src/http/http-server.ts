@@ -50,9 +50,9 @@ import { jsonBytesMaxOf } from './write-decoder.js'
 export interface HttpServerOptions extends PageOptions, CheckOptions {
   router: Router
   users: Users
-  /** Of the user `default`. */
+  /** The password of the `default` user. */
   password: string | undefined
-  /** Longest value that the node takes, in bytes. */
+  /** Maximum value size, in bytes. */
   valueBytesMax: number
   backups: Backups
   version: string
@@ -62,13 +62,19 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   compaction: Pick<ManualCompaction, 'request'>
   giveUpCoordinator?: GiveUpCoordinator | undefined
   limits?: Partial<HttpLimits>
-  /** The routes are made when the first request arrives. That takes longer than the rest of a node's start. */
+  /**
+   * Defers building the routes until the first request, because that takes longer than the rest of a node's startup.
+   */
   isLazy?: boolean
   onFailure: OnFailure
 }
 
 const routeOf = (request: FastifyRequest) => request.routeOptions.url ?? '(none)'
 
+/**
+ * Creates the node's HTTP port, with all API routes, authentication, permission checks and error handling. The port
+ * does not listen until the caller calls `listen`.
+ */
 export async function createHttpServer(options: HttpServerOptions): Promise<HttpPort> {
   const jsonBytesMax = jsonBytesMaxOf(options.valueBytesMax)
   const port: HttpPort = new HttpPort({
@@ -91,16 +97,16 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   const app = fastify({
     bodyLimit: jsonBytesMax,
     routerOptions: {
-      // `encodePathKey` makes keys longer by a third.
+      // Allow for `encodePathKey`, which makes keys a third longer.
       maxParamLength: 2 * headerBytesMax,
-      // `queryValidator` parses it. An exception here would end the process.
+      // Leave the parsing to `queryValidator`, because an exception thrown here would crash the process.
       querystringParser: (text) => ({ text }),
     },
     schemaController,
     rewriteUrl: (request) => encodePathKey(request.url ?? '/', request.method !== 'POST'),
     frameworkErrors(error, request, reply: FastifyReply) {
       const failure = errorResponse(error)
-      // No hook runs for these.
+      // Fastify runs no hooks for framework errors, so call `beforeSend` here.
       responseRules.beforeSend(request.raw, reply.raw, reply, undefined)
       void reply.code(failure.status).type(jsonType).send(errorBody(failure))
     },
@@ -147,7 +153,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     } catch (error) {
       const { code } = error as RequestError
       if (code === 'CASKADE_BAD_REQUEST') reply.header('connection', 'close')
-      // Browsers read only the first scheme of a header.
+      // Send one header per scheme, because browsers read only the first scheme in a header.
       if (code === 'CASKADE_UNAUTHORIZED')
         reply.header('www-authenticate', ['Bearer realm="caskade"', 'Basic realm="caskade", charset="UTF-8"'])
       throw error
@@ -162,7 +168,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     done()
   })
 
-  // After the body, which may take long to come.
+  // Check permissions after the body has been read, because the body may take a long time to arrive.
   app.addHook('preHandler', (request, reply, done) => {
     const { caller, method } = request
     const { command, aclChecks, isAudited, isStreaming } = routePermissionOf(method, routeOf(request))
@@ -210,7 +216,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   await app.register(pageRoutes(options))
   let document: { needsLogin: boolean; text: string } | undefined
   app.get('/openapi.json', async (_request, reply) => {
-    // Loaded when somebody asks for it, so that the node starts faster.
+    // Load the OpenAPI module on first use, so that the node starts faster.
     const { openApi } = await import('./open-api.js')
     const needsLogin = options.users.needsLogin || options.users.hasOthers
     if (document?.needsLogin !== needsLogin)

@@ -86,7 +86,7 @@ const nameOf = (request: { params: { name: string } }) => request.params.name
 const unknownIndex = (name: string) =>
   new RequestError('CASKADE_UNKNOWN_INDEX', `there is no index ${name.slice(0, 80)}`)
 
-/** `/api/v1/indexes` */
+/** Registers the routes under `/api/v1/indexes`. */
 export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
   async function statusJson(name: string): Promise<string> {
     const status = (await indexes.list()).find((index) => index.name === name)

@@ -13,10 +13,10 @@ interface Schema extends Property {
 const bodyBytesMax = 64 << 10
 const itemsMax = 100
 
-/** For the `body` of a route's schema. */
+/** Wraps a schema for use as the JSON `body` of a route's schema. */
 export const jsonBody = (schema: TSchema) => ({ content: { 'application/json': { schema } } })
 
-/** The bytes of a body, which must have one of these media types. */
+/** Returns the body's bytes. Throws unless the body has one of the given media types. */
 export function bodyOf(body: unknown, media: string, types: readonly string[]): Buffer {
   if (Buffer.isBuffer(body) && types.some((type) => media.startsWith(type))) return body
   throw new RequestError(
@@ -27,7 +27,7 @@ export function bodyOf(body: unknown, media: string, types: readonly string[]): 
 
 const emptyObject = Buffer.from('{}')
 
-/** Whether a body asks for nothing: it is absent, or has only whitespace and perhaps `{}`. */
+/** Whether a body is effectively empty: it is absent, or contains only whitespace and an optional `{}`. */
 export function isEmptyBody(body: Buffer | undefined): boolean {
   if (body === undefined) return true
   let matched = 0
@@ -39,12 +39,13 @@ export function isEmptyBody(body: Buffer | undefined): boolean {
   return matched !== 1
 }
 
-/** Parses and checks the short body of an operator's request. */
+/** Parses the small JSON body of an administrative request, and validates it against the schema. */
 export function readJsonBody<S extends TSchema>(
   { body, headers }: Pick<FastifyRequest, 'body' | 'headers'>,
   schema: S,
 ): Static<S> {
-  // Any web page may make a browser send a POST without a body, or with text, to a node that asks for no password.
+  // Require a JSON body to prevent CSRF. Any web page can make a browser send an empty or plain-text POST to a node
+  // that has no password.
   if (!Buffer.isBuffer(body) || headers['content-type']?.startsWith('application/json') !== true)
     throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', 'this takes a body of application/json, at least {}')
   if (body.length > bodyBytesMax)
@@ -60,7 +61,10 @@ export function readJsonBody<S extends TSchema>(
   return value as Static<S>
 }
 
-/** `JSON.parse` keeps only the last member of a name, and the first may be `"dryRun": true`. */
+/**
+ * Rejects duplicate member names. `JSON.parse` keeps only the last duplicate, which could silently override
+ * `"dryRun": true`.
+ */
 function checkNamesOnce(scanner: JsonScanner): void {
   const seen = new Set<string>()
   scanner.object((name) => {

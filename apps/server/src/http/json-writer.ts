@@ -2,15 +2,18 @@ import { Buffer } from 'node:buffer'
 import { copyBytes } from '@caskade/engine'
 
 const chunkBytes = 256 << 10
-/** Longer input is written in slices. With six bytes for each escape, a slice still fits into the chunk. */
+/**
+ * Longer input is written in slices of this size. A slice fits in the chunk even if every byte becomes a six-byte
+ * escape.
+ */
 const sliceBytes = 24 << 10
-/** An answer that is a string goes out in one piece with its headers. */
+/** Responses up to this size are returned as strings, because a string is sent in a single write with the headers. */
 const textBytesMax = 4096
 const quote = 0x22
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
 
-/** By byte: its escape in a JSON string, or '' if it needs none. */
+/** The JSON escape sequence for each byte value, or '' if the byte needs none. */
 const escapes = Array.from({ length: 256 }, (_, byte) => {
   const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
   return escaped.length > 1 ? escaped : ''
@@ -26,7 +29,7 @@ const needsEscape = (word: number): boolean =>
 export const bufferOf = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
-/** The length of UTF-8 text as a JSON string, without the quotes. */
+/** Returns the byte length of UTF-8 text after JSON escaping, without the quotes. */
 export function escapedLength(text: Uint8Array): number {
   let length = 0
   for (let at = 0; at < text.length; at++) length += escapes[text[at]!]!.length || 1
@@ -38,7 +41,7 @@ class JsonWriter {
   readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes)
   readonly #view = new DataView(this.#chunk.buffer)
   #at = 0
-  /** What was written before the present contents of the chunk. Only long answers have any. */
+  /** Output that precedes the chunk's current contents. Only long responses have any. */
   readonly #flushed: Uint8Array[] = []
   #flushedBytes = 0
 
@@ -55,7 +58,7 @@ class JsonWriter {
     this.#at = at + text.length
   }
 
-  /** Appends any text as it is. */
+  /** Appends text as UTF-8, without escaping. */
   text(text: string): void {
     if (text.length > sliceBytes) this.#appendUnbuffered(Buffer.from(text))
     else {
@@ -64,13 +67,16 @@ class JsonWriter {
     }
   }
 
-  /** Appends bytes as they are. They must not change until the answer is taken. */
+  /** Appends bytes without escaping. Long input is not copied, so it must not change until the result has been read. */
   bytes(bytes: Uint8Array): void {
     if (bytes.length > sliceBytes) this.#appendUnbuffered(bytes)
     else this.#at = copyBytes(bytes, 0, bytes.length, this.#chunk, this.#reserve(bytes.length))
   }
 
-  /** Appends JSON with spaces for its line breaks. Valid JSON has those only between tokens. */
+  /**
+   * Appends JSON with its line breaks replaced by spaces. This is safe because valid JSON has line breaks only between
+   * tokens.
+   */
   oneLine(json: Uint8Array): void {
     if (json.length > sliceBytes && !bufferOf(json).includes(lineFeed) && !bufferOf(json).includes(carriageReturn)) {
       this.bytes(json)
@@ -88,7 +94,7 @@ class JsonWriter {
     }
   }
 
-  /** Appends UTF-8 as a JSON string, with the escapes of `JSON.stringify`. */
+  /** Appends UTF-8 bytes as a JSON string, escaped in the same way as by `JSON.stringify`. */
   string(text: Uint8Array): void {
     this.#quote()
     for (let start = 0; start < text.length; start += sliceBytes)
@@ -96,11 +102,11 @@ class JsonWriter {
     this.#quote()
   }
 
-  /** Appends the base64 of the bytes as a JSON string. */
+  /** Appends the bytes as a base64 JSON string. */
   base64(bytes: Uint8Array): void {
     const source = bufferOf(bytes)
     this.#quote()
-    // A slice is a multiple of three bytes, so only the last one has padding.
+    // The slice size is a multiple of three, so only the last slice gets base64 padding.
     for (let start = 0; start < source.length; start += sliceBytes) {
       const text = source.toString('base64', start, start + sliceBytes)
       const at = this.#reserve(text.length)
@@ -109,7 +115,10 @@ class JsonWriter {
     this.#quote()
   }
 
-  /** V8 converts numbers beyond 31 bits, such as versions and times, to text with its slow routine for doubles. */
+  /**
+   * Appends a number. Integers are formatted here, because V8 uses its slow routine for doubles on numbers beyond 31
+   * bits, such as versions and timestamps.
+   */
   number(number: number): void {
     if (!Number.isSafeInteger(number) || number < 0) this.ascii(`${number}`)
     else if (number < 1e8) this.#digits(number, 1)
@@ -120,16 +129,17 @@ class JsonWriter {
     }
   }
 
-  /** Returns a copy of all that was written. */
+  /** Returns a copy of the output. */
   toBuffer(): Buffer {
     return Buffer.concat([...this.#flushed, this.#chunk.subarray(0, this.#at)], this.length)
   }
 
-  /** As `toBuffer`, but a string if it is short. */
+  /** Returns the output as a string if it is short, and otherwise as a copied buffer. */
   toResponseBody(): string | Buffer {
     if (this.length > textBytesMax) return this.toBuffer()
     const text = this.#chunk.toString('utf8', 0, this.#at)
-    // A program that embeds the engine can store bytes that are not UTF-8 as JSON. Decoding would replace them.
+    // An application that embeds the engine can store invalid UTF-8 as JSON. Decoding would replace those bytes, so
+    // return a buffer in that case.
     return text.includes('\ufffd') ? this.toBuffer() : text
   }
 
@@ -138,7 +148,7 @@ class JsonWriter {
     if (this.#flushedBytes > 0) this.#flushed.length = this.#flushedBytes = 0
   }
 
-  /** Makes room for so many bytes in the chunk, and returns where to write them. */
+  /** Ensures that the chunk has space for `bytes` more bytes, and returns the offset to write at. */
   #reserve(bytes: number): number {
     if (this.#at + bytes > chunkBytes) this.#flush()
     return this.#at
@@ -161,7 +171,10 @@ class JsonWriter {
     this.#at++
   }
 
-  /** Most text needs no escape. So it is copied, checked four bytes at a time, and rewritten from its first escape on. */
+  /**
+   * Appends a slice of text with JSON escaping. Most text needs no escapes, so the slice is copied, checked four bytes
+   * at a time, and rewritten only from its first escape.
+   */
   #escape(text: Uint8Array, start: number, end: number): void {
     const chunk = this.#chunk
     const view = this.#view
@@ -205,7 +218,7 @@ export function jsonBytes(write: (json: JsonWriter) => void): Buffer {
   }
 }
 
-/** As `jsonBytes`, but a short answer is a string. */
+/** Like `jsonBytes`, but returns short output as a string. */
 export function jsonResponse(write: (json: JsonWriter) => void): string | Buffer {
   try {
     write(shared)

@@ -7,27 +7,30 @@ import type { Caller } from './caller.js'
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** `null`: the route is open without a login. */
+    /** The authenticated user, or `null` if the request needs no login. */
     caller: Caller | null
   }
 }
 
-/** What the routes of the key-value API work on. */
+/** Dependencies of the key-value routes. */
 export interface KvContext {
   router: Router
-  /** Longest value that the node takes, in bytes. */
+  /** Maximum value size, in bytes. */
   valueBytesMax: number
 }
 
-/** The part of Fastify's reply that `DirectRoute` has too. */
+/** The subset of Fastify's reply that handlers use, so that `DirectCall` can implement it too. */
 export interface Reply {
   readonly request: { readonly headers: IncomingHttpHeaders; readonly caller: Caller | null }
   code(status: number): unknown
-  /** `name`: in lower case. Replaces an earlier value. */
+  /** Sets a response header, replacing any earlier value. `name` must be in lower case. */
   header(name: string, value: string | number): unknown
 }
 
-/** The session and the context of a request are in its headers, and those of its answer get the new ones. */
+/**
+ * Adapts an HTTP request to the router's `Requester`. It reads the session token and causal context from the request
+ * headers, and puts their new values in the response headers.
+ */
 class HttpRequester implements Requester {
   readonly session: string | undefined
   readonly context: string | undefined

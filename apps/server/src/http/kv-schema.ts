@@ -4,16 +4,16 @@ import { transactionKeysMax } from '../routing/partitions.js'
 import { Type } from '../schema-type.js'
 
 /**
- * Schemas for OpenAPI and for checking queries. Bodies are checked by `write-decoder.ts`, which keeps JSON values
- * unchanged.
+ * Schemas for the OpenAPI document and for query validation. Bodies are validated by `write-decoder.ts` instead, which
+ * preserves JSON values byte for byte.
  */
 
-/** Keys in a request to `batch`. */
+/** Maximum number of keys in a `batch` request. */
 export const batchKeysMax = 1000
-/** Operations in a request to `batch/write`. */
+/** Maximum number of operations in a `batch/write` request. */
 export const batchOperationsMax = 10_000
 export const tokenBytesMax = 128
-/** Records in a page of a listing. */
+/** Maximum number of records in a listing page. */
 export const listLimitMax = 1000
 export const listLimitDefault = 100
 export const Key = Type.Union(
@@ -338,7 +338,7 @@ export const WriteQuery = Type.Object(
 )
 export const NoQuery = Type.Object({}, { additionalProperties: false })
 
-/** Response schemas of a route: `ok` for status 200, the error body for `statuses`. */
+/** Builds a route's response schemas: `ok` for status 200, and the error body for each of `statuses`. */
 export function responseSchemas(
   ok: TSchema,
   statuses: readonly number[],

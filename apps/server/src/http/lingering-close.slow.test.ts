@@ -9,7 +9,7 @@ import { testCertificates } from '../testing/test-certificates.js'
 import { testNode } from '../testing/test-node.js'
 import { StartProbes } from './start-probes.js'
 
-/** More than the buffers of the operating system take. */
+/** A body that is larger than the kernel's socket buffers. */
 const upload = Buffer.alloc(24 << 20, 'x')
 const login = 'authorization: Bearer secret'
 const octets = 'content-type: application/octet-stream'
@@ -40,7 +40,7 @@ const refusals: [string, number, string][] = [
   ],
 ]
 
-/** As a blocking client does: it reads only when it has sent everything. */
+/** Sends the entire request before reading anything, as a blocking client does. Returns the response status. */
 async function sendThenRead(client: RawHttpClient, text: string): Promise<number | undefined> {
   client.socket.pause()
   await client.send(text)

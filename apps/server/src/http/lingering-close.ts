@@ -5,9 +5,11 @@ import { isNode } from '../node-flags.js'
 type LingerLimits = Pick<HttpLimits, 'lingerMs' | 'lingerIdleMs' | 'lingerBytes'>
 
 /**
- * Ends a connection whose client may still be sending, and discards its input until it closes its side or reaches a limit.
- * Closing a socket with unread input resets it: the client would lose the response, and a proxy would count the node as down.
- * `request`: the one that was refused, if node:http has parsed it.
+ * Half-closes a connection whose client may still be sending, and discards its input until the client closes or a limit
+ * is reached. Closing a socket with unread input would reset the connection, so the client would lose the response and
+ * a proxy would mark the node as down.
+ *
+ * `request` is the rejected request, if node:http has parsed it.
  */
 export function closeLingering(
   socket: Duplex,
@@ -31,13 +33,13 @@ export function closeLingering(
     if (discarded > lingerBytes) destroy()
     else idle?.refresh()
   }
-  // Bun and Deno give the input of an HTTP connection only to its request.
+  // Bun and Deno deliver an HTTP connection's input only through the request object.
   if (!isNode) {
     request?.on('data', discard).resume()
     return
   }
-  // These are the listeners of node:http, which would parse the input and pause the socket.
+  // Remove node:http's listeners, which would parse the input and pause the socket.
   socket.removeAllListeners('data').removeAllListeners('resume').on('data', discard)
-  // node:http stops reading without telling the stream. An empty push makes the stream start a new read.
+  // node:http stops reading without updating the stream's state. An empty push makes the stream start a new read.
   socket.resume().push(Buffer.alloc(0))
 }

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { RequestError } from '../keyspace/request-error.js'
 
 /**
- * A cursor is the last key of a page in base64url, after the letter `a` for this format. The node keeps no state for
- * it.
+ * Encodes a listing cursor: the format letter `a`, followed by the page's last key in base64url. The node keeps no
+ * state for cursors.
  */
 export function encodeCursor(lastKey: Uint8Array): string {
   return `a${Buffer.from(lastKey.buffer, lastKey.byteOffset, lastKey.byteLength).toString('base64url')}`
@@ -19,18 +19,27 @@ export function decodeCursor(cursor: string): Buffer {
   return key
 }
 
-/** A cursor must fit into the headers of a request. */
+/**
+ * Longest key that a cursor contains in full. The limit exists because a cursor must fit within a request's header size
+ * limit.
+ */
 const inlineKeyBytesMax = 8192
 const hashBytes = 32
 
-/** For a longer key, the cursor is the letter `b`, and in base64url the start of the key and its SHA-256. */
+/**
+ * Returns the cursor for the page after `key`. For a key longer than `inlineKeyBytesMax`, it is the letter `b`,
+ * followed by the key's first bytes and its SHA-256 in base64url.
+ */
 export function cursorAfter(key: Uint8Array): string {
   if (key.length <= inlineKeyBytesMax) return encodeCursor(key)
   const hash = createHash('sha256').update(key).digest()
   return `b${Buffer.concat([key.subarray(0, inlineKeyBytesMax), hash]).toString('base64url')}`
 }
 
-/** `visitKeys` calls `visit` for the keys with a prefix, until that returns false. */
+/**
+ * Returns the key that a cursor refers to. The key of a hashed cursor is looked up with `visitKeys`, which must call
+ * `visit` for each key with the given prefix until `visit` returns false.
+ */
 export async function keyOfCursor(
   cursor: string,
   visitKeys: (prefix: Uint8Array, visit: (entry: { key: Uint8Array }) => boolean) => Promise<void>,

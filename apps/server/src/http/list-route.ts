@@ -25,7 +25,7 @@ function partitionsIn(slots: string, prefix: Uint8Array | undefined, router: Rou
   )
 }
 
-/** `GET /api/v1/kv` lists records in key order, page by page. */
+/** Registers `GET /api/v1/kv`, which lists records in key order, one page at a time. */
 export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(
@@ -54,7 +54,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
           ...(after && { after }),
           ...(slots !== undefined && { partitions: partitionsIn(slots, start, router) }),
           database: databases ? undefined : 0,
-          // One more tells whether another page follows.
+          // Fetch one extra record to find out whether another page follows.
           limit: limit + 1,
           bytesMax: pageBytesMax,
           keysOnly: !values,

@@ -6,10 +6,19 @@ import { basicLogin, passwordChecker } from './authorization.js'
 import { Caller, originOf } from './caller.js'
 import type { RequestHead } from './request-head.js'
 
-/** Slows down guessing of passwords. It includes the time of scrypt, which would tell that a name is a user's. */
+/**
+ * Minimum duration of a failed login, to slow down password guessing. The delay overlaps the scrypt computation, whose
+ * duration would otherwise reveal that the user exists.
+ */
 const wrongPasswordDelayMs = 100
 
-/** Finds the user of a request: the one that Basic names, otherwise `default`. */
+/**
+ * Authenticates HTTP requests. The user is the one named in a `Basic` header, or `default` if the header names no known
+ * user.
+ *
+ * Callers try `authenticateSync` first, and fall back to `logIn`, which may run scrypt. Accepted headers are cached
+ * until any user changes.
+ */
 export class Logins {
   readonly #users: Users
   readonly #isPassword: ReturnType<typeof passwordChecker> | undefined
@@ -18,18 +27,24 @@ export class Logins {
   constructor(users: Users, password: string | undefined) {
     this.#users = users
     this.#isPassword = password === undefined ? undefined : passwordChecker(password)
-    // A new user matters too: until then, its name has meant `default`.
+    // Clear the cache even when a user is only added, because until then that name resolved to `default`.
     users.listeners.add(() => this.#headerCache.clear())
   }
 
-  /** `undefined`: it names no other user than `default`. */
+  /**
+   * Returns the user and password of a `Basic` header, or `undefined` unless the header names an existing user other
+   * than `default`.
+   */
   #namedUser({ headers }: RequestHead): { user: User; password: Buffer } | undefined {
     const login = this.#users.hasOthers ? basicLogin(headers.authorization) : undefined
     const user = login && this.#users.named(login.name)
     return user === undefined || user === this.#users.default ? undefined : { user, password: login!.password }
   }
 
-  /** `undefined`: only `logIn` can tell. It logs nothing, so it may be called again for the same request. */
+  /**
+   * Authenticates a request without scrypt. Returns `undefined` if `logIn` must decide. It logs nothing, so it may be
+   * called repeatedly for the same request.
+   */
   authenticateSync(request: RequestHead): Caller | undefined {
     const { authorization } = request.headers
     let user = authorization === undefined ? undefined : this.#headerCache.find(authorization)
@@ -40,7 +55,7 @@ export class Logins {
     return user && new Caller(this.#users, user, request)
   }
 
-  /** The user, if it takes no scrypt to check the password. */
+  /** Returns the request's user if the credentials can be accepted without running scrypt. */
   #authenticateWithoutHashing(request: RequestHead): User | undefined {
     const users = this.#users
     const named = this.#namedUser(request)
@@ -49,7 +64,9 @@ export class Logins {
     return isValid ? users.default : undefined
   }
 
-  /** After `authenticateSync`. Rejects with a `RequestError`. */
+  /**
+   * Authenticates a request that `authenticateSync` did not accept. Rejects with a `RequestError` if the login fails.
+   */
   async logIn(request: RequestHead): Promise<Caller> {
     const users = this.#users
     if (request.headers.authorization !== undefined) {

@@ -15,7 +15,7 @@ import type { Members } from '../admin/members/members.js'
 import { jsonBody, readJsonBody } from './json-body.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
 
-/** What `caskade node` and `caskade replicas` use. */
+/** Registers the routes that `caskade node` and `caskade replicas` use. */
 export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(

@@ -10,17 +10,22 @@ import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
 import { readiness } from './readiness-response.js'
 
-/** What tells about a node, and makes it join a cluster. */
+/**
+ * Routes that stay available while the node refuses clients. They only report on the node or make it join a cluster.
+ */
 const dataFreeRoutes =
   /^\/(?:|livez|readyz|metrics|page\/.*|openapi\.json|api\/v1\/(?:status|checkup|cluster(?:\/join|\/moves)?))$/
 
-/** @throws RequestError if the node must not serve this route */
+/**
+ * Checks that the node may serve this route.
+ * @throws RequestError if the node refuses clients and the route is not in `dataFreeRoutes`
+ */
 export function checkCanServe(probes: NodeProbes, route: string): void {
   const refusal = probes.refusal()
   if (refusal !== undefined && !dataFreeRoutes.test(route)) throw new RequestError('CASKADE_UNAVAILABLE', refusal)
 }
 
-/** `/livez`, `/readyz`, `/metrics`, `/api/v1/status` and `/api/v1/checkup`. */
+/** Registers `/livez`, `/readyz`, `/metrics`, `/api/v1/status` and `/api/v1/checkup`. */
 export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
   return async (app) => {
     const config = { openOnLoopback: true, isProbe: true }
@@ -34,7 +39,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
     )
 
     const description = 'With `node`, only faults of this node count, and partitions without a leader do not'
-    // Probes may send other parameters, for example to get past a cache.
+    // Allow unknown parameters, which probes may send, for example to bypass a cache.
     const querystring = Type.Object(
       {
         scope: Type.Optional(Type.Union([Type.Literal('cluster'), Type.Literal('node')], { description })),
@@ -49,7 +54,8 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       },
       async ({ headers, socket, query }, reply) => {
         const reasons = probes.notReadyReasons(query.scope ?? 'cluster')
-        // A wrong password has been refused.
+        // Any `Authorization` header can be trusted here, because a remote request with a wrong password has already
+        // been rejected.
         const isTrusted =
           !probes.needsLogin() || headers.authorization !== undefined || isLoopback(socket.remoteAddress ?? '')
         return reply
@@ -71,7 +77,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify(await probes.status())),
     )
 
-    // Requests at the same time share one.
+    // Concurrent requests share one checkup.
     let checkup: Promise<Checkup> | undefined
     app.post(
       '/api/v1/checkup',

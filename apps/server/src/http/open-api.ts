@@ -2,7 +2,7 @@ import swagger from '@fastify/swagger'
 import fastify, { type FastifyPluginAsync } from 'fastify'
 import { schemaController } from './query-validator.js'
 
-/** The OpenAPI document of routes, as JSON. */
+/** Generates the OpenAPI document for these routes, as JSON. */
 export async function openApi(
   routes: readonly FastifyPluginAsync[],
   version: string,
@@ -31,7 +31,7 @@ export async function openApi(
   for (const plugin of routes) await app.register(plugin)
   await app.ready()
   const document = app.swagger()
-  // The plugin marks every body as required.
+  // The plugin marks every request body as required, but the body of a DELETE is optional.
   for (const path of Object.values(document.paths as Record<string, { delete?: { requestBody?: object } }>))
     if (path.delete?.requestBody !== undefined) Object.assign(path.delete.requestBody, { required: false })
   return JSON.stringify(document)

@@ -13,7 +13,7 @@ export interface PageOptions {
   killDemoNode: ((node: number) => void) | undefined
 }
 
-/** Vite builds them from `page/`, each also with `.gz` after its name. */
+/** Directory of the admin page's files. Vite builds them from `page/`, each with a compressed `.gz` copy. */
 const directory = new URL('../../bundle/', import.meta.url)
 const files = [
   ['/', 'index.html', 'text/html'],
@@ -32,11 +32,16 @@ const headers = {
   'cache-control': 'no-store',
 }
 
-/** A browser asks for another login only if its present one is refused. So the page links to `/?not=NAME`. */
+/**
+ * Whether the URL asks to switch away from the user `name`. A browser prompts for new credentials only when its current
+ * ones are rejected, so the page links to `/?not=NAME`, which rejects that user.
+ */
 export const isSwitchingUser = (url: string, name: string): boolean =>
   new URLSearchParams(url.slice(url.indexOf('?') + 1)).get('not') === name
 
-/** The admin page at `/`, and what it needs below `/page/`. These paths are no part of the API. */
+/**
+ * Registers the admin page at `/`, and its assets and endpoints under `/page/`. These paths are not part of the API.
+ */
 export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyPluginAsync {
   return async (app) => {
     for (const [path, name, type] of files)
@@ -70,7 +75,7 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
           `${viewersMax} pages and terminals watch this node: close one, or use another node`,
         )
       reply.hijack()
-      // Without the last header, nginx holds events back.
+      // Without `x-accel-buffering`, nginx would buffer the events.
       reply.raw.writeHead(200, { ...headers, 'content-type': eventsType, 'x-accel-buffering': 'no' })
       live.add(reply.raw, () => caller!.may('caskade.scan', readsAllKeys()))
     })

@@ -1,16 +1,16 @@
 import { countText } from '../number-text.js'
 
-/** September 2001. A time in seconds stays below it for 30,000 years. */
+/** September 2001, in milliseconds since the epoch. A timestamp in seconds stays below this value for 30,000 years. */
 const longAgoMs = 1e12
 
-/** Such an expiry is most likely in seconds. 0 stands for none. */
+/** Whether an expiry is so far in the past that it was probably given in seconds. 0 means no expiry. */
 export const isLongPast = (expiresAt: number): boolean => expiresAt > 0 && expiresAt < longAgoMs
 
 export const longPastText = (expiresAt: number): string =>
   `expiresAt is in milliseconds since the epoch, not in seconds, so ${expiresAt} is ` +
   new Date(expiresAt).toISOString().slice(0, 10)
 
-/** For the answer to these writes, if the expiry of one is long past. */
+/** Returns a warning for the response if any operation's expiry is long past, and otherwise `undefined`. */
 export function pastExpiryWarning(operations: readonly { readonly expiresAt: number }[]): string | undefined {
   const first = operations.findIndex(({ expiresAt }) => isLongPast(expiresAt))
   if (first === -1) return undefined

@@ -5,7 +5,7 @@ import { RequestError } from '../keyspace/request-error.js'
 
 type Converted = string | number | boolean
 
-/** What the schemas of queries use. */
+/** The subset of JSON Schema that query parameters use. */
 export interface Property {
   readonly type?: string
   readonly anyOf?: readonly { readonly const: string }[]
@@ -14,7 +14,7 @@ export interface Property {
   readonly exclusiveMinimum?: number
 }
 
-/** Whether a property of a schema may have this value. */
+/** Whether the value satisfies the property's schema. */
 export function isAllowed(value: unknown, { type, anyOf, ...limits }: Property): boolean {
   if (anyOf !== undefined) return anyOf.some((each) => each.const === value)
   if (type !== 'integer' && type !== 'number') return typeof value === type
@@ -24,7 +24,7 @@ export function isAllowed(value: unknown, { type, anyOf, ...limits }: Property):
   return isNumber && value >= minimum && value <= maximum && value > exclusiveMinimum
 }
 
-/** In words. */
+/** Describes a property's allowed values in words, for error messages. */
 export function describeAllowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
   if (anyOf !== undefined) return anyOf.map((each) => each.const).join(' or ')
   if (type === 'boolean') return 'true or false'
@@ -35,14 +35,20 @@ export function describeAllowed({ type, anyOf, minimum, maximum, exclusiveMinimu
   return `a ${type === 'integer' ? 'whole ' : ''}number${from}${to}${above}`
 }
 
-/** Text that is no number or boolean stays text, which the schema then refuses. */
+/**
+ * Converts a query parameter to its schema type. Text that is not a valid number or boolean is returned unchanged, and
+ * then fails validation.
+ */
 function convert(text: string, type: unknown): Converted {
   if ((type === 'integer' || type === 'number') && /^-?\d+(?:\.\d+)?$/.test(text)) return Number(text)
   if (type === 'boolean' && (text === 'true' || text === 'false')) return text === 'true'
   return text
 }
 
-/** Parses and checks a query string. All properties of the schema are optional strings, numbers or booleans. */
+/**
+ * Returns a function that parses and validates a query string. The schema's properties must be strings, numbers or
+ * booleans, and all are treated as optional.
+ */
 export function queryValidator(schema: TSchema): (query: { text: string }) => { value: unknown } | { error: Error } {
   const { properties = {}, additionalProperties } = schema as {
     properties?: Record<string, Property>
@@ -83,8 +89,9 @@ const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) 
   httpPart === 'querystring' ? queryValidator(schema) : (value) => ({ value })
 
 /**
- * How Fastify uses schemas. Only queries are checked by them. The routes send text and bytes, which need no serializer.
- * Fastify would load a hundred modules for compilers that are not given here, and its types know only its own.
+ * Replaces Fastify's schema compilers, which would load about a hundred modules. Only queries are validated against
+ * schemas, and responses need no schema-based serialiser. The cast is needed because Fastify's types describe only its
+ * own compilers.
  */
 export const schemaController = {
   compilersFactory: { buildValidator: () => compileValidator, buildSerializer: () => () => JSON.stringify },

@@ -3,7 +3,10 @@ export interface Readiness {
   readonly reasons?: readonly string[]
 }
 
-/** The body of `/readyz`. Paths, addresses and keys stand after the first colon of a reason, and only a trusted caller gets them. */
+/**
+ * Builds the body of `/readyz`. For an untrusted caller, each reason is cut at its first colon, because the rest may
+ * contain paths, addresses or keys.
+ */
 export function readiness(reasons: readonly string[], isTrusted: boolean): Readiness {
   if (reasons.length === 0) return { status: 'ready' }
   return { status: 'not ready', reasons: isTrusted ? reasons : reasons.map((reason) => reason.split(':')[0]!) }

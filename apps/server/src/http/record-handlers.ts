@@ -17,10 +17,10 @@ import { recordJson, writtenJson } from './record-json.js'
 import { checkDeadline, hasBody } from './request-headers.js'
 import { checkKey, checkValueLength, readDeletion, readOperation, ttlMsOf } from './write-decoder.js'
 
-/* The requests for one record. Each function sets the status and the headers of its answer, and returns the body. */
+/* Handlers for single-record requests. Each sets the response status and headers, and returns the response body. */
 
 const readTypeFor = typeChooser(['application/json', bytesType])
-/** Made once: a stack trace takes longer than a read. */
+/** This error is created once, because capturing a stack trace takes longer than reading a key. */
 const notFound = new RequestError('CASKADE_NOT_FOUND', 'there is no record with this key')
 const batchKey = Buffer.from('batch')
 const batchNeedsPost = new RequestError(
@@ -141,7 +141,10 @@ function readDelete(headers: IncomingHttpHeaders, key: Buffer, body: Buffer | un
   )
 }
 
-/** Adds the conditions of the headers to those of the body. The router takes the context from the header, if there is one. */
+/**
+ * Adds the conditions in the headers to those in the body. Rejects a context header that conflicts with the body's
+ * context, because the router uses the header if it is present.
+ */
 function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation {
   const context = headers[contextHeader] as string | undefined
   if (context !== undefined && write.context !== undefined && Buffer.compare(contextFrom(context), write.context) !== 0)
@@ -150,7 +153,10 @@ function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation 
   return { ...write, conditions: [...headerConditions(headers), ...write.conditions] }
 }
 
-/** Siblings are what others have written. */
+/**
+ * Removes the siblings from a write's result unless the user may read the key, because they contain other clients'
+ * values.
+ */
 const withVisibleSiblings = ({ request }: Reply, key: Buffer, written: WriteResult): WriteResult =>
   written.siblings === undefined || request.caller!.may('get', [storedKeyCheck(key, keyPermission.read)])
     ? written

@@ -6,14 +6,17 @@ import type { BucketEntry } from '../routing/buckets/multi-master.js'
 import { responseBytesMax } from '../routing/response-limits.js'
 import { itemsJson, pageJson, pageLines, recordJson, writtenJson } from './record-json.js'
 
-/* The expected answers are plain objects, and `JSON.stringify` gives their bytes. */
+/* These tests build the expected responses as plain objects, and compare with the bytes from `JSON.stringify`. */
 
 const text = fc.oneof(
   fc.string(),
   fc.string({ unit: 'binary' }),
   fc.string({ unit: fc.constantFrom(...'aaaa !#[]"\\\n\r\x00\x7f\x1fé\ufffd'), maxLength: 9 }),
 )
-/** The long ones exceed a slice of the writer, and a few of them exceed its chunk. */
+/**
+ * Repeat counts for the text. The longest values exceed the writer's slice size, and a few of them together exceed its
+ * chunk size.
+ */
 const times = fc.constantFrom(...Array<number>(20).fill(1), 7, 200, 9000)
 const repeated = fc.tuple(text, times).map(([each, count]) => each.repeat(count))
 const bytes = fc.oneof(

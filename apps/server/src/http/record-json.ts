@@ -6,9 +6,9 @@ import type { WriteResult } from '../routing/multi-master-route.js'
 import { responseBytesMax, responseTooLarge } from '../routing/response-limits.js'
 import { escapedLength, type JsonWriter, jsonBytes, jsonResponse } from './json-writer.js'
 
-/* Records as JSON: docs/server/http.md#values. */
+/* Serialises records as JSON. See docs/server/http.md#values. */
 
-/** Up to this length, a loop over ASCII is faster than the native call. */
+/** Up to this length, checking for ASCII in a loop is faster than calling the native `isUtf8`. */
 const loopBytesMax = 48
 
 function isText(bytes: Uint8Array): boolean {
@@ -17,7 +17,7 @@ function isText(bytes: Uint8Array): boolean {
   return true
 }
 
-/** A key is a string if it is UTF-8, else `{"base64": "…"}`. */
+/** Writes a key as a JSON string if it is UTF-8, and otherwise as `{"base64": "…"}`. */
 export function writeKey(json: JsonWriter, key: Uint8Array): void {
   if (isText(key)) json.string(key)
   else {
@@ -31,7 +31,10 @@ export const keyJson = (key: Uint8Array): string => jsonResponse((json) => write
 
 type Encoding = 'base64' | 'base64-text' | undefined
 
-/** JSON has six bytes for a control character. Text whose escapes take more than `escapedBytesMax` becomes base64. */
+/**
+ * Chooses a value's encoding in JSON. A control character takes six bytes when escaped, so text is sent as
+ * `base64-text` if its escaped length exceeds both `escapedBytesMax` and its base64 length.
+ */
 export function encodingOf(value: Uint8Array, tag: number, escapedBytesMax = responseBytesMax): Encoding {
   if (tag === valueTag.json) return undefined
   if (tag === valueTag.binary || !isText(value)) return 'base64'
@@ -40,7 +43,10 @@ export function encodingOf(value: Uint8Array, tag: number, escapedBytesMax = res
   return fits ? undefined : 'base64-text'
 }
 
-/** Writes a stored value, and returns its encoding. A value that was written as JSON is unchanged, but for `isOnOneLine`. */
+/**
+ * Writes a stored value, and returns its encoding. A value that was stored as JSON is copied verbatim, except that
+ * `isOnOneLine` replaces its line breaks with spaces.
+ */
 export function writeValue(
   json: JsonWriter,
   { value, tag }: Pick<Entry, 'value' | 'tag'>,
@@ -71,7 +77,7 @@ function writeTimes(json: JsonWriter, { writtenAt, expiresAt }: Entry): void {
   if (expiresAt !== 0) writeNumber(json, ',"expiresAt":', expiresAt)
 }
 
-/** Writes the members that only multi-master buckets have. */
+/** Writes the `context` and `siblings` fields, which only records of multi-master buckets have. */
 function writeSiblings(
   json: JsonWriter,
   context: Uint8Array | undefined,
@@ -92,10 +98,13 @@ function writeSiblings(
   json.ascii(']')
 }
 
-/** `members`: as `values`, but the value of a collection is its description from `readWithMembers`, not its head. */
+/**
+ * How much of a record to write. `members` is like `values`, except that a collection's value is its description from
+ * `readWithMembers` instead of its head record.
+ */
 type Detail = 'keys' | 'values' | 'members'
 
-/** Writes a record, from after its opening brace. */
+/** Writes a record's fields and closing brace. The caller writes the opening brace. */
 function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void {
   json.ascii('"key":')
   writeKey(json, entry.key)
@@ -107,24 +116,24 @@ function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void
     json.bytes(entry.value.subarray(1, -1))
   } else {
     json.ascii(`,"type":"${type}"`)
-    // A listing without values has not read the head.
+    // A keys-only listing has no size, because it has not read the collection's head record.
     if (detail === 'values') writeNumber(json, ',"size":', decodeHead(entry.value).trees[0]!.count)
   }
   writeNumber(json, ',"version":', entry.version)
   writeTimes(json, entry)
-  // A context is only for those who have seen the values.
+  // Omit the causal context from keys-only listings, because only a client that has seen the values may use it.
   if (detail !== 'keys') writeSiblings(json, entry.context, entry.siblings)
   json.ascii('}')
 }
 
-/** The answer to a read of one key. */
+/** Returns the response body for a single-key read. */
 export const recordJson = (entry: BucketEntry): string | Buffer =>
   jsonResponse((json) => {
     json.ascii('{')
     writeRecord(json, entry, 'members')
   })
 
-/** The answer to a write of one key. */
+/** Returns the response body for a single-key write. */
 export const writtenJson = (
   { version, timestamp, context, siblings }: WriteResult,
   warning?: string,
@@ -137,14 +146,17 @@ export const writtenJson = (
     json.ascii('}')
   })
 
-/** Ends the array `items`, and then the answer, after the defined members of `rest`. */
+/** Closes the `items` array, appends the defined fields of `rest`, and closes the response object. */
 function endItems(json: JsonWriter, rest: object | undefined): void {
   const members = rest === undefined ? '{}' : JSON.stringify(rest)
   if (members === '{}') json.ascii(']}')
   else json.text(`],${members.slice(1)}`)
 }
 
-/** What was found for each key. `start`: the answer up to the member `items`. `rest`: the members after that. */
+/**
+ * Returns a response body with one item per key. `start` is the JSON text before the `items` field, and `rest` has the
+ * fields that follow it.
+ */
 export const itemsJson = (
   start: string,
   keys: readonly Uint8Array[],
@@ -173,7 +185,7 @@ export const itemsJson = (
     endItems(json, rest)
   })
 
-/** A page of a listing. `rest`: the members after `items`. */
+/** Returns the response body for a listing page. `rest` has the fields that follow `items`. */
 export const pageJson = (entries: readonly BucketEntry[], withValues: boolean, rest: object): Buffer =>
   jsonBytes((json) => {
     json.ascii('{"items":[')
@@ -185,8 +197,8 @@ export const pageJson = (entries: readonly BucketEntry[], withValues: boolean, r
   })
 
 /**
- * Records as lines of an export, which are also operations of `batch/write`. They have the spacing of Python's `json.dumps`,
- * so that exports of data which was imported in that form are byte for byte the same.
+ * Serialises records as export lines (NDJSON), which are also valid `batch/write` operations. The spacing matches
+ * Python's `json.dumps`, so data that was imported in that form is exported byte for byte the same.
  */
 export const pageLines = (entries: readonly BucketEntry[], withValues: boolean): Buffer =>
   jsonBytes((json) => {
@@ -201,13 +213,13 @@ export const pageLines = (entries: readonly BucketEntry[], withValues: boolean):
 function writeLineMembers(json: JsonWriter, entry: BucketEntry): void {
   const type = collectionTypeOf(entry.tag)
   if (type !== undefined) {
-    // Its members are not in this record. An export gets them with Redis commands.
+    // A collection's members are not in this record. An export fetches them with Redis commands.
     json.ascii(`, "type": "${type}"`)
     if (entry.expiresAt !== 0) writeNumber(json, ', "expiresAt": ', entry.expiresAt)
     return
   }
   const { siblings } = entry
-  // Siblings share the room for escapes, so that an import can read their line.
+  // Split the budget for escaped text among the siblings, so that the line stays short enough to be imported.
   const escapeBudget = siblings && responseBytesMax / 2 / (siblings.length + 1)
   writeLineValue(json, ', "value": ', entry, escapeBudget)
   if (siblings === undefined) return

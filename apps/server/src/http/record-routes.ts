@@ -28,7 +28,7 @@ const timeHeaders = Object.fromEntries(
   ]),
 )
 
-/** `GET`, `PUT` and `DELETE` of `/api/v1/kv/{key}`. */
+/** Registers `GET`, `PUT` and `DELETE` for `/api/v1/kv/{key}`. */
 export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(

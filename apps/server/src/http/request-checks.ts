@@ -7,12 +7,15 @@ import type { RequestHead } from './request-head.js'
 import { checkWriteHeaders } from './request-headers.js'
 
 export interface CheckOptions {
-  /** Refuses requests for other names than `localhost` and loopback addresses, as protection against DNS rebinding. */
+  /** Rejects requests whose host is not `localhost` or a loopback address, to prevent DNS rebinding. */
   loopbackHostOnly: boolean
   probes: NodeProbes
 }
 
-/** What every request must pass before its body is read. The checks throw `RequestError`, and have no other effect. */
+/**
+ * The checks that every request must pass before its body is read, shared by Fastify and `DirectRoute`. They throw
+ * `RequestError` and have no side effects.
+ */
 export class RequestChecks {
   readonly #options: CheckOptions
   readonly #port: { readonly isClosing: boolean }
@@ -22,7 +25,10 @@ export class RequestChecks {
     this.#port = port
   }
 
-  /** Whether this client may ask at all. `target`: as the request line has it. */
+  /**
+   * Rejects the request if the node is stopping, or if its host or origin is not allowed. `target` is the unmodified
+   * target from the request line.
+   */
   checkAccess(request: RequestHead, target: string, route: string): void {
     if (this.#port.isClosing)
       throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
@@ -33,12 +39,15 @@ export class RequestChecks {
         'CASKADE_FORBIDDEN_HOST',
         'without a password this node accepts only localhost and loopback addresses as its host name',
       )
-    // Links to the admin page work.
+    // Allow cross-site requests for `/`, so that links to the admin page work.
     if (isFromOtherSite(request) && route !== '/')
       throw new RequestError('CASKADE_FORBIDDEN_ORIGIN', 'pages of other sites may not send requests to this node')
   }
 
-  /** Whether the route can do what the headers ask for. */
+  /**
+   * Rejects the request if the node cannot serve this route, or if the headers ask for something that the route does
+   * not support.
+   */
   checkSupported({ method, headers, rawHeaders }: RequestHead, route: string): void {
     checkCanServe(this.#options.probes, route)
     const { expect } = headers

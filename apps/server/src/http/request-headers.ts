@@ -5,17 +5,19 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 
 export const recordRoute = '/api/v1/kv/:key'
-/** These take POST because their keys are in the body. */
+/** Read-only routes that use POST because their keys are in the body. */
 const readOnlyRoutes = new Set(['/api/v1/kv/batch', '/api/v1/collections/members'])
 
-/** Whether a request may change something. */
+/** Whether a request may modify data or settings. */
 export const isMutation = (method: string, route: string): boolean =>
   method !== 'GET' && method !== 'HEAD' && !readOnlyRoutes.has(route)
 
 const wholeValueAdvice = 'a write replaces or deletes the whole value'
 const methodAdvice = 'send the request with that method'
 
-/** Headers that would change the meaning of a write, and that no route obeys. With each: what to do instead. */
+/**
+ * Headers that would change the meaning of a write but that no route supports, each with advice for the error message.
+ */
 const unsupportedHeaders = new Map(
   Object.entries({
     'Content-Range': wholeValueAdvice,
@@ -30,9 +32,15 @@ const unsupportedHeaders = new Map(
     'Caskade-Timestamp': 'the node sets the time of a write',
   }).map(([name, advice]) => [name.toLowerCase(), { name, advice }]),
 )
-/** Conditions, and the headers of this API. One that a write does not know was probably meant to limit it. */
+/**
+ * Whether a header is a condition (`If-`) or specific to this API (`caskade-`). An unknown header of these kinds was
+ * probably meant to restrict the write, so it must not be ignored.
+ */
 const isLimiting = (field: string): boolean => field.startsWith('if-') || field.startsWith('caskade-')
-/** RFC 9110, section 13.1.3, gives If-Modified-Since a meaning only for reads. */
+/**
+ * The known `If-` and `caskade-` headers. Writes can ignore If-Modified-Since, which applies only to reads (RFC 9110,
+ * section 13.1.3).
+ */
 const knownLimiting = new Set([
   'if-match',
   'if-none-match',
@@ -42,9 +50,12 @@ const knownLimiting = new Set([
   'caskade-deadline',
   'caskade-session',
 ])
-/** Of these, Node keeps only the first. It joins repeated conditions and contexts, which their parsers then check. */
+/**
+ * Headers of which Node keeps only the first occurrence. Repeated condition and context headers are joined instead, so
+ * their parsers can check them.
+ */
 const singleFields = ['content-type', 'authorization']
-/** Node silently drops the headers or trailers after so many. */
+/** Node silently drops headers or trailers beyond this count. */
 const fieldsMax = 1000
 
 const unsupported = (name: string, advice: string): RequestError =>
@@ -53,7 +64,10 @@ const unsupported = (name: string, advice: string): RequestError =>
     `the header ${name} is not supported here, and nothing was changed: ${advice}`,
   )
 
-/** For all methods but GET and HEAD. @throws RequestError */
+/**
+ * Rejects headers that a write would otherwise ignore. Applies to all methods except GET and HEAD.
+ * @throws RequestError
+ */
 export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: readonly string[], route: string): void {
   const isSingleKey = route === recordRoute
   let count = 0
@@ -74,7 +88,7 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: read
       ifMatch === undefined ? 'If-None-Match' : 'If-Match',
       'it is for /api/v1/kv/{key}. In a batch or a transaction, give an operation a "condition"',
     )
-  // With If-Match it has no meaning (RFC 9110, section 13.1.4).
+  // If-Unmodified-Since can be ignored only if If-Match is present (RFC 9110, section 13.1.4).
   if (headers['if-unmodified-since'] !== undefined && ifMatch === undefined)
     throw unsupported('If-Unmodified-Since', 'send If-Match with the ETag of the record')
   if (transfer !== undefined && transfer.toLowerCase() !== 'chunked')
@@ -99,7 +113,10 @@ function checkRepeated(headers: IncomingHttpHeaders, raw: readonly string[]): vo
   }
 }
 
-/** No trailer of a chunked body is obeyed. Those that would limit a write or describe its body are refused. @throws RequestError */
+/**
+ * Rejects trailers that would restrict a write or describe its body, because trailers are never honoured.
+ * @throws RequestError
+ */
 export function checkTrailers(raw: readonly string[]): void {
   checkFieldCount(raw)
   for (let i = 0; i < raw.length; i += 2) {
@@ -117,7 +134,11 @@ export function checkTrailers(raw: readonly string[]): void {
   }
 }
 
-/** A client that has given up on a write must be able to rely on it not running much later. @throws RequestError */
+/**
+ * Rejects a request that arrives after its `caskade-deadline`, so that a write which the client has abandoned cannot
+ * run much later.
+ * @throws RequestError
+ */
 export function checkDeadline(headers: IncomingHttpHeaders, router: Router): void {
   const deadline = headers['caskade-deadline']
   if (deadline === undefined) return
@@ -130,7 +151,11 @@ export function checkDeadline(headers: IncomingHttpHeaders, router: Router): voi
 export const hasBody = (headers: IncomingHttpHeaders): boolean =>
   headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0
 
-/** JSON is read as UTF-8. Some clients name another charset by default, which does no harm to ASCII. @throws RequestError */
+/**
+ * Rejects a body that declares a charset other than UTF-8, unless the body is plain ASCII. Some clients declare another
+ * charset by default.
+ * @throws RequestError
+ */
 export function checkCharset(contentType: string, body: Buffer): void {
   if (!contentType.includes(';')) return
   const { charset = 'utf-8' } = parseContentType(contentType).parameters

@@ -10,13 +10,16 @@ import { jsonType, type Reply } from './kv-context.js'
 import type { RequestHead } from './request-head.js'
 import { hasBody } from './request-headers.js'
 
-/** Smaller answers are not counted in the budget. */
+/** Responses smaller than this do not count against the response budget. */
 export const countedResponseBytesMin = 64 * 1024
 
 /** Called for errors that the client did not cause. */
 export type OnFailure = (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
 
-/** What happens with every answer: its form if it is an error, the limits of the port, the log and the metrics. */
+/**
+ * The handling that Fastify and `DirectRoute` share for every response: error formatting and logging, connection
+ * closing, the response budget, and metrics.
+ */
 export class ResponseRules {
   readonly #port: HttpPort
   readonly #traffic: Traffic
@@ -28,7 +31,10 @@ export class ResponseRules {
     this.#onFailure = onFailure
   }
 
-  /** Sets the status and the headers, and returns the body. */
+  /**
+   * Sets the status and headers of an error response, and returns its body. Server errors are logged, except for
+   * overload and shutdown.
+   */
   renderError(error: unknown, request: RequestHead, route: string, reply: Reply): string {
     const { method = '', headers } = request
     const failure = errorResponse(error)
@@ -50,7 +56,7 @@ export class ResponseRules {
   }
 
   beforeSend(request: IncomingMessage, response: ServerResponse, reply: Reply, body: unknown): void {
-    // While the node stops, and after a body that was not read, whether or not all of it has arrived.
+    // Close the connection if the node is stopping, or if the request body was not read, even if all of it has arrived.
     if (this.#port.isClosing || (hasBody(request.headers) && !request.readableEnded))
       reply.header('connection', 'close')
     const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
@@ -64,7 +70,7 @@ export class ResponseRules {
     if (!traffic.isWatched || (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions')) return
     const isRead = method === 'GET' || method === 'HEAD' || route === '/api/v1/kv/batch'
     traffic.latencies.add(isRead ? kind.httpRead : kind.httpWrite, elapsedMs * 1000)
-    // That a record is absent, or a condition fails, is no error.
+    // A missing record (404) or a failed condition (412) does not count as an error.
     if (status >= 400 && status !== 404 && status !== 412) traffic.httpErrors++
   }
 }

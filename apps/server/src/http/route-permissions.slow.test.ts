@@ -20,7 +20,10 @@ test('every documented route has its right in the table', async () => {
   expect(Object.keys(routePermissions).map(shape)).toEqual(expect.arrayContaining(routes))
 })
 
-/** For each route whose operations the router checks: its requests for a key, with the right that each needs. */
+/**
+ * Returns requests for a key on every route whose operations the router checks, each with the permission that it
+ * requires.
+ */
 const withKey = (key: string): [route: string, command: string, permission: string, path: string, body?: object][] => {
   const after = (type: string) => ({
     operations: [
@@ -30,7 +33,7 @@ const withKey = (key: string): [route: string, command: string, permission: stri
   })
   return [
     ['GET /api/v1/kv/:key', 'get', 'R', `/api/v1/kv/${key}`],
-    // Not the direct route.
+    // HEAD goes through Fastify instead of `DirectRoute`.
     ['HEAD /api/v1/kv/:key', 'get', 'R', `/api/v1/kv/${key}`],
     ['PUT /api/v1/kv/:key', 'set', 'W', `/api/v1/kv/${key}`, { value: 1 }],
     ['DELETE /api/v1/kv/:key', 'del', 'W', `/api/v1/kv/${key}`],
@@ -63,7 +66,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
     for (const [route, { command }] of Object.entries(routePermissions)) {
       const [method, pattern] = route.split(' ') as [string, string]
       if (command === undefined) forAnyUser.push(route)
-      // It is open on this machine.
+      // Skip `/metrics`, which needs no login from a loopback address.
       if (command === undefined || pattern === '/metrics') continue
       await set(`+@all -${command}`)
       const path = pattern.replace(/:.*?(?=\/|$)/, '1') + (pattern.endsWith('give-up') ? '?nodes=9' : '')

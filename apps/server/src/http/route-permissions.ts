@@ -5,20 +5,23 @@ import type { Router } from '../routing/router.js'
 import { storedKeyCheck } from './caller.js'
 
 export interface RoutePermission {
-  /** The Redis command whose right it needs. Absent: a login is enough, and the router checks each operation. */
+  /**
+   * The Redis command that the user must be allowed to run. If absent, any authenticated user reaches the handler, and
+   * keys are checked per operation.
+   */
   readonly command?: string
-  /** Called when the request has been validated. */
+  /** Returns the additional ACL checks for a request. Called after the request has been validated. */
   readonly aclChecks?: (request: FastifyRequest, router: Router) => AclCheck[]
-  /** The log tells who has asked for it. */
+  /** Whether the request and its user are logged for auditing. */
   readonly isAudited?: boolean
-  /** Its answer does not end by itself. */
+  /** Whether the response is an endless stream, which is aborted if the user loses the permission. */
   readonly isStreaming?: boolean
 }
 
 const param = ({ params }: FastifyRequest, name: string) => (params as Record<string, string>)[name]!
 const prefixOf = ({ query }: FastifyRequest) => Buffer.from((query as { prefix?: string }).prefix ?? '', 'latin1')
 const prefixChecks: RoutePermission['aclChecks'] = (request) => [keysUnder(prefixOf(request))]
-/** The answer tells how many keys there were. */
+/** Clearing a prefix also requires read permission, because the response reveals the number of keys. */
 const clearChecks: RoutePermission['aclChecks'] = (request) => [
   keysUnder(prefixOf(request), keyPermission.read | keyPermission.write),
 ]
@@ -30,13 +33,13 @@ const indexChecks: RoutePermission['aclChecks'] = (request, router) => [keysOfIn
 
 const anyUser: RoutePermission = {}
 const byOperations: RoutePermission = {}
-/** collection-route.ts checks the command for the type that it finds. */
+/** collection-route.ts checks the permission itself, once it knows the collection's type. */
 const byCollectionType: RoutePermission = {}
 const infoAccess: RoutePermission = { command: 'info' }
 const audited = (command: string): RoutePermission => ({ command, isAudited: true })
 const adminAccess = audited('config|set')
 
-/** By method and route: docs/operations/users.md#over-http. */
+/** The permission that each method and route requires. See docs/operations/users.md#over-http. */
 export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'GET /api/v1/kv/:key': byOperations,
   'PUT /api/v1/kv/:key': byOperations,
@@ -100,6 +103,6 @@ export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'DELETE /page/demo-nodes/:node(^\\d+$)': adminAccess,
 }
 
-/** A route that the table lacks is for administrators. */
+/** Returns the permission for a route. A route that is missing from the table requires administrator access. */
 export const routePermissionOf = (method: string, route: string): RoutePermission =>
   routePermissions[`${method === 'HEAD' ? 'GET' : method} ${route}`] ?? adminAccess

@@ -4,7 +4,7 @@ import { ScrubResponse } from '../admin/scrub/scrub-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
 
-/** What `caskade check --cluster` uses. */
+/** Registers the routes that `caskade check --cluster` uses. */
 export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.post(

@@ -12,11 +12,17 @@ import { closeLingering } from './lingering-close.js'
 import { readiness } from './readiness-response.js'
 import { hasBody } from './request-headers.js'
 
-/** A start that is shorter needs no probes. Until then, an open port means that the node serves. */
+/**
+ * Delay before the probe server starts listening. A faster startup needs no probes, and an open port then still means
+ * that the node is serving.
+ */
 const quietMs = 1000
 const warnMs = 10_000
 
-/** Answers at the HTTP port of a node that is not open yet: that it lives, and what it waits for. */
+/**
+ * A temporary server on the HTTP port while the node is starting. It reports that the node is alive, and what the
+ * startup is waiting for.
+ */
 export class StartProbes {
   readonly #config: NodeConfig
   readonly #log: Logger
@@ -51,7 +57,7 @@ export class StartProbes {
     this.#servers.push(server)
     server.maxConnections = this.#config.maxClients
     server.on('request', (request, response) => this.#respond(request, response))
-    // The node reports a port that it cannot have when it opens it.
+    // Ignore listen errors. The node reports an unavailable port later, when it opens the real server.
     server.on('error', () => {}).listen(port, this.#config.httpHost)
   }
 
@@ -66,7 +72,8 @@ export class StartProbes {
     const body = path === '/livez' ? { status: 'alive' } : path === '/readyz' ? notReady : { error }
     const json = JSON.stringify(body)
     const isStream = isEventSource(request)
-    // node:http calls it after the response, while an upload may still be arriving.
+    // Close with lingering, because node:http calls `destroySoon` after the response, when an upload may still be
+    // arriving.
     if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits, request)
     response.writeHead(path === '/livez' || isStream ? 200 : 503, {
       'content-type': isStream ? eventsType : 'application/json; charset=utf-8',
@@ -76,7 +83,7 @@ export class StartProbes {
     response.end(isStream ? retryStream(json) : json)
   }
 
-  /** Frees the ports. */
+  /** Stops the probe servers, so that the node can open the ports. */
   async close(): Promise<void> {
     this.#cancelOpening?.()
     this.#cancelWarning?.()

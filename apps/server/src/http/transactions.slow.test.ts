@@ -19,7 +19,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** Clients of three nodes. The records of earlier tests are gone. */
+/** Deletes the records of earlier tests, and returns a client for each of the three nodes. */
 async function clusterApi() {
   expect(await redis(cluster.nodes[2]!.resp.port, 'FLUSHALL')).toBe('+OK\r\n')
   return cluster.nodes.map(clientOf).reverse()
@@ -40,7 +40,7 @@ interface Item {
 const valuesOf = async ({ transact }: Client, ...keys: string[]): Promise<unknown[]> =>
   (await transact(keys.map(get))).body.items.map(({ value }: Item) => value)
 
-/** In both partitions of the cluster. */
+/** Keys that cover both partitions of the cluster. */
 const keys = ['a', 'b', 'c', 'd'] as const
 
 describe.each(deployments)('transactions $where', ({ api }) => {
@@ -65,7 +65,7 @@ describe.each(deployments)('transactions $where', ({ api }) => {
     ])
     expect(await valuesOf(client!, ...keys)).toEqual([{ n: 1 }, undefined, 'C', undefined])
     expect((await transact([])).body).toEqual({ success: true, items: [], version: 0 })
-    // With keys in one partition, the version of the last write is known.
+    // If all keys are in one partition, the response has the version of the last write.
     const same = await transact([get('a'), put('{a}3', 1)])
     expect((await read('{a}3')).body.version).toBe(same.body.version)
   })
@@ -184,9 +184,9 @@ describe.each(deployments)('transactions $where', ({ api }) => {
     const before = (await client!.get('a')).body
     const operations = [get('a'), put('b', 1, 'ifNotExists'), remove('c')]
     const body = JSON.stringify({ operations, token: 'once {b}' })
-    // The client does not get this answer.
+    // Ignore this response, as if it had been lost.
     await client!.ask('POST', '/api/v1/transactions', body)
-    // Others write the same records meanwhile.
+    // Other clients overwrite the same records before the retry.
     await client!.transact([put('a', 2), put('b', 2), put('c', 2)])
     const again = await other!.ask('POST', '/api/v1/transactions', body)
     expect([again.status, again.body.items]).toEqual([200, [{ found: true, ...before }]])
@@ -216,7 +216,10 @@ describe.each(deployments)('transactions $where', ({ api }) => {
 })
 
 describe('if one partition of a batch with atomic=false fails at once', () => {
-  /** Refuses the first command. The second runs later, or gets `outcome`. */
+  /**
+   * Writes a non-atomic batch in which the first partition's command is rejected. The second command runs after a
+   * delay, or fails with `outcome`.
+   */
   async function writeWith(outcome?: 'uncertain') {
     const { ask, batch, node } = (await clusterApi())[0]!
     const requests = node.partitions!.node

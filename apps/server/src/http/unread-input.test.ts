@@ -7,7 +7,10 @@ import { routePermissions } from './route-permissions.js'
 const json = 'content-type: application/json'
 const bodyTypes = ['application/json', 'application/x-ndjson', 'application/octet-stream']
 
-/** What a route needs to be accepted, as far as it needs something. A new route that needs more fails the tests. */
+/**
+ * The query parameters that some routes require, followed by their required bodies. A new route with required input
+ * fails these tests until it is listed here.
+ */
 const queries: Record<string, string> = {
   '/api/v1/kv/batch/clear': 'prefix=1',
   '/api/v1/cluster/give-up': 'nodes=9',
@@ -25,7 +28,10 @@ const bodies: Record<string, object> = {
   'POST /api/v1/cluster/join': { members: [] },
 }
 
-/** route-permissions.slow.test.ts checks that the table has every route. */
+/**
+ * All mutating routes, taken from the permission table. route-permissions.slow.test.ts checks that the table is
+ * complete.
+ */
 const changes = Object.keys(routePermissions)
   .map((route) => {
     const [method, pattern] = route.split(' ') as [string, string]
@@ -38,7 +44,7 @@ async function withRecord() {
   const killDemoNode = vi.fn()
   const client = clientOf((await testNode({ killDemoNode })).node)
   const { version } = (await client.put('1', '{"value":"old"}')).body
-  /** With `trailers`, the body is chunked. Returns the status and the body of the answer. */
+  /** Sends a raw request, with a chunked body if `trailers` is given. Returns the response's status and body. */
   async function send(start: string, headers: readonly string[], body: string, trailers?: readonly string[]) {
     const framing = trailers === undefined ? `content-length: ${body.length}` : 'transfer-encoding: chunked'
     const head = [`${start} HTTP/1.1`, 'host: localhost', 'connection: close', framing, ...headers, '', ''].join('\r\n')

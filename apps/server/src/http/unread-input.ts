@@ -6,20 +6,24 @@ import { NoQuery } from './kv-schema.js'
 import { checkDeadline, checkTrailers, isMutation, recordRoute } from './request-headers.js'
 
 /*
- * A route that changes something gets only the input that its schema declares: a part of a request that nobody reads may
- * have been meant to limit the change. These hooks apply to every route of Fastify. Headers are in request-headers.ts.
+ * A mutating route rejects any input that its schema does not declare, because the client may have meant the ignored
+ * part to restrict the change. These hooks apply to every Fastify route. Headers are checked in request-headers.ts.
  */
 
-/** Their handlers check the deadline themselves, after they have parsed the body. */
+/** Routes whose handlers check the deadline themselves, after parsing the body. */
 const routesCheckingDeadline = new Set([recordRoute, '/api/v1/kv/batch/write', '/api/v1/transactions'])
 
-/** A route without a schema for its query takes no parameters. */
+/** Makes a mutating route reject all query parameters if it has no query schema. */
 export function forbidUndeclaredQuery(route: RouteOptions): void {
   if ([route.method].flat().some((method) => isMutation(method, route.url)))
     route.schema = { querystring: NoQuery, ...route.schema }
 }
 
-/** Call it when the body has arrived. A route without a schema for its body takes only an empty one. @throws RequestError */
+/**
+ * Checks a mutating request's trailers and deadline, and rejects a non-empty body if the route has no body schema. Call
+ * this after the body has arrived.
+ * @throws RequestError
+ */
 export function checkUnreadInput(request: FastifyRequest, route: string, router: Router): void {
   if (!isMutation(request.method, route)) return
   checkTrailers(request.raw.rawTrailers)

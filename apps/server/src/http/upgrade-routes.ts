@@ -3,7 +3,7 @@ import { UpgradeResponse } from '../admin/members/member-schema.js'
 import type { Upgrade } from '../admin/members/upgrade.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
 
-/** What `caskade upgrade` uses. */
+/** Registers the routes that `caskade upgrade` uses. */
 export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
   return async (app) => {
     app.get(

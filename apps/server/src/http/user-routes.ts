@@ -36,7 +36,7 @@ function asBadRequest(error: unknown): never {
   throw new RequestError('CASKADE_BAD_REQUEST', Buffer.from(error.message, 'latin1').toString())
 }
 
-/** `/api/v1/users` */
+/** Registers the routes under `/api/v1/users`. */
 export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
   function describeUser(user: User | undefined) {
     if (user === undefined) throw notFound()

@@ -11,7 +11,7 @@ export type OperationType = Operation['type']
 export const writeTypes: readonly OperationType[] = ['put', 'delete']
 
 export function checkKey(key: Uint8Array): void {
-  // An import writes the keys of databases 1 to 15 with their prefixes.
+  // Allow database prefixes, because an import writes the keys of databases 1 to 15 with their prefixes.
   const problem = keyProblem(undefined, key, 0, key.length)
   if (problem !== undefined) throw new RequestError('CASKADE_INVALID_KEY', problem)
 }
@@ -24,12 +24,12 @@ export function checkValueLength(length: number, valueBytesMax: number): void {
     )
 }
 
-/** The longest body of JSON: the longest value in base64, and 1 MiB for keys and other members. */
+/** Returns the size limit for JSON bodies: the largest value in base64, plus 1 MiB for keys and other fields. */
 export const jsonBytesMaxOf = (valueBytesMax: number): number => Math.ceil(valueBytesMax / 3) * 4 + 1024 * 1024
 
 export function base64Bytes(text: string, what: string, code: 'CASKADE_INVALID_KEY' | 'CASKADE_INVALID_VALUE'): Buffer {
-  // Buffer.from would skip characters that are not base64 and decode the rest.
-  // One expression for the whole text would need stack for each group of four.
+  // Validate first, because `Buffer.from` would skip invalid characters and decode the rest. A single regular
+  // expression for the entire text would use stack space for every group of four characters.
   const other = text.search(/[^A-Za-z0-9+/]/)
   if (text.length % 4 !== 0 || (other !== -1 && !/^==?$/.test(text.slice(other))))
     throw new RequestError(code, `${what} is not base64 (letters, digits, "+", "/", padded with "=")`)
@@ -58,7 +58,7 @@ export function readKey(scanner: JsonScanner): Buffer {
   return key
 }
 
-/** For error messages. A string of a body can have megabytes. */
+/** Quotes a string for an error message. It is truncated, because a string in a body can be megabytes long. */
 const quoted = (text: string): string => JSON.stringify(text.length > 200 ? `${text.slice(0, 200)}…` : text)
 
 export function unknownMember(name: string, where: string, known: readonly string[]): never {
@@ -70,7 +70,7 @@ export function unknownMember(name: string, where: string, known: readonly strin
   )
 }
 
-/** `"ifExists"`, `"ifNotExists"` or `{"ifVersion": n}`. */
+/** Reads a condition: `"ifExists"`, `"ifNotExists"` or `{"ifVersion": n}`. */
 function readCondition(scanner: JsonScanner): Condition {
   if (scanner.peek() === 0x22) {
     const text = scanner.string()
@@ -94,7 +94,7 @@ function readCondition(scanner: JsonScanner): Condition {
   return { kind: 'equals', versions: [version] }
 }
 
-/** With a time since the epoch, the sum is a safe integer. */
+/** Maximum time to live. Adding the current time to it still yields a safe integer. */
 const ttlMsMax = 2 ** 52
 
 export function ttlMsOf(ttlSeconds: number): number {
@@ -138,12 +138,15 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
 const putBodyMembers = [...putMembers, 'context']
 const deleteBodyMembers = ['condition', 'context']
-/** A sibling has no key and no context of its own. */
+/** Placeholder key that marks an operation as a sibling, which has no key or context of its own. */
 const siblingKey = Buffer.alloc(0)
 export const operationMembers: readonly string[] = ['type', 'key', ...putMembers, 'context', 'siblings']
-/** Each of 15 owners can accept 255 independently. */
+/** Maximum number of siblings per record. Each of up to 15 replicas can independently accept 255. */
 const siblingsMax = 15 * 255
-/** In a whole request: 16, the default of a bucket, for each of 10,000 operations. Each takes far more memory than its JSON. */
+/**
+ * Maximum number of siblings per request: the bucket default of 16 for each of 10,000 operations. The limit exists
+ * because a parsed sibling takes far more memory than its JSON.
+ */
 export const batchSiblingsMax = 160_000
 
 function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: number): Operation[] | undefined {
@@ -156,10 +159,10 @@ function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: num
 }
 
 /**
- * Reads one operation: the body of a `PUT`, `{"value", …}`, if `knownKey` is given; else one of a list, `{"key", "value", …}`
- * or `{"type": "delete", "key"}`. Throws `RequestError` or `JsonSyntaxError`.
+ * Reads one operation. If `knownKey` is given, the input is a `PUT` body, `{"value", …}`. Otherwise it is a list item,
+ * such as `{"key", "value", …}` or `{"type": "delete", "key"}`. Throws `RequestError` or `JsonSyntaxError`.
  *
- * `valueBytesMax`: of a value as it is stored. `types`: those that are possible here.
+ * `valueBytesMax` limits the stored size of a value, and `types` lists the allowed operation types.
  */
 export function readOperation(
   scanner: JsonScanner,
@@ -179,7 +182,7 @@ export function readOperation(
   let expiresAt: number | undefined
   let context: Uint8Array | undefined
   let siblings: Operation[] | undefined
-  /** One bit for each of `members`. */
+  /** Bitmask of the fields read so far, with one bit for each of `members`. */
   let seen = 0
   if (scanner.peek() !== 0x7b) scanner.fail(`${where}: an object with ${members.join(', ')}`)
   scanner.object((name) => {
@@ -217,7 +220,8 @@ export function readOperation(
       'CASKADE_BAD_REQUEST',
       `expiresAt is in whole milliseconds since the epoch, 0 for never, not ${expiresAt}`,
     )
-  // An export repeats the expiry of its latest sibling.
+  // Accept a top-level `expiresAt` if a sibling has an expiry too, because an export repeats the latest sibling's
+  // expiry there.
   if (
     siblings !== undefined &&
     (ttlSeconds !== undefined || (expiresAt && siblings.every((each) => each.expiresAt + each.ttlMs === 0)))
@@ -251,7 +255,7 @@ export function readDeletion(scanner: JsonScanner, key: Buffer): Operation {
   return withoutValue('delete', key, conditions, context)
 }
 
-/** Reads a line of an export. Its value may nest as deep as one of the package `caskade`. */
+/** Reads one line of an export. Its value may be nested as deeply as values that the `caskade` package stores. */
 export function readLine(scanner: JsonScanner, valueBytesMax: number): Operation {
   const operation = readOperation(scanner, valueBytesMax, writeTypes, undefined, storedDepthMax)
   scanner.finish()

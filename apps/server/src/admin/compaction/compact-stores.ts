@@ -15,7 +15,10 @@ async function diskBytesOf(stores: readonly Store[]): Promise<number> {
   return bytes
 }
 
-/** Compacts all keys of the stores, one store after the other. One that finds the disk full tries again after the others. */
+/**
+ * Fully compacts the stores, one at a time. If a store's compaction fails because the disk is full, it is retried once
+ * after the other stores.
+ */
 export async function compactStores(
   stores: readonly Store[],
   onProgress: (report: CompactionReport) => void,

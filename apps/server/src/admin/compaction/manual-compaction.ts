@@ -30,7 +30,10 @@ export class ManualCompaction {
     partitions?.requestHandlers.set('compaction', (request: CompactionPeerRequest) => this.#handleRequest(request))
   }
 
-  /** The node's last compaction. `begins`: it first starts one, unless one is running. */
+  /**
+   * Returns the report of the node's latest manual compaction. If `begins` is true, first starts a compaction unless
+   * one is running.
+   */
   async request(node: number, begins: boolean): Promise<CompactionReport> {
     const response = await this.#callNode(node, { about: 'compaction', begins })
     if (response === undefined)

@@ -12,23 +12,29 @@ import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { rankedKeysMax, topKeys } from './hot-keys.js'
 import type { RankedKey } from './update.js'
 
-/** The time for the samples of a second, on a busy node and on another. */
+/** Time budget for measuring sampled keys in each `step` (about one per second), on a busy and on an idle node. */
 const busyBudgetMs = 0.25
 const idleBudgetMs = 5
-/** The walk passes about so many small records a second. */
+/** Work limit of the scan in each `step`, equivalent to about this many small records. */
 const workMax = 8192
 const listingFilter = { purpose: 'listed', database: 0 } as const
 
-/** The keys with the longest values: of those that were sampled, and those that a slow walk through the store has met. */
+/**
+ * Tracks the keys with the largest values for the admin page. Candidates come from sampled operations, and from a slow
+ * background scan of the store.
+ */
 export class BigKeys {
   readonly stop: () => void
   readonly #env: DatabaseEnv
   #biggest: RankedKey[] = []
-  /** Where the walk goes on. */
+  /** The key after which the scan resumes, or `undefined` to start from the beginning. */
   #after: Uint8Array | undefined
   #scanned = 0
   #isBusy = false
-  /** Earlier steps have taken so much longer than they should, for example for one very long value. */
+  /**
+   * Time by which earlier steps exceeded their budget, for example on one very large value. It is deducted from the
+   * next budget.
+   */
   #overrunMs = 0
   readonly #scanTask: TaskHandle
 
@@ -46,11 +52,11 @@ export class BigKeys {
     const untilMs = this.#env.runtime.nowMs() + (isBusy ? busyBudgetMs : idleBudgetMs) - this.#overrunMs
     const hasTime = () => this.#env.runtime.nowMs() < untilMs
     try {
-      // They may have been changed or deleted.
+      // Measure the current top keys again, because they may have been changed or deleted.
       if (hasTime()) for (const { key } of this.#biggest.splice(0)) this.#measure(percentDecode(key))
       for (const { key } of samples) if (hasTime()) this.#measure(key)
     } catch (error) {
-      // The page is needed most when the store has failed.
+      // Ignore store errors, because the admin page is needed most when the store has failed.
       if (!(error instanceof CaskadeError)) throw error
     }
     this.#overrunMs = Math.max(0, this.#env.runtime.nowMs() - untilMs)

@@ -1,8 +1,12 @@
-// For the editor of the admin page, which imports this file. A text area turns CR LF and CR into LF.
+// Preserves line endings in the admin page's value editor, which imports this file. A browser's text area converts CR
+// LF and CR to LF.
 
 export const shownText = (text: string): string => text.replace(/\r\n?/g, '\n')
 
-/** The text after an edit of what was shown. Line ends outside of the edit stay; new ones are like the first. */
+/**
+ * Applies an edit to the original `text`, where `shown` is the edited content of the text area. Line endings outside
+ * the edited range are preserved, and new ones use the style of the text's first line ending.
+ */
 export function editedText(text: string, shown: string): string {
   if (!text.includes('\r')) return shown
   let [start, shownStart] = [0, 0]
@@ -20,7 +24,7 @@ export function editedText(text: string, shown: string): string {
     shownEnd--
   }
   const typed = shown.slice(shownStart, shownEnd).replaceAll('\n', /\r\n?|\n/.exec(text)![0])
-  // A CR that comes to stand before an LF would make one line end of two.
+  // If a CR ends up directly before an LF, the two line endings would merge into one, so insert another LF.
   const join = (left: string, right: string) =>
     left + (left.endsWith('\r') && right.startsWith('\n') ? '\n' : '') + right
   return join(join(text.slice(0, start), typed), text.slice(end))

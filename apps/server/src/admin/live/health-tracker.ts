@@ -10,11 +10,11 @@ type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies
 
 const changesMax = 20
 
-/** Says in words how the cluster is, and what has changed while somebody has watched. */
+/** Summarises the cluster's health for the admin page, and keeps a list of the changes seen while the page was open. */
 export class HealthTracker {
   #changes: Change[] = []
   #before: { nodes: LiveNode[]; level: Health['level'] } | undefined
-  /** By node: how many partitions it led when it last answered. */
+  /** Number of partitions that each node led when it last responded. */
   readonly #partitionsLed = new Map<number, number>()
 
   next(report: Report, transfers: readonly Transfer[], at: number): { health: Health; changes: Change[] } {
@@ -54,7 +54,8 @@ export class HealthTracker {
       if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
       return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
     })
-    // A node has no figures the first time that it is asked.
+    // A node has no statistics on the first request, so report it only if they were also missing from the previous
+    // update.
     const silent = nodes
       .filter(
         (each) =>

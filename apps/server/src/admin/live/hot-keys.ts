@@ -4,7 +4,7 @@ import type { RankedKey } from './update.js'
 
 export const rankedKeysMax = 8
 const windowSeconds = 5
-/** With fewer samples a key may have been hit by chance. */
+/** Minimum number of samples for a hot key. With fewer, the key may have been sampled by chance. */
 const samplesMin = 4
 
 export const topKeys = (keys: Iterable<[key: string, amount: number]>): RankedKey[] =>
@@ -12,16 +12,19 @@ export const topKeys = (keys: Iterable<[key: string, amount: number]>): RankedKe
     .sort((a, b) => b.amount - a.amount)
     .slice(0, rankedKeysMax)
 
-/** The keys with the most operations in the last seconds. */
+/** Estimates the most frequently accessed keys from samples, in windows of `windowSeconds`. */
 export class HotKeys {
-  /** Operations by sampled key. `Traffic` takes some hundred samples per second at most, so all keys fit. */
+  /**
+   * Estimated operation count per sampled key. `Traffic` takes at most a few hundred samples per second, so the map
+   * needs no size limit.
+   */
   readonly #operations = new Map<string, number>()
   #seconds = 0
   #weightMax = 1
-  /** Of the last complete window. */
+  /** The hot keys of the last complete window. */
   #lastWindow: RankedKey[] = []
 
-  /** Takes the samples of so many seconds. Returns the hot keys with their operations per second. */
+  /** Adds samples that were collected over `seconds`, and returns the hot keys with their operations per second. */
   add(samples: readonly KeySample[], seconds: number): RankedKey[] {
     this.#seconds += seconds
     for (const { key, weight } of samples) {

@@ -29,18 +29,21 @@ export interface LiveSources {
 }
 
 export const viewersMax = 64
-/** A busy node waits twice as long. */
+/** Interval between updates. A busy node waits twice as long. */
 const updateIntervalMs = 1000
-/** A node stops measuring when nobody has asked for so long. */
+/** A node stops sampling if no sample has been requested for this long. */
 const samplingTimeoutMs = 4000
 
 /**
- * Sends an update of the cluster to each viewer once a second, as server-sent events. Without viewers, here or at another
- * node, nothing runs. The modules that do the work are loaded for the first one.
+ * Streams cluster updates to the admin page and `caskade status --watch` as server-sent events, about once per second.
+ * The `/page/events` route adds the viewers.
+ *
+ * It also owns this node's `NodeSampler`, which peers query through `ClusterView`. Nothing runs unless this node or a
+ * peer has a viewer, and the sampling modules are loaded only on first use.
  */
 export class LiveView {
   readonly #sources: LiveSources
-  /** `ring`: the one that it has. */
+  /** The open event streams. `ring` is the ring layout that the viewer last received. */
   readonly #viewers = new Map<ServerResponse, { ring?: Ring | undefined; readonly seesKeys: () => boolean }>()
   #isSending = false
   #sampler: NodeSampler | undefined
@@ -56,7 +59,10 @@ export class LiveView {
     return this.#viewers.size >= viewersMax
   }
 
-  /** `seesKeys`: whether its user may know the names of all keys. */
+  /**
+   * Adds a viewer. `seesKeys` returns whether the viewer's user may list all keys. If not, updates omit key names and
+   * warning details.
+   */
   add(viewer: ServerResponse, seesKeys: () => boolean): void {
     if (viewer.closed) return
     this.#viewers.set(viewer, { seesKeys })
@@ -94,7 +100,7 @@ export class LiveView {
     const withoutRing = event(rest)
     let withRing: Buffer | undefined
     for (const [viewer, state] of this.#viewers) {
-      // A viewer that does not read misses updates, so that they do not pile up.
+      // Skip a viewer that is not reading, so that updates do not pile up in memory.
       if (viewer.writableNeedDrain) continue
       const hasRing = state.ring === ring
       if (!hasRing) withRing ??= event({ ...rest, ring })
@@ -107,7 +113,10 @@ export class LiveView {
     }
   }
 
-  /** `undefined`: the node has only begun to measure. */
+  /**
+   * Returns this node's latest sample and keeps the sampler running. Returns `undefined` while the sampler is still
+   * loading.
+   */
   #sample(): NodeSample | undefined {
     this.#keepSampling().catch((error: unknown) => this.#fail(error))
     return this.#sampler?.sample()

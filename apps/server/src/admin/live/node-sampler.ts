@@ -7,7 +7,7 @@ import type { LiveSources } from './live-view.js'
 import type { OperationStats } from './rates.js'
 import type { RankedKey, Storage, Warning } from './update.js'
 
-/** What a node tells of its last second. */
+/** One node's statistics for about the last second. */
 export interface NodeSample {
   byKind: OperationStats[]
   errorsPerSecond: number
@@ -15,25 +15,30 @@ export interface NodeSample {
   hotKeys: RankedKey[]
   bigKeys: RankedKey[]
   warnings: Warning[]
-  /** By partition: the number of the last entry that the node has applied. -1: it has no complete copy. */
+  /** Last applied entry number, indexed by partition, or -1 if the node has no complete replica. */
   applied: number[]
-  /** By learner: how many partitions this node has copied to it. */
+  /** Number of partitions that this node has copied to each learner. */
   copied?: Record<number, number> | undefined
 }
 
-/** Several nodes may ask. Within this time they get the same sample. */
+/** How long a sample is reused, because several nodes may request it. */
 const sampleTtlMs = 800
-/** A walk through the store begins by sorting the latest writes, which would delay the clients. */
+/**
+ * Above this request rate, the search for big keys stops scanning the store. A scan first sorts recent writes, which
+ * would delay clients.
+ */
 const scanOpsPerSecondMax = 1000
 
 const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0)
-/** CONFIG RESETSTAT sets counters back. */
+/** Returns the increase of each counter. It is clamped to 0, because `CONFIG RESETSTAT` resets the counters. */
 const deltas = (now: readonly number[], before: readonly number[]) =>
   now.map((n, i) => Math.max(0, n - (before[i] ?? 0)))
 
-/** Measures this node. It exists only while somebody watches. */
+/**
+ * Collects this node's statistics for the admin page. `LiveView` keeps an instance only while the cluster has a viewer.
+ */
 export class NodeSampler {
-  /** The event loop has worked for more than half of the time of the latest sample. */
+  /** Whether the event loop was active for more than half of the latest sampling period. */
   isBusy = false
   readonly #sources: LiveSources
   readonly #hotKeys = new HotKeys()
@@ -88,7 +93,10 @@ export class NodeSampler {
 interface Totals {
   atMs: number
   idleMs: number
-  /** Buckets by kind: of the operations that this node has run, and of those for which its clients have waited. */
+  /**
+   * Execution time histograms of the operations that ran on this node, indexed by operation kind. `latencyBuckets` has
+   * the latencies that this node's clients observed.
+   */
   executionBuckets: number[][]
   latencyBuckets: number[][]
   errors: number

@@ -1,13 +1,13 @@
 import type { Rate } from './update.js'
 
-/** Operations of one kind on one node. */
+/** Rate and latency histogram of one kind of operation on one node. */
 export interface OperationStats {
   perSecond: number
-  /** See `CommandStatistics.addBuckets`. */
+  /** Latency histogram. Bucket k counts operations of 2^k to 2^(k + 1) microseconds, as in `CommandStatistics`. */
   buckets: number[]
 }
 
-/** The rate of all of them together. */
+/** Merges the groups into one total rate, with latency percentiles. */
 export function rateOf(groups: readonly OperationStats[]): Rate {
   const buckets: number[] = []
   let [perSecond, count] = [0, 0]
@@ -23,7 +23,10 @@ export function rateOf(groups: readonly OperationStats[]): Rate {
     : { perSecond, p50Us: timeAt(buckets, 0.5 * count), p99Us: timeAt(buckets, 0.99 * count) }
 }
 
-/** Assumes that the times in a bucket are spread evenly, as Prometheus does. */
+/**
+ * Returns the latency at `rank` in a histogram, in microseconds. Interpolates linearly within a bucket, as Prometheus
+ * does.
+ */
 function timeAt(buckets: readonly number[], rank: number): number {
   let i = 0
   let left = rank

@@ -5,19 +5,19 @@ import { adviceByEvent, generalAdvice } from './warning-advice.js'
 const warningsMax = 20
 const detailsCharsMax = 300
 
-/** The latest lines of the log that somebody should look at. Repeated ones are counted. */
+/** Keeps the most recent distinct log warnings for the admin page, each with advice and a repeat count. */
 export class RecentWarnings {
-  /** The oldest first. `peerId`: the id of another node. */
+  /** Distinct warnings, oldest first. `peerId` identifies the peer that a warning is about. */
   readonly #warnings = new Map<string, Warning & { peerId: unknown }>()
 
   add({ level, time, event, msg, err, pid: _pid, component: _component, stack: _stack, ...fields }: LogLine): void {
     const name = `${event ?? msg}${fields.verdict === undefined ? '' : ` ${fields.verdict}`}`
-    // `caskade doctor` and health checks only connect.
+    // Ignore peers that connect and close without sending anything, as `caskade doctor` and health checks do.
     if (name === 'peer-refused' && fields.reason === 'the other side has closed the connection') return
     const match = adviceByEvent.find(([pattern]) =>
       pattern.test(`${name}${level === 'error' && fields.code ? ` ${fields.code}` : ''}`),
     )
-    // The cluster logs most of its events as `info`.
+    // Keep events that have advice at any log level, because the cluster logs most of its events as `info`.
     if ((match === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
     const [, text = msg ?? name, advice = generalAdvice] = match ?? []
     const peerId = fields.node ?? fields.peer

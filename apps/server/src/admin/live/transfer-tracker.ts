@@ -2,18 +2,27 @@ import { countOf, countText, durationText } from '../../number-text.js'
 import type { Transfer } from './update.js'
 
 type ByPartition = readonly (readonly number[])[]
-/** By node that has answered: see `NodeSample`. */
+/** Replication progress of each node that has responded. `NodeSample` describes the fields. */
 type Positions = ReadonlyMap<number, { applied: readonly number[]; copied?: Record<number, number> | undefined }>
 
-/** Samples are not taken at the same moment. So an owner is behind only if it lacks what its leader had so many calls ago. */
+/**
+ * A replica counts as behind only if it has not applied what its leader had applied this many `next` calls ago. The
+ * slack is needed because nodes are not sampled simultaneously.
+ */
 const graceCalls = 2
 
-/** Finds the nodes that lack partitions or writes, and estimates from their progress when they will have them. */
+/**
+ * Finds the nodes that are missing partitions or writes, and estimates from their progress when they will have caught
+ * up.
+ */
 export class TransferTracker {
   #earlier: Positions[] = []
   #starts = new Map<string, { at: number; done: number }>()
 
-  /** `replicas`: the leader first. `target`: the owners as they should be. */
+  /**
+   * Returns the unfinished transfers. `replicas` has each partition's current replicas, leader first, and `target` has
+   * the desired ones.
+   */
   next(replicas: ByPartition, target: ByPartition, positions: Positions, at: number): Transfer[] {
     const earlier = this.#earlier.push(new Map(positions)) > graceCalls ? this.#earlier.shift() : undefined
     const transfers: Transfer[] = []
@@ -40,7 +49,8 @@ export class TransferTracker {
       const name = `${type} ${node}`
       const start = starts.get(name) ?? { at, done }
       this.#starts.set(name, start)
-      // The first few partitions say little about the speed.
+      // Estimate the remaining time only after 2 % of progress, because the first few partitions say little about the
+      // speed.
       if (done - start.done > total / 50) transfer.leftMs = ((total - done) * (at - start.at)) / (done - start.done)
     }
     return transfers

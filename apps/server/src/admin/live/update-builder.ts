@@ -10,14 +10,20 @@ import type { RankedKey, Ring, Update } from './update.js'
 
 const warningsMax = 50
 
-/** Asks all nodes for their samples, and combines them. */
+/** Builds each update for the admin page by collecting and merging the samples of all nodes. */
 export class UpdateBuilder {
   readonly #sources: LiveSources
   readonly #healthTracker = new HealthTracker()
   readonly #transfers = new TransferTracker()
-  /** The ring stays the same object until the topology changes. */
+  /**
+   * The current ring layout. It stays the same object until the topology changes, so `LiveView` can compare it by
+   * identity.
+   */
   #ring: Ring
-  /** The latest of each living node, so that progress and warnings stay while a busy node answers too late. */
+  /**
+   * The latest sample of each live node, so that its progress and warnings stay visible when a busy node responds too
+   * late.
+   */
   readonly #lastSamples = new Map<number, NodeSample>()
   #epoch: number | undefined
 

@@ -1,14 +1,15 @@
-// What the admin page and `caskade status --watch` get once a second. The page imports this file, so it uses nothing of Node.
-// Times are milliseconds since the epoch. Keys are percent-encoded, since they can be any bytes.
+// The update that the admin page and `caskade status --watch` receive every second. The page imports this file, so it
+// must not use Node APIs. Times are in milliseconds since the epoch. Keys are percent-encoded, because they can contain
+// any bytes.
 import type { ClusterReport } from '../cluster-schema.js'
 
 export interface Update {
   at: number
-  /** The node that sends it. */
+  /** Number of the node that sends the update. */
   self: number
   isDemo: boolean
   health: Health
-  /** Of the whole cluster. */
+  /** Operation rate of the entire cluster. */
   total: Rate
   byKind: Rate[]
   errorsPerSecond: number
@@ -16,23 +17,29 @@ export interface Update {
   transfers: Transfer[]
   hotKeys: RankedKey[]
   bigKeys: RankedKey[]
-  /** The newest first. */
+  /** Recent changes in membership and health, newest first. */
   changes: Change[]
   warnings: (Warning & { node: number })[]
-  /** In milliseconds since the epoch, as `caskade backup run` has reported them. 0: it has not. */
+  /**
+   * Continuous backup status, as reported by `caskade backup run`. Times are in milliseconds since the epoch, or 0
+   * until reported.
+   */
   backup?: { restorableAt: number; provenAt: number; problems: readonly string[] }
-  /** Absent: there is no limit. */
+  /** Eviction settings and database size. Absent if `maxmemory` is not set. */
   eviction?: { maxmemory: number; policy: string; bytes?: number }
-  /** Absent: it is as in the update before. */
+  /** The ring layout. Absent if it is unchanged since the viewer's previous update. */
   ring?: Ring
 }
 
-/** The user of the page. The node checks each request anyway: this only tells what to offer. */
+/**
+ * The admin page's user and permissions. They only determine which controls the page shows, because the node still
+ * checks every request.
+ */
 export interface PageLogin {
   name: string
-  /** There are other users than `default`. */
+  /** Whether any user other than `default` exists. */
   hasOthers: boolean
-  /** It gets updates. */
+  /** Whether the user may receive live updates. */
   mayLook: boolean
   mayWrite: boolean
   maySwitchHistory: boolean
@@ -45,44 +52,44 @@ export interface Health {
 
 export interface Rate {
   perSecond: number
-  /** Absent without operations. */
+  /** Median latency in microseconds. Both percentiles are absent if there were no operations. */
   p50Us?: number
   p99Us?: number
 }
 
 export type LiveNode = ClusterReport['nodes'][number] & {
-  /** Absent: the node has not answered. */
+  /** Operations per second. Absent if the node has not responded. */
   perSecond?: number
   storage?: Storage
 }
 
 export interface Storage {
-  /** An estimate. After many deletions it may be 0 although there are keys. */
+  /** Estimated key count. After many deletions it can be 0 even though keys remain. */
   keys: number
   wasWritten: boolean
   diskBytes: number
-  /** Of the file system. Absent: it does not tell. */
+  /** Free and total space of the file system. Absent if `statfs` fails. */
   disk?: { freeBytes: number; totalBytes: number }
   cacheBytesMax: number
   writesRefused?: string
-  /** See `StoreStats.details`. */
+  /** Backend-specific statistics, as in `StoreStats.details`. */
   details: Record<string, number>
 }
 
-/** A node gets partitions that are new to it (`move`), or the writes that it has missed (`catch-up`). */
+/** Progress of a node that is receiving new partitions (`move`) or writes that it missed (`catch-up`). */
 export interface Transfer {
   node: number
   type: 'move' | 'catch-up'
-  /** Partitions. */
+  /** Number of finished partitions, out of `total`. */
   done: number
   total: number
-  /** Absent until there is progress. */
+  /** Estimated remaining time. Absent until there is enough progress to estimate it. */
   leftMs?: number
 }
 
 export interface RankedKey {
   key: string
-  /** Operations per second of a hot key, bytes of a big one. */
+  /** Operations per second for a hot key, or value size in bytes for a big key. */
   amount: number
 }
 
@@ -93,24 +100,24 @@ export interface Change {
 }
 
 export interface Warning {
-  /** Of the latest time. */
+  /** Time of the latest occurrence. */
   at: number
   times: number
   isError: boolean
   text: string
   advice: string
-  /** The fields of the line in the log. */
+  /** The event name and fields of the log line, truncated. */
   details: string
 }
 
 export interface Ring {
-  /** By partition. The leader comes first. */
+  /** The replicas of each partition, leader first. */
   owners: number[][]
-  /** The places of each node on the hash ring, from 0 to 1. */
+  /** Each node's token positions on the hash ring, from 0 to 1. */
   tokens: Record<number, number[]>
 }
 
-/** A key for people. One that is not UTF-8 stays percent-encoded. */
+/** Decodes a percent-encoded key for display. A key that is not UTF-8 stays percent-encoded. */
 export function keyText(key: string): string {
   try {
     return decodeURIComponent(key)

@@ -1,4 +1,7 @@
-/** What an event of the log means, and what to do. The first match counts. `{node}` is the node that it is about. */
+/**
+ * Explanation and advice for log events, as shown on the admin page. The first matching pattern wins. `{node}` stands
+ * for the node that the event is about.
+ */
 export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^verdict (dead|left)$|^peer-not-reached$/,

@@ -19,7 +19,7 @@ async function create(nodes: number, config = {}): Promise<void> {
 }
 afterEach(() => cluster.close())
 
-/** Until only these are members, and nothing is left to move. */
+/** Waits until the given nodes are the only members, and all partition moves have finished. */
 const settled = (...members: number[]) =>
   vi.waitFor(() => {
     for (const { members: all, rows, target, claim } of members.map(topologyAt)) {
@@ -47,7 +47,7 @@ async function giveUp(number: number, lost: readonly number[], acceptLoss: boole
   return (await response.json()) as GiveUpReport
 }
 
-/** Until the nodes are considered dead. */
+/** Requests a give-up plan, retrying until the lost nodes are considered dead. */
 const plan = (number: number, lost: readonly number[]) => vi.waitFor(() => giveUp(number, lost, false), pollOptions)
 
 test('two nodes of five go on, and lose only the partitions that the report names', async () => {

@@ -15,15 +15,15 @@ import type { GiveUpReport } from './member-schema.js'
 
 interface GiveUpRequest {
   readonly about: 'give-up'
-  /** The ids of nodes that the asked one must refuse from now on. */
+  /** Ids of the nodes that the recipient must permanently reject. */
   readonly refuse: readonly string[]
 }
 
 interface SurvivorStatus {
   readonly epoch: number
-  /** The other nodes that it considers alive. */
+  /** The peers that the survivor considers alive. */
   readonly living: readonly number[]
-  /** It has the ids of the question on disk. */
+  /** Whether the survivor has durably recorded the ids in the request's `refuse`. */
   readonly refuses: boolean
   readonly copies: readonly PartitionCopy[]
 }
@@ -31,7 +31,13 @@ interface SurvivorStatus {
 const stepTimeoutMs = 8000
 const retryMs = 100
 
-/** Lets the cluster go on without nodes that are lost for good. docs/cluster/topology.md explains the steps. */
+/**
+ * Forces a reconfiguration without permanently lost nodes, even if they were a majority. This can lose acknowledged
+ * writes, so only an operator starts it, through `POST /api/v1/cluster/give-up`.
+ *
+ * The node that receives the request coordinates, and every survivor's instance handles its peer requests. All
+ * survivors must durably fence the lost nodes before the topology changes. See docs/cluster/topology.md for the steps.
+ */
 export class GiveUpCoordinator {
   readonly #partitions: Partitions
   readonly #onGivenUp: (report: GiveUpReport) => void
@@ -42,7 +48,7 @@ export class GiveUpCoordinator {
     partitions.requestHandlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
   }
 
-  /** Without `acceptsLoss` it only tells what would be lost. */
+  /** Gives up the `lost` nodes. If `acceptsLoss` is false, changes nothing and only reports what would be lost. */
   async run(lost: readonly number[], acceptsLoss: boolean): Promise<GiveUpReport> {
     const { node } = this.#partitions
     const ids = lost.map((number) => this.#idOf(number))
@@ -53,7 +59,8 @@ export class GiveUpCoordinator {
 
     const change = await this.#pollSurvivors(lost, ids)
     const report = reportOf(node.topology!, change, true)
-    // Before the change: if its answer is lost, nobody could tell this any more.
+    // Log the report before the topology change. If the change's response is lost, the report could not be
+    // reconstructed afterwards.
     this.#onGivenUp(report)
     const result = await node.change(change, stepTimeoutMs)
     if (result.status !== 'ok') throw unfinishedError('the other nodes have not agreed in time')
@@ -69,7 +76,10 @@ export class GiveUpCoordinator {
     return member.id
   }
 
-  /** Asks all survivors, until they refuse these ids, and this node has the newest topology that any of them has. */
+  /**
+   * Polls all survivors until each has fenced the ids in `refuse`, and this node has the newest topology that any
+   * survivor has. Returns the topology change to make.
+   */
   async #pollSurvivors(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
     const { node } = this.#partitions
     const isFirst = refuse.length === 0

@@ -32,7 +32,10 @@ async function fill(redis: RespClient, keys: number): Promise<void> {
   await redis.replies(keys)
 }
 
-/** Counts up in all partitions. The returned function ends that, and checks that each increment has counted once. */
+/**
+ * Keeps incrementing counters in all partitions. The returned function stops the loop, and fails unless every increment
+ * was applied exactly once.
+ */
 function countUp(redis: RespClient): () => Promise<void> {
   let isOver = false
   const counting = (async () => {
@@ -115,7 +118,7 @@ test('the first of two nodes goes on while the second is away, and copying goes 
   const { store } = again.node
   expect([...store.borrowRange({})]).toHaveLength(4998)
   expect(String(store.getSync(Buffer.from('key:1')))).toBe('meanwhile')
-  // If it began again, it would be more than 1.5.
+  // If the copy had restarted from the beginning, the ratio would exceed 1.5.
   expect((await a.moves()).sentBytes / (5000 * 1020)).toBeLessThan(1.3)
 })
 

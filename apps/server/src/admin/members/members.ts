@@ -40,14 +40,22 @@ interface SizeRequest extends DeferrableRequest {
   readonly about: 'size'
 }
 
-/** Changes the nodes of the cluster and its replication factor, and tells how far the partitions have followed. */
+/**
+ * Executes operators' membership requests: joining, draining and removing nodes, maintenance windows, and replication
+ * factor changes. `memberRoutes` calls it.
+ *
+ * It plans and commits topology changes, and reports the rebalancing progress. It moves no data itself: partitions move
+ * in the background after a change is committed.
+ */
 export class Members {
   readonly upgrade: Upgrade
   readonly #optionalPartitions: Partitions | undefined
   readonly #location: { host: string; zone: string }
   readonly #configuredReplicas: number
 
-  /** Without `partitions`, the node can have no others. `replicas`: its setting. */
+  /**
+   * `partitions` is `undefined` if the node cannot be part of a cluster. `replicas` is the node's `--replicas` setting.
+   */
   constructor(partitions: Partitions | undefined, location: { host: string; zone: string }, replicas?: number) {
     this.#configuredReplicas = replicationFactorOf(replicas)
     this.#optionalPartitions = partitions
@@ -66,7 +74,9 @@ export class Members {
     return this.#partitions.node.strong?.dead ?? []
   }
 
-  /** If one of the changes is not possible, none is made. */
+  /**
+   * Plans the requested changes, and commits them unless `dryRun` is set. If the plan rejects any change, none is made.
+   */
   async change(request: MemberChange): Promise<Plan> {
     const { joinsOf, loneTopology } = await import('@caskade/cluster/changes')
     const { dryRun = false, join = [], replaces } = request
@@ -119,7 +129,7 @@ export class Members {
     }
     if (!dryRun) {
       await this.#commitChange(change)
-      // The next request to this node must see the moves that have begun.
+      // Wait until this node has the new setting, so that its next progress report includes the new moves.
       await until(runtime, { timeoutMs: changeTimeoutMs, everyMs: 20 }, () => node.settings.replicas === replicas)
     }
     const copies = sum(plan.nodes.map(({ after }) => after)) / count
@@ -224,7 +234,10 @@ export class Members {
   }
 }
 
-/** Dead nodes go first, so that the cluster never depends on them. This node goes last: it makes the changes. */
+/**
+ * Converts a request into ordered topology changes. Dead nodes leave first, so that the cluster never depends on them.
+ * This node leaves last, because it commits the changes.
+ */
 function changesOf(
   { add = [], drain = [], remove = [] }: MemberChange,
   { members }: Topology,
@@ -240,7 +253,10 @@ function changesOf(
   return [...add.map((member) => ({ type: 'refill', member }) as const), ...leaving]
 }
 
-/** Of keys and values, if all records are like the first ones. `null`: a scan would hold up the clients; ask again. */
+/**
+ * Estimates the total size of the store's keys and values by extrapolating from the first records. Returns `null` if
+ * scanning now would block clients, in which case the caller retries.
+ */
 function estimatedBytes(store: Store, { canWait }: SizeRequest): number | null {
   if (canWait && !store.prepareScan()) return null
   const lengths: number[] = []
@@ -249,7 +265,7 @@ function estimatedBytes(store: Store, { canWait }: SizeRequest): number | null {
   return sum(lengths) * (lengths.length < sampledRecords ? 1 : store.stats().keysEstimate / sampledRecords)
 }
 
-/** Operators know the members of a cluster as its nodes. */
+/** Creates a bad-request error. It rewrites "member N" to "node N", which is the term that operators know. */
 const refusal = (message: string) =>
   new RequestError('CASKADE_BAD_REQUEST', message.replace(/\bmember (\d+)( in epoch \d+)?/, 'node $1'))
 

@@ -10,19 +10,24 @@ export function factorMessage(replicas: number, before: number = replicas): stri
     : `The replication factor goes from ${before} to ${replicas}.`
 }
 
-/** `copies`: how many each partition can have on the present nodes. */
+/**
+ * Warns if there are too few nodes for the replication factor. `copies` is the number of replicas that the current
+ * nodes allow.
+ */
 export function fewerNodesMessages(replicas: number, copies: number): string[] {
   if (copies >= replicas) return []
   return [`Only ${countOf(copies, 'node')} can hold partitions: add ${replicas - copies} for ${replicas} copies.`]
 }
 
-/** Raising the factor does not raise the N of a bucket. */
+/**
+ * Names the buckets whose N is below the replication factor, because raising the factor does not raise a bucket's N.
+ */
 export const smallerBucketMessages = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
   buckets
     .filter(({ replication }) => replication.n < replicas)
     .map((bucket) => `The ${bucketLabel(bucket)} keeps n=${bucket.replication.n}: "caskade bucket put" changes that.`)
 
-/** `holders`: the number of nodes with partitions after a change. */
+/** Describes the redundancy after a change. `holders` is the number of nodes that will then hold partitions. */
 export function replicasAfterMessage(copies: number, holders: number): string {
   if (copies > 1) return `Afterwards each partition has ${copies} copies.`
   return holders === 1

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 
-// From the old release to this one: test/operations/rolling-upgrade.cluster.test.ts, and test/golden.
+// Upgrades from the previous release are tested in test/operations/rolling-upgrade.cluster.test.ts and test/golden.
 
 test.each([{ peerPort: 0 }, { store: 'bitcask' as const }])('a node alone has nothing to do: %o', async (config) => {
   const { url } = await testNode(config)

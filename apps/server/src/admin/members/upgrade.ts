@@ -11,7 +11,7 @@ import type { Partitions } from '../../routing/partitions.js'
 import type { UpgradeReport } from './member-schema.js'
 import { blockerMessages, standaloneUpgradeMessage, upgradeMessages } from './upgrade-summary.js'
 
-/** A question is lost if the connection is just being made. */
+/** Attempts per protocol query. A request can be lost while the peer connection is still being established. */
 const requestAttempts = 3
 const requestTimeoutMs = 1500
 const raiseTimeoutMs = 10_000
@@ -21,32 +21,36 @@ const pollMs = 20
 
 interface ProtocolRequest {
   readonly about: 'protocol'
-  /** The node is to make its directory unreadable for old programs. */
+  /** Tells the node to raise its storage formats, so that older releases cannot open its data directory. */
   readonly raise?: boolean
 }
 
 interface ProtocolStatus {
   readonly highest: number
-  /** That of the node's topology. */
+  /** The protocol of the node's current topology. */
   readonly uses?: number | undefined
-  /** Answers to `raise`: one of them once the attempt has ended. */
+  /**
+   * Set when the format raise has succeeded. If it has failed, `failure` is set instead. Both are absent while it is
+   * running.
+   */
   readonly isRaised?: boolean
   readonly failure?: string
 }
 
 /**
- * Tells which protocol the cluster uses, and raises it. `finish` has three steps, and each needs every member:
+ * Reports and raises the cluster's protocol version, for `caskade upgrade`. `finish` has three steps, and each needs
+ * every member:
  *
- * 1. All say that they speak the new protocol. If one does not, nothing has changed.
- * 2. All raise the format of their stores. From then on an old program refuses to start on their directories, so a node that
- *    goes back after step 1 either makes this step fail, or does not start.
- * 3. The topology changes, unless a node has joined since step 1.
+ * 1. All members confirm that they support the new protocol. If one does not, nothing changes.
+ * 2. All members raise their storage formats, after which an older release refuses to start on their directories. A
+ *    node that is downgraded after step 1 therefore either fails this step or does not start.
+ * 3. The topology is changed to the new protocol, unless a node has joined since step 1.
  */
 export class Upgrade {
   readonly #partitions: Partitions | undefined
   #raised: Pick<ProtocolStatus, 'isRaised' | 'failure'> | undefined
 
-  /** Without `partitions`, the node can have no others. */
+  /** `partitions` is `undefined` if the node cannot be part of a cluster. */
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
     partitions?.requestHandlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
@@ -88,7 +92,8 @@ export class Upgrade {
       if (code === 'CASKADE_UNCERTAIN') throw unfinishedError(code, 'the change was not confirmed in time')
       throw unfinishedError(code === 'CASKADE_UPGRADE_NEEDED' ? code : 'CASKADE_UNAVAILABLE', message)
     }
-    // Whoever asks another node next should get the same answer. A node that misses this learns it with its next message.
+    // Wait briefly for all nodes to use the new protocol, so that they report the same status. A node that misses the
+    // change learns it with its next message.
     await Promise.all(
       ready.map((node) => this.#poll(node, {}, propagationTimeoutMs, ({ uses }) => uses === highestProtocol)),
     )
@@ -109,13 +114,14 @@ export class Upgrade {
     )
   }
 
-  /** `undefined`: the node does not answer. */
+  /** Returns the highest protocol that a node supports, or `undefined` if the node does not respond. */
   async #highestOf(node: number): Promise<number | undefined> {
     const partitions = this.#partitions!
     if (node === partitions.node.member) return highestProtocol
     const request = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolRequest))
     for (let tries = 0; tries < requestAttempts; tries++) {
-      // An old program gives an empty answer to a question that it does not know, and any program does so while it starts.
+      // An empty response means either an old release that does not know the request, or a node that is still starting.
+      // Rule out the latter first, with a request that all releases know.
       if ((await partitions.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
       const response = await partitions.node.ask(node, request, requestTimeoutMs)
       if (response?.length === 0) return lowestProtocol
@@ -124,7 +130,10 @@ export class Upgrade {
     return undefined
   }
 
-  /** Returns what went wrong. */
+  /**
+   * Tells a node to raise its storage formats, and waits for the result. Returns an error message, or an empty list on
+   * success.
+   */
   async #raiseStoresOf(node: number): Promise<string[]> {
     const status = await this.#poll(
       node,
@@ -136,7 +145,7 @@ export class Upgrade {
     return status.failure === undefined ? [] : [`node ${node} cannot write to its disk (${status.failure})`]
   }
 
-  /** Asks until the answer is the awaited one. `undefined`: that has not come in time. */
+  /** Polls a node until its status satisfies `isAwaited`. Returns `undefined` on timeout. */
   async #poll(
     node: number,
     fields: Omit<ProtocolRequest, 'about'>,
@@ -168,7 +177,7 @@ export class Upgrade {
       )
     }
     const raised = this.#raised
-    // A failure is told once. The next question begins a new attempt.
+    // Report a failure only once, so that the next request starts a new attempt.
     if (raised.failure !== undefined) this.#raised = undefined
     return { ...status, ...raised }
   }

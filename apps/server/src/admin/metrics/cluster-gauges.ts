@@ -2,12 +2,12 @@ import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
 
 const recopiesOf = ({ members }: ClusterOverview) => members.flatMap(({ recopy }) => recopy ?? [])
 
-/** One for each node that is dead or has not got its share back. */
+/** Returns one label set for each node that is dead or has not yet regained its share of the partitions. */
 export function recopyLabels(overview: ClusterOverview | undefined): { phase: string; brake: string }[] {
   return overview === undefined ? [] : recopiesOf(overview).map(({ phase, brake = '' }) => ({ phase, brake }))
 }
 
-/** What a node knows of its cluster. */
+/** Gauges derived from this node's view of the cluster. */
 export const clusterGauges: [name: string, help: string, read: (overview: ClusterOverview) => number][] = [
   [
     'nodes_alive',
@@ -47,7 +47,7 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
   ],
 ]
 
-/** What a member knows of damage in its own files. */
+/** Gauges for corruption in this member's own files. */
 export const damageGauges: [name: string, help: string, read: (damage: MemberDamage) => number][] = [
   ['partitions_damaged', 'Partitions that this node is learning again after damage.', ({ partitions }) => partitions],
   [

@@ -1,4 +1,4 @@
-/** The figures of a histogram for one set of labels. */
+/** A histogram's data for one label set. */
 export interface Series {
   labels: Record<string, string>
   count: number
@@ -14,7 +14,10 @@ const labelText = (labels: Record<string, string>): string =>
     .map(([label, value]) => `${label}="${escaped(value)}"`)
     .join(',')
 
-/** A histogram in the text format of Prometheus. The histograms of prom-client cannot be set from existing counts. */
+/**
+ * Formats a histogram in the Prometheus text format. This is needed because prom-client's histograms cannot be set from
+ * existing counts.
+ */
 export function histogramText(name: string, help: string, series: Iterable<Series>): string {
   let text = `# HELP ${name} ${help}\n# TYPE ${name} histogram\n`
   for (const { labels, count, seconds, upTo } of series) {

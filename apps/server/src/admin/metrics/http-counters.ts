@@ -1,4 +1,4 @@
-/** Upper bounds of the buckets of request times, in seconds. */
+/** Upper bounds of the request latency buckets, in seconds. */
 export const requestSecondsBounds = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5] as const
 
 export interface RouteCounter {
@@ -11,16 +11,17 @@ export interface RouteCounter {
   buckets: number[]
 }
 
-/** Why the socket path left a request to node:http: docs/operations/monitoring.md#metrics. */
+/** The reason why the socket path delegated a request to node:http. See docs/operations/monitoring.md#metrics. */
 export type DelegationReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
 
+/** Request and connection counters of the HTTP port. They are plain numbers, which the metrics read on each scrape. */
 export class HttpCounters {
   readonly routes = new Map<string, RouteCounter>()
-  /** The same, so that a request makes no string. */
+  /** The counters of `routes`, indexed by route alone, so that counting a request does not allocate a key string. */
   readonly #byRoute = new Map<string, RouteCounter[]>()
-  /** Connections closed at once because too many were open. */
+  /** Connections dropped on accept because the connection limit was reached. */
   connectionsDropped = 0
-  /** Requests with bad syntax or too long headers, and requests that did not arrive in time. */
+  /** Requests that were malformed, had oversized headers, or did not arrive in time. */
   clientErrors = 0
   /** Requests served straight from the socket. */
   directRequests = 0

@@ -1,6 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-/** How late the event loop ran its timers in the last complete window. */
+/** Event loop delay, measured as the lateness of timers in the last complete window. */
 export interface LoopDelay {
   readonly p99Ms: number
   readonly maxMs: number
@@ -14,7 +14,7 @@ export function watchLoopDelay(windowMs = 5000): LoopDelay {
   histogram.enable()
   let p99Ms = 0
   let maxMs = 0
-  // The histogram includes the interval of the monitor's own timer.
+  // Subtract the monitor's own timer interval, which the histogram includes.
   const inMs = (nanoseconds: number) => Math.max(0, nanoseconds / 1e6 - resolutionMs)
   const timer = setInterval(() => {
     if (histogram.count === 0) return

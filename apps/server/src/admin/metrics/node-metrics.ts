@@ -14,7 +14,7 @@ import { type HttpCounters, requestSecondsBounds } from './http-counters.js'
 import type { LoopDelay } from './loop-delay.js'
 import { addTaskMetrics } from './task-metrics.js'
 
-/** Counters of the Redis port with name and help of their metrics. */
+/** The Redis port's counters, each with its metric name and help text. */
 const respTotals = [
   ['connectionsAccepted', 'connections', 'Connections accepted on the Redis port.'],
   ['connectionsRejected', 'connections_rejected', 'Connections refused on the Redis port because too many were open.'],
@@ -43,38 +43,38 @@ export interface MetricSources {
   ready: () => boolean
   isCollectionStopped: () => boolean
   backups: Pick<Backups, 'completedAt' | 'target'>
-  /** `undefined`: the node has not joined its cluster yet. */
+  /** Returns `undefined` if the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   stalledPartitions: () => number
   brokenLinks: () => number
   backlogBytes: () => number
-  /** `undefined`: the node is alone. */
+  /** Returns `undefined` on a standalone node. */
   damage: () => MemberDamage | undefined
-  /** Milliseconds since the epoch. 0: never. */
+  /** Returns the end time of the last scrub in milliseconds since the epoch, or 0 if none has ended. */
   scrubbedAt: () => number
   tasks: () => readonly TaskStatus[]
   clockOffsetMs: () => number
-  /** Milliseconds since the epoch. 0: the node has no certificate. */
+  /** Returns the certificate's expiry in milliseconds since the epoch, or 0 if the node has no certificate. */
   certificateExpiresAt: () => number
-  /** `undefined`: history is off. */
+  /** Returns `undefined` if the history is disabled. */
   history: () => NodeHistoryStats | undefined
   eviction: Pick<NodeEviction, 'settings' | 'bytes' | 'evictedKeys'>
 }
 
-/** Prometheus asks for base units in names. */
+/** Converts time suffixes to seconds, because Prometheus expects base units in metric names. */
 const baseUnits: Record<string, readonly [name: string, perUnit: number]> = {
   ms: ['seconds', 1e-3],
   us: ['seconds', 1e-6],
   ns: ['seconds', 1e-9],
 }
 
-/** The metric for a figure of the store: `lsm.pausedMs` becomes `caskade_store_lsm_paused_seconds`. */
+/** Converts a store statistic to a metric. For example, `lsm.pausedMs` becomes `caskade_store_lsm_paused_seconds`. */
 export function storeMetric(detail: string, value: number): { name: string; value: number } {
   const words = detail
     .replace(/([a-z0-9])([A-Z])/g, '$1_$2')
     .toLowerCase()
     .split(/[^a-z0-9]+/)
-    // Prometheus reserves these endings for other kinds of metrics than gauges.
+    // Drop the suffixes that Prometheus reserves for metric types other than gauges.
     .filter((word, index, all) => index < all.length - 1 || !['total', 'count', 'sum', 'bucket', 'info'].includes(word))
   const unit = baseUnits[words.at(-1) ?? '']
   if (unit !== undefined) words[words.length - 1] = unit[0]
@@ -86,11 +86,14 @@ export interface Metrics {
   text(): Promise<string>
 }
 
-/** Requests and commands only change plain numbers. They are copied into metrics when Prometheus asks for them. */
+/**
+ * Creates the node's Prometheus metrics. Requests and commands only update plain counters, which are copied into the
+ * metrics on each scrape.
+ */
 export function createMetrics(sources: MetricSources): Metrics {
   const registry = new Registry()
   const registers = [registry]
-  // Read once for each scrape: the overview visits all partitions.
+  // These are read once per scrape, because building the overview visits all partitions.
   let overview: ReturnType<MetricSources['cluster']>
   let stats: ReturnType<MetricSources['stats']>
   const gauge = (name: string, help: string, read: () => number | Promise<number>) =>
@@ -338,7 +341,7 @@ export function createMetrics(sources: MetricSources): Metrics {
       for (const [code, count] of sources.resp.errorsByCode) this.inc({ code }, count)
     },
   })
-  /** Read once for each scrape. */
+  /** Per-command statistics, read once per scrape. */
   let commands: CommandStats[] = []
   for (const [name, help, read] of [
     ['caskade_resp_commands_total', 'Commands that were run, by name.', ({ calls }) => calls],
@@ -387,7 +390,7 @@ export function createMetrics(sources: MetricSources): Metrics {
       commands = [...sources.resp.commandStats()]
       overview = sources.cluster()
       stats = sources.stats()
-      // Which figures there are depends on the backend.
+      // Register these gauges on demand, because the available statistics depend on the storage backend.
       for (const [detail, rawValue] of Object.entries(stats.details)) {
         const { name, value } = storeMetric(detail, rawValue)
         const existing = registry.getSingleMetric(name) as Gauge | undefined
@@ -419,12 +422,15 @@ export function createMetrics(sources: MetricSources): Metrics {
 
 let processRegistry: Registry | undefined
 
-/** Memory, garbage collection, event loop and files of the process, which several nodes can share in tests. */
+/**
+ * Returns the registry of process metrics: memory, garbage collection, event loop and file descriptors. It is shared,
+ * because tests run several nodes in one process.
+ */
 function processMetrics(): Registry {
   if (processRegistry === undefined) {
     processRegistry = new Registry()
     collectDefaultMetrics({ register: processRegistry })
-    // Gauges with names that Prometheus reserves for counters. They are sums of other gauges.
+    // Remove the gauges whose `_total` suffix Prometheus reserves for counters. They are only sums of other gauges.
     for (const kind of ['handles', 'requests', 'resources'])
       processRegistry.removeSingleMetric(`nodejs_active_${kind}_total`)
   }
@@ -442,7 +448,7 @@ function* requestSeries(counters: HttpCounters): Generator<Series> {
   }
 }
 
-/** Upper bounds of the buckets of command times, in microseconds: from 2 us to 2 s, each four times the one before. */
+/** Upper bounds of the command duration buckets, in microseconds. They grow by a factor of four, from 2 us to 2 s. */
 const commandBounds = Array.from({ length: 11 }, (_, index) => 2 * 4 ** index)
 
 function* commandSeries(commands: Iterable<CommandStats>): Generator<Series> {

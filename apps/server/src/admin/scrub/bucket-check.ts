@@ -5,14 +5,14 @@ import { type Difference, reportedKeysMax } from './replica-repair.js'
 const undecidedMessage = 'some replicas have a value that others have deleted or lost'
 
 /**
- * Turns what the nodes have found in their multi-master buckets into one difference for each partition. A node has already
+ * Merges the nodes' scrub findings for multi-master buckets into one difference per partition. Each node has already
  * removed the values whose deletion all other replicas confirm.
  */
 export function bucketDifferences(differencesByNode: ReadonlyMap<number, readonly ReplicaDifference[]>): Difference[] {
   const all = [...differencesByNode].flatMap(([node, differences]) => differences.map((each) => ({ ...each, node })))
   return [...new Set(all.map(({ partition }) => partition))].map((partition) => {
     const inPartition = all.filter((each) => each.partition === partition)
-    // Each node that has such a value reports it.
+    // Take the maximum instead of the sum, because every node that has an undecided value reports it.
     const undecidedKeys = Math.max(...inPartition.map((each) => each.undecided))
     const keys = [...new Set(inPartition.flatMap((each) => each.keys))].slice(0, reportedKeysMax)
     return {

@@ -9,7 +9,7 @@ type Member = Pick<
   'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageStatus
 >
 
-/** What a node tells the others. */
+/** Converts a member's corruption state into the fields of its self-report. */
 export const damageStatus = (damage: MemberDamage | undefined): DamageStatus => ({
   damagedPartitions: damage?.partitions ?? 0,
   lastingDamage: damage?.lasting ?? '',
@@ -24,11 +24,11 @@ export function damageMessages({ node, state, damagedPartitions = 0, lastingDama
   return [`Node ${node} was damaged, and is learning ${countOf(damagedPartitions, 'partition')} again from the others.`]
 }
 
-/** Why a living node cannot take the place of another one: it is damaged, or it is catching up. */
+/** Explains why a live node does not count towards redundancy: it has corrupt data, or it is catching up. */
 export function missingDataMessages(member: Member): string[] {
   const { node, partitionsBehind = 0 } = member
   const damage = damageMessages(member)
-  // A disk that refuses writes has its own sentence, and catches up with nothing.
+  // A node whose disk refuses writes is reported separately, and is not actually catching up.
   if (damage.length > 0 || partitionsBehind === 0 || member.refusesWrites === true) return damage
   return [`Node ${node} is catching up in ${countOf(partitionsBehind, 'partition')}.`]
 }
@@ -49,7 +49,10 @@ type RedundancyStats = Pick<
   'withFewerCopies' | 'fewestCopies' | 'spareNodes' | 'spareMachines' | 'spareZones'
 >
 
-/** A copy that is damaged or catching up does not count. Programs wait for these figures before they stop the next node. */
+/**
+ * Returns the redundancy stats without the replicas that are corrupt or catching up. Automation waits for these stats
+ * before it stops the next node.
+ */
 export function effectiveRedundancy(report: Omit<ClusterReport, 'summary'>): RedundancyStats {
   const { nodes, withFewerCopies, fewestCopies } = report
   const tolerance = reportedTolerance(report)

@@ -21,7 +21,10 @@ async function fill(node: TestClusterNode, which = keys) {
   expect(new Set(replies)).toEqual(new Set(['+OK']))
 }
 
-/** Its logs are files, which `eventsOf` reads. The warm-up is off, so that each test decides what finds the damage. */
+/**
+ * Creates a cluster with test data, whose log files `logOf` reads. Warm-up is disabled, so that each test controls what
+ * detects the corruption.
+ */
 async function filled(nodes = 3, config: TestNodeConfig = {}) {
   const logs = await temporaryDirectory()
   const cluster = await createTestCluster({
@@ -36,7 +39,8 @@ async function filled(nodes = 3, config: TestNodeConfig = {}) {
     }),
   })
   await fill(cluster.node(1))
-  // A node that starts applies the last entry of each partition again. That must not cover the keys of a damaged block.
+  // Rewrite the first keys last. On startup a node reapplies each partition's last entry, which must not overwrite the
+  // keys of a corrupt block.
   await fill(cluster.node(1), keys.slice(0, 110))
   await expect.poll(() => wrongKeys(cluster.nodes.at(-1)!, 'eventual'), pollOptions).toEqual([])
   const logOf = (node: number) => readFileSync(join(logs, `${node}`), 'utf8')
@@ -69,7 +73,7 @@ function flip(directory: string, part = 0.25) {
   closeSync(file)
 }
 
-/** Damages the node while it is stopped. */
+/** Stops the node, corrupts its data directory, and restarts it. */
 async function damage(cluster: TestCluster, number: number, harm: (directory: string) => unknown = flip) {
   const { directory } = cluster.node(number).server.store
   await cluster.stop(number)
@@ -149,7 +153,7 @@ describe('a damaged table at one node of three reaches no client, and heals', ()
 })
 
 describe('a flipped bit in a log that a running node writes reaches no client', () => {
-  /** In the value of each of these keys. */
+  /** Flips a bit in the logged value of each given key. */
   function flipValues(directory: string, which: readonly string[]) {
     let flipped = 0
     for (const name of readdirSync(directory).filter((each) => each.endsWith('.log'))) {
@@ -280,7 +284,8 @@ test('a check without an answer of each node does not end with 0', async () => {
 })
 
 test('the scrub in the background finds damage in a running node that no client reads', async () => {
-  // On a slow machine the scrub would rest for minutes. tasks.test.ts has the rests, in simulated time.
+  // Use a faster pace, because on a slow machine the scrub would pause for minutes. tasks.test.ts covers the pauses in
+  // simulated time.
   const realAdd = Tasks.prototype.add
   using add = vi.spyOn(Tasks.prototype, 'add').mockImplementation(function (this: Tasks, task) {
     return realAdd.call(this, { ...task, pace: 'shared' })
@@ -359,7 +364,7 @@ describe('a multi-master bucket', () => {
 
   test('the check removes a value that all other replicas have deleted, and names one that only one lacks', async () => {
     await using cluster = await withBucket(3, { r: 1, w: 3 })
-    // As after a collection of tombstones, which takes minutes.
+    // Purge the records directly to simulate tombstone collection, which would take minutes.
     for (const { number, server } of cluster.nodes) {
       // biome-ignore lint/complexity/useLiteralKeys: the member is protected
       const { local } = server.partitions!.node['core']!.node!

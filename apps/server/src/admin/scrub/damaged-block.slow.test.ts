@@ -15,7 +15,7 @@ const writesOf = (i: number, round: string): string[] => [
   `HSET hash:${i % 4} ${i} ${noiseOf(i + round)}`,
 ]
 
-/** With the hidden ones. */
+/** Returns all records of the store as strings, including hidden records. */
 function recordsOf(store: Store): string[] {
   return Array.from(
     store.borrowRange({}),
@@ -39,7 +39,8 @@ function flipInNewestTable({ directory }: Store, part: number): void {
 const spaceOf = (key: Uint8Array): string =>
   Object.entries(hiddenSpace).find(([, space]) => Buffer.from(key).indexOf(hiddenPrefix(space)) === 0)?.[0] ?? 'plain'
 
-// Only strong partitions have pages, index entries and history. Blocks of multi-master records: damage.slow.test.ts.
+// Only strong partitions have pages, index entries and history. Corrupt blocks of multi-master records are tested in
+// damage.slow.test.ts.
 test.each(ciCases(['encrypted', 'plain'], 0))(
   'a block of pages, index entries, history or values in %s files heals with less than a twentieth of the records',
   async (files) => {
@@ -64,7 +65,7 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
     await run(numbers.flatMap((i) => writesOf(i, 'old')))
     await expect.poll(differences, pollOptions).toEqual([])
     await store.compactRange()
-    // Each block of the next table hides older records.
+    // Overwrite or delete every record, so that each block of the next table shadows older records.
     await run(
       numbers.flatMap((i) => (i % 3 === 0 ? [`DEL order:${i}`, `HDEL hash:${i % 4} ${i}`] : writesOf(i, 'new'))),
     )
@@ -80,7 +81,7 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
       await run(numbers.slice(0, 10).flatMap((i) => writesOf(i, `${part}`)))
       await expect.poll(() => partitions!.node.files!.damage.partitions, pollOptions).toBe(0)
       await expect.poll(differences, pollOptions).toEqual([])
-      // It counts what was erased, and what was sent.
+      // The sequence number counts both the records that the repair deleted and those that it fetched.
       expect((store.stats().sequence - sequence) / records).toBeLessThan(0.05)
       await cluster.ready()
     }

@@ -9,19 +9,19 @@ export interface CheckedFiles {
 
 export interface FileProgress {
   readonly bytes: number
-  /** About. */
+  /** Approximate total size of the files to verify. */
   readonly bytesTotal: number
   readonly damage: readonly string[]
-  /** At a node alone: so many of them have healed. */
+  /** Number of corruptions that were repaired during the check. Only a standalone node sets this. */
   readonly healed?: number | undefined
   readonly isDone: boolean
-  /** Why not all files were read. */
+  /** The error that ended the check before all files were read. */
   readonly failure?: string | undefined
 }
 
 const damagesMax = 100
 
-/** The files of a node that is in no cluster. */
+/** Returns the files to verify on a standalone node. */
 export const filesOf = (store: Store): CheckedFiles => ({
   bytes: store.stats().diskBytes,
   async *check() {
@@ -34,7 +34,7 @@ export const filesOf = (store: Store): CheckedFiles => ({
   },
 })
 
-/** Verifies the checksums of this node's files once. */
+/** One background pass that verifies the checksums of this node's files. The constructor starts it. */
 export class FileCheck implements FileProgress {
   bytes = 0
   readonly bytesTotal: number

@@ -11,7 +11,10 @@ import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`)
 const valuesAt = async (node: Node) => (await redisClient(node)).all(...keys.map((key) => `GET ${key}`))
 
-/** Flips bits in the middle of the records of a journal, in more bytes than the padding between two frames has. */
+/**
+ * Flips bits in the middle of a journal's records. It covers more bytes than the padding between two frames, so that it
+ * always hits a frame.
+ */
 function damageJournal(dataDir: string): void {
   const directory = join(dataDir, 'cluster/journal')
   const [path] = readdirSync(directory)

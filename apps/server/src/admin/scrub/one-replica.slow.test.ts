@@ -9,7 +9,7 @@ import { redisClient } from '../../testing/redis-client.js'
 const keys = Array.from({ length: 1000 }, (_, i) => `key:${i}`)
 const textOf = (key: string): string => createHash('sha512').update(key).digest('base64')
 
-/** Flips a bit in a value from the middle of the keys, in a file with this ending. */
+/** Flips a bit in the value of a key from the middle of `keys`, in a file with the given extension. */
 function flipValue(directory: string, ending: string): void {
   for (const name of readdirSync(directory).filter((each) => each.endsWith(ending))) {
     const bytes = readFileSync(join(directory, name))
@@ -23,7 +23,8 @@ function flipValue(directory: string, ending: string): void {
   expect.unreachable(`no ${ending} file in ${directory} has such a value`)
 }
 
-// Multi-master buckets have no journal, and `caskade repair` is not for their store. Their N=1: damage.slow.test.ts.
+// Multi-master buckets have no journal, and `caskade repair` does not apply to their store. damage.slow.test.ts tests
+// them with N=1.
 test('with one replica, a kill loses nothing, and a corrupt journal and table cost only the keys of one block', async () => {
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4, replicas: 1 })
   const client = await redisClient(cluster.node(1).server)

@@ -1,12 +1,15 @@
 import { type EncryptionOptions, type Entry, openStore, type Store, versionMin } from '@caskade/engine'
 
-/** `directory`: absent while there are no records. */
+/** Progress of a `ReplacedRecords.save` step. `directory` is absent unless the step succeeded and the store is open. */
 export type SaveProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
 
-/** With this clock no record expires. */
+/** A clock that stays at 0, so that saved records never expire. */
 const clock = (): number => 0
 
-/** The records of this node that one scrub will replace. They are kept in an ordinary store. */
+/**
+ * Saves the local records that one scrub is about to replace. They are written to an ordinary store, which is created
+ * for the first record.
+ */
 export class ReplacedRecords {
   readonly #directory: string
   readonly #encryption: EncryptionOptions | undefined
@@ -20,7 +23,10 @@ export class ReplacedRecords {
     this.#encryption = encryption
   }
 
-  /** Call it with the same step until it is done: then the records are on disk. Without `read`, it closes the store. */
+  /**
+   * Starts saving the records that `read` returns, and reports the progress. Poll with the same `step` until `isDone`:
+   * the records are then fsynced, unless `failure` is set. If `read` is `undefined`, the step closes the store instead.
+   */
   save(step: number, read: (() => readonly Entry[]) | undefined): SaveProgress {
     if (step === this.#step) return this.#progress
     const progress = { isDone: false }
@@ -61,7 +67,7 @@ export class ReplacedRecords {
   }
 }
 
-/** The records of such a store, each as a line of JSON. */
+/** Yields each record that `ReplacedRecords` saved in `directory` as a line of JSON, for `caskade dump`. */
 export async function* replacedLines(
   directory: string,
   encryption: EncryptionOptions | undefined,

@@ -4,50 +4,59 @@ import { type CallNode, expiryMarginMs, type ScrubCalls, type Timed } from './sc
 
 export interface ReplicaComparisonOptions {
   readonly callNode: CallNode
-  /** By partition, as the topology has them now. */
+  /** Returns the current configuration of each partition. `owners` lists its replicas. */
   readonly partitionConfigs: () => readonly { readonly owners: readonly number[] }[]
   readonly runtime: Runtime
   readonly clock: () => number
 }
 
-/** What one step has found. */
+/** The result of comparing one key range. */
 export interface ComparedRange {
-  /** The last key of the range. `undefined`: it was the last range. */
+  /** The last key of the range, or `undefined` if this was the final range. */
   readonly upTo: string | undefined
   readonly records: number
-  /** Of the node that has worked longest. */
+  /**
+   * Time spent by the busiest node, plus the coordinator's time for comparing digests. It determines the pause before
+   * the next step.
+   */
   readonly workedMs: number
   readonly verdicts: ReadonlyMap<number, CopyVerdict>
-  /** Partitions of which some copy could not be read. */
+  /** Partitions that could not be compared, because a replica was unreadable, unresponsive or too far behind. */
   readonly unchecked: readonly number[]
 }
 
-/** A step reads so many records at each node: about a millisecond. */
+/** Number of records that each node reads per step, which takes about a millisecond. */
 const recordsPerStep = 1000
-/** Enough steps for the largest memtables. Then a node sorts the rest at once: in version 0.2, writes may come faster. */
+/**
+ * Maximum number of incremental sorting steps, enough for the largest memtables. After that, a node sorts the rest in
+ * one turn, because in release 0.2 writes can arrive faster than they are sorted.
+ */
 const sortingStepsMax = 10_000
-/** So often the copies of a partition are read again, if an owner is behind the others. */
+/** Maximum number of times to reread a partition's replicas while one of them lags behind. */
 const readingsMax = 20
 
 type Digests = NonNullable<ScrubCalls['digests'][1]['answer']>
 
 /**
- * Compares the owners of all strong partitions, one range of keys after the other. A store has the keys of all its
- * partitions in one order, so each node reads each range once, and answers with a digest for each partition. Records are
- * compared only where digests differ. That may be because of a write: `judgeCopies` tells.
+ * Compares the replicas of all strong partitions, one key range per step. `ScrubRun` drives it on the coordinating
+ * node.
+ *
+ * A store keeps the keys of all its partitions in one order, so each node reads each range once and returns a digest
+ * per partition. Individual records are compared only where digests differ. A concurrent write can also cause a
+ * mismatch, which `judgeCopies` distinguishes from corruption.
  */
 export class ReplicaComparison {
   readonly #options: ReplicaComparisonOptions
-  /** The node whose records decide where a range ends. */
+  /** The node whose records determine where each range ends. */
   #boundaryNode = 0
-  /** By node, in this step. */
+  /** Time that each node has spent on the current step. */
   #workedMs = new Map<number, number>()
 
   constructor(options: ReplicaComparisonOptions) {
     this.#options = options
   }
 
-  /** Compares the next range, without the partitions in `skipped`. */
+  /** Compares the range that starts after the key `after`, ignoring the partitions in `skipped`. */
   async step(after: string, skipped: ReadonlySet<number>): Promise<ComparedRange> {
     const configs = this.#options.partitionConfigs()
     this.#workedMs = new Map()
@@ -77,7 +86,11 @@ export class ReplicaComparison {
     }
   }
 
-  /** The pilot reads first. If another node has far more records in that range, it becomes the pilot. */
+  /**
+   * Chooses the next range and collects each node's digests for it. The boundary node reads first, which sets the
+   * range's end. If another node has far more records in that range, it becomes the boundary node and the range is read
+   * again.
+   */
   async #digests(after: string, nodes: readonly number[]) {
     const livesUntilMs = this.#options.clock() + expiryMarginMs
     const silent = new Set<number>()
@@ -106,14 +119,16 @@ export class ReplicaComparison {
     }
   }
 
-  /** Leaves out partitions that could not be judged. */
+  /**
+   * Compares these partitions record by record, and returns their verdicts. Partitions without a verdict are omitted.
+   */
   async #evaluate(range: ScrubRange, partitions: readonly number[]): Promise<Map<number, CopyVerdict>> {
     const verdicts = new Map<number, CopyVerdict>()
     if (partitions.length === 0) return verdicts
     const configs = this.#options.partitionConfigs()
     const firstReadings = await this.#readings(range, partitions, configs)
     for (let undecided = partitions, tries = 0; undecided.length > 0 && tries < readingsMax; tries++) {
-      // A follower hears of the last commit only after a while.
+      // Back off before rereading, because a follower learns the latest commit index only after a delay.
       if (tries > 0) await this.#options.runtime.sleep(10 * tries)
       const secondReadings = await this.#readings(range, undecided, configs)
       undecided = undecided.filter((partition) => {
@@ -131,7 +146,10 @@ export class ReplicaComparison {
     return verdicts
   }
 
-  /** By node and partition. */
+  /**
+   * Reads the record fingerprints of the selected partitions from all their replicas. The result is keyed by node, then
+   * by partition.
+   */
   async #readings(
     range: ScrubRange,
     selected: readonly number[],
@@ -148,7 +166,10 @@ export class ReplicaComparison {
     return new Map(await Promise.all(nodes.map(read)))
   }
 
-  /** Asks until the node has sorted its memtable. */
+  /**
+   * Repeats the call until the node has sorted its memtable and returns a result. Returns `undefined` if the node does
+   * not respond.
+   */
   async #callUntilSorted<Result>(node: number, call: (canWait: boolean) => Promise<Timed<Result> | undefined>) {
     for (let steps = 0; ; steps++) {
       const timed = await call(steps < sortingStepsMax)

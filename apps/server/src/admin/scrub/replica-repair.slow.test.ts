@@ -7,7 +7,7 @@ import { caskade } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 
-// Only copies of strong partitions are replaced. The scrub of multi-master buckets: damage.slow.test.ts.
+// Only replicas of strong partitions are replaced. The scrub of multi-master buckets is tested in damage.slow.test.ts.
 test('the scrub names differing keys, keeps what it replaces, and changes nothing where it cannot decide', async () => {
   const secret = newEncryptionKey()
   await using cluster = await createTestCluster({
@@ -18,7 +18,7 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
   const client = await redisClient(cluster.node(1).server)
   const storeOf = (node: number) => cluster.node(node).server.store
   const replicaValues = (key: string) => [1, 2, 3].map((node) => String(storeOf(node).getSync(Buffer.from(key))))
-  // The two lie in different ranges of the comparison.
+  // These two keys fall into different comparison ranges.
   const [first, last] = ['a', 'z\x1b[2J']
   const setBoth = async () => {
     await client.all(`SET ${first} right EX 9000`, `SET ${last} right`)

@@ -5,18 +5,25 @@ import type { ScrubReport } from './scrub-schema.js'
 
 export type Difference = ScrubReport['differences'][number]
 
-/** For each partition. */
+/** Maximum number of differing keys to report per partition. */
 export const reportedKeysMax = 10
 const saveTimeoutMs = 60_000
 const noMajorityMessage = 'no majority of the copies agrees'
 
 /**
- * What one scrub does about copies that differ. It replaces a copy only after all ranges were compared: the copy that it
- * would be learned from may be wrong in a later range. Until then, its node keeps each differing record under `lost/`.
+ * Repairs the differing replicas that one scrub finds. `ScrubRun` calls `record` for each range, and `replace` at the
+ * end.
+ *
+ * A replica is replaced only after all ranges have been compared, because the replica that it would be copied from may
+ * be wrong in a later range. Before that, its node saves each differing record under `lost/`. A partition is left
+ * unchanged unless a majority of its replicas agrees on all keys.
  */
 export class ReplicaRepair {
   readonly #options: ReplicaComparisonOptions
-  /** By partition. `owners`: when the first difference was found. */
+  /**
+   * The difference found in each partition. `owners` is the replica set at the time when the first difference was
+   * found.
+   */
   readonly #byPartition = new Map<number, { difference: Difference; owners: string }>()
   readonly #beganAt: number
   #steps = 0
@@ -30,7 +37,7 @@ export class ReplicaRepair {
     return Array.from(this.#byPartition.values(), ({ difference }) => difference)
   }
 
-  /** Call it once for each range. */
+  /** Records the verdicts of one range, and makes the nodes with wrong replicas save their differing records. */
   async record(verdicts: ReadonlyMap<number, CopyVerdict>): Promise<void> {
     const toSave: (CopyVerdict & { difference: Difference })[] = []
     for (const [partition, verdict] of verdicts) {
@@ -83,7 +90,10 @@ export class ReplicaRepair {
     return { failure: 'its disk is too slow' }
   }
 
-  /** Call it after the last range. `onDecided` hears of each difference before a copy is replaced. */
+  /**
+   * Tells the nodes with wrong replicas to refetch those partitions. Call this after the last range. `onDecided` is
+   * called for every difference before any replica is replaced.
+   */
   async replace(unchecked: ReadonlySet<number>, onDecided: (difference: Difference) => void): Promise<void> {
     for (const node of new Set(this.differences.flatMap(({ kept }) => kept.map(({ node }) => node))))
       await this.#saveRecords(node, undefined)

@@ -13,25 +13,31 @@ import type { Partitions } from '../../routing/partitions.js'
 import { FileCheck, type FileProgress, filesOf } from './file-check.js'
 import { ReplacedRecords, type SaveProgress } from './replaced-records.js'
 
-/** What the node that runs a scrub asks each node, as JSON, and the answers. */
+/** The JSON requests that a scrub's coordinator sends to each node, as pairs of request and response types. */
 export interface ScrubCalls {
-  /** Begins the check with this id, unless it has begun. */
+  /** Starts the file check with this id unless it has already started, and returns its progress. */
   files: [{ id: string; isPaced: boolean }, FileProgress]
   health: [object, HealingStatus]
   digests: [RangeRequest & { recordsMax: number }, Timed<RangeDigests & { unreadable: number[] }>]
-  /** Partitions that the node cannot read now are left out. */
+  /** Returns the fingerprints of the records in a range. Partitions that the node cannot currently read are omitted. */
   marks: [RangeRequest & { partitions: number[] }, Timed<{ readings: [partition: number, CopyReading][] }>]
-  /** Begins the comparison of the multi-master buckets with this id, unless it has begun. */
+  /** Starts the multi-master bucket comparison with this id unless it has already started, and returns its progress. */
   buckets: [{ id: string }, ReplicaScrubProgress]
-  /** See `ReplacedRecords.save`. `beganAt` names the scrub. Keys are Latin-1 text; without them, nothing more will come. */
+  /**
+   * Saves records before they are replaced (see `ReplacedRecords.save`). `beganAt` identifies the scrub. Keys are
+   * Latin-1 strings, and a request without `keys` closes the store.
+   */
   keep: [{ beganAt: number; step: number; keys: string[] | undefined }, SaveProgress]
-  /** Refused without `areKept`: the scrub of an older release keeps nothing of what it replaces. */
+  /**
+   * Makes the node refetch these partitions. Rejected without `areKept`, because an older release's scrub does not save
+   * the records that it replaces.
+   */
   distrust: [{ partitions: number[]; areKept?: true }, boolean]
   ended: [{ endedAt: number }, true]
 }
 export type ScrubTopic = keyof ScrubCalls
 
-/** `undefined`: the node does not answer. */
+/** Sends a scrub request to a node. Resolves to `undefined` if the node does not respond. */
 export type CallNode = <Topic extends ScrubTopic>(
   node: number,
   topic: Topic,
@@ -40,35 +46,44 @@ export type CallNode = <Topic extends ScrubTopic>(
 
 interface RangeRequest {
   readonly range: ScrubRange
-  /** The node may sort a part of its memtable instead of answering. */
+  /** Whether the node may sort part of its memtable and ask for a retry, instead of returning a result. */
   readonly canWait: boolean
 }
 
-/** `ms`: the time that the node has worked. Without `answer`, it must be asked again. */
+/** A response with the time that the node spent on it (`ms`). If `answer` is absent, the request must be repeated. */
 export interface Timed<Result> {
   readonly ms: number
   readonly answer?: Result
 }
 
 export interface HealingStatus {
-  /** Partitions that the node is learning again. */
+  /** Number of partitions that the node is refetching after corruption. */
   readonly healing: number
   readonly hasLastingDamage: boolean
-  /** It has reported since its start that writes may be lost. Absent in earlier releases. */
+  /** Whether the node has reported possible write loss since it started. Earlier releases omit this field. */
   readonly hasLosses?: boolean
-  /** There are multi-master buckets. Absent in earlier releases, which do not compare them. */
+  /**
+   * Whether the cluster has multi-master buckets. Earlier releases, which do not compare such buckets, omit this field.
+   */
   readonly hasBuckets?: boolean
   readonly records: number
 }
 
-/** Clocks may differ by so much, and records that expire within that time are not compared. */
+/** Allowance for clock skew. Records that expire within this time are not compared. */
 export const expiryMarginMs = 60_000
-/** A check of files ends if nobody has asked for its progress for so long. */
+/**
+ * A file check is aborted, and a store of saved records is closed, if the coordinator has not polled it for this long.
+ */
 const idleTimeoutMs = 300_000
 
 type Handlers = { [Topic in ScrubTopic]: (request: ScrubCalls[Topic][0]) => ScrubCalls[Topic][1] | undefined }
 
-/** The part of each node in a scrub. */
+/**
+ * The participant side of a scrub, on every node. `Scrub` passes it the coordinator's requests (`ScrubCalls`).
+ *
+ * It owns the running file checks and the stores of saved records. Long operations run in the background and are
+ * polled, so no handler waits for them.
+ */
 export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   readonly #store: Store
   readonly #partitions: Partitions | undefined
@@ -118,7 +133,8 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   marks({ range, canWait, partitions }: ScrubCalls['marks'][0]): ScrubCalls['marks'][1] | undefined {
     return this.#read(canWait, (strong, { clock }) => {
       const marks = markRange(strong.store, range, partitions)
-      // After a clock was ahead, records expire by the later time that the store has reached.
+      // If the clock was once ahead, the store expires records by the latest time that it has seen, so use the later of
+      // the two times.
       const livesUntilMs = Math.max(clock(), this.#store.clock?.latestMs ?? 0) + expiryMarginMs
       const readings = partitions.flatMap((partition): [number, CopyReading][] => {
         const applied = strong.appliedEntry(partition)

@@ -1,12 +1,15 @@
 /* docs/server/internals.md#scrub-notes-format */
 
-/** What a member keeps of the scrub in the background. */
+/** The background scrub's state, which each member stores in `cluster/scrub.json`. */
 export interface ScrubNotes {
-  /** When the last one ended, in milliseconds since the epoch. Before the first one: when these notes began. */
+  /**
+   * End time of the last scrub, in milliseconds since the epoch. Before the first scrub, it is the file's creation
+   * time.
+   */
   readonly endedAt: number
-  /** Whether any has ended. */
+  /** Whether any scrub has ended yet. */
   readonly hasEnded: boolean
-  /** This node runs one, and has compared the copies up to this key, as Latin-1 text. */
+  /** The last key compared, as a Latin-1 string. Present only while this node coordinates a scrub. */
   readonly after?: string | undefined
 }
 
@@ -14,7 +17,7 @@ const version = 1
 
 export const encodeScrubNotes = (notes: ScrubNotes): string => `${JSON.stringify({ version, ...notes })}\n`
 
-/** `undefined`: they are damaged, or of another version. */
+/** Parses the scrub state. Returns `undefined` if the text is corrupt or has another format version. */
 export function decodeScrubNotes(text: string): ScrubNotes | undefined {
   try {
     const { version: storedVersion, endedAt, hasEnded, after } = JSON.parse(text)

@@ -8,30 +8,45 @@ import type { ScrubReport } from './scrub-schema.js'
 import { scrubSummary } from './scrub-summary.js'
 
 export interface ScrubRunOptions extends ReplicaComparisonOptions {
-  /** All members, dead ones too, unless they are out. */
+  /**
+   * Returns the members that take part. This includes dead members, unless they have been down for longer than the
+   * re-replication delay.
+   */
   readonly nodes: () => readonly number[]
-  /** In the background: it takes little of the processors, and waits for nodes that do not answer. */
+  /** Whether this is a background scrub, which uses little CPU time and waits much longer for unresponsive nodes. */
   readonly isPaced: boolean
-  /** An earlier run has verified the files, and compared the copies up to this key. */
+  /**
+   * The key after which to resume. If it is set, an earlier run has already verified the files and compared the
+   * replicas up to it.
+   */
   readonly after?: string | undefined
   readonly onCompared?: (upTo: string) => void
   readonly onDifference: (difference: Difference) => void
   readonly round: TaskRound
 }
 
-/** The wait for healing ends after so long without progress. */
+/** Stop waiting for repairs after this long without progress. */
 const healingTimeoutMs = 30_000
-/** A run that somebody waits for asks so often, before it goes on without a node or a copy. */
+/** Number of attempts before a manual scrub skips an unresponsive node or an unreadable partition. */
 const triesMax = 5
-/** One in the background waits for more than an hour. */
+/** Number of attempts before a background scrub skips a node or partition. They take more than an hour. */
 const pacedTriesMax = 1000
-/** Its rests are so many times shorter once it has found a difference, which stays until the comparison ends. */
+/**
+ * Factor by which pauses shrink once a difference is found, because the difference is not repaired until the comparison
+ * ends.
+ */
 const speedupAfterDifference = 20
 
-/** One scrub of the whole cluster: checksums first, and when that damage has healed, the comparison of the copies. */
+/**
+ * One scrub of the entire cluster, on the coordinating node. `Scrub` creates an instance per run.
+ *
+ * All nodes first verify their checksums. Once any corruption has healed, the run compares the replicas of strong
+ * partitions and then those of multi-master buckets, and waits for the resulting repairs. Nodes and partitions that
+ * stay unavailable are skipped and reported as unchecked.
+ */
 export class ScrubRun {
   readonly #options: ScrubRunOptions
-  /** Between two questions for the same thing. */
+  /** Interval between polls and retries. */
   readonly #pollMs: number
   #step: ScrubReport['step'] = 'files'
   readonly #files = new Map<number, FileProgress>()
@@ -74,7 +89,7 @@ export class ScrubRun {
     return { summary: scrubSummary(stats), ...stats }
   }
 
-  /** The report has the error too. */
+  /** Runs the scrub. If it fails, the error is both thrown and recorded in `report`. */
   async run(): Promise<void> {
     const { after, nodes, partitionConfigs, runtime } = this.#options
     const id = runtime.uniqueName()
@@ -108,7 +123,7 @@ export class ScrubRun {
     })
   }
 
-  /** All nodes compare their own multi-master records at the same time. */
+  /** Makes all nodes compare their multi-master records concurrently, and collects the differences. */
   async #compareBuckets(id: string): Promise<void> {
     const { callNode, onDifference } = this.#options
     const differencesByNode = new Map<number, readonly ReplicaDifference[]>()
@@ -141,10 +156,10 @@ export class ScrubRun {
     let [lastLeft, sinceMs] = [Number.POSITIVE_INFINITY, 0]
     for (; ; await this.#pause()) {
       const all = await Promise.all(nodes().map(async (node) => ({ node, ...(await callNode(node, 'health', {})) })))
-      // Without a cluster, no other node has the records.
+      // A standalone node has no other replica from which to repair its records.
       const cannotHeal = (node: number) =>
         partitionConfigs().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
-      // A damaged node that does not answer is not known to have healed.
+      // A node that was corrupt and does not respond still counts as corrupt.
       const wasDamaged = (node: number) =>
         this.#damagedNodes.includes(node) ||
         (this.#files.get(node)?.damage.length ?? 0) > 0 ||
@@ -178,7 +193,7 @@ export class ScrubRun {
       hasDifference ||= this.#repair.differences.length > 0
       round.done += records
       ;[after, tries] = [upTo, 0]
-      // A scrub that goes on after a restart must find the differences again.
+      // Stop saving progress after the first difference, so that a scrub that resumes after a restart finds it again.
       if (upTo !== undefined && !hasDifference) onCompared?.(upTo)
     }
     await this.#repair.replace(this.#uncheckedPartitions, onDifference)

@@ -9,13 +9,16 @@ async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
   await rename(`${path}.new`, path)
 }
 
-/** Removes the key up to which a scrub has come from the notes, if there are any. */
+/** Removes the last compared key from the scrub state file, if the file has one. */
 export async function forgetScrubbedKey(path: string): Promise<void> {
   const notes = decodeScrubNotes(await readFile(path, 'utf8').catch(() => ''))
   if (notes?.after !== undefined) await writeNotes(path, { ...notes, after: undefined })
 }
 
-/** When the next scrub in the background is due, and how far it has come. It is kept in a file, without a sync. */
+/**
+ * Tracks when the next background scrub is due, and how far the current one has progressed. The state is saved to a
+ * file without fsync.
+ */
 export class ScrubSchedule {
   readonly #path: string
   readonly #intervalMs: number
@@ -29,7 +32,7 @@ export class ScrubSchedule {
     this.#intervalMs = intervalMs
   }
 
-  /** Milliseconds since the epoch. 0: none has ended. */
+  /** End time of the last scrub in milliseconds since the epoch, or 0 if none has ended. */
   get endedAt(): number {
     return this.#notes?.hasEnded === true ? this.#notes.endedAt : 0
   }
@@ -38,11 +41,11 @@ export class ScrubSchedule {
     return this.#notes?.after
   }
 
-  /** Call it now and then: reads the file the first time, and writes it after a change. */
+  /** Loads the file on the first call, and writes it if the state has changed. Call this periodically. */
   async persist(nowMs: number): Promise<void> {
     if (this.#notes === undefined) {
       const text = await readFile(this.#path, 'utf8').catch(() => undefined)
-      // After damage the next scrub is due at once.
+      // If the file is missing, the interval starts now. If it is corrupt, the next scrub is due immediately.
       const first = { endedAt: text === undefined ? nowMs : 0, hasEnded: false }
       this.#notes ??= decodeScrubNotes(text ?? '') ?? first
       this.#isChanged ||= this.#notes === first
@@ -52,7 +55,10 @@ export class ScrubSchedule {
     await writeNotes(this.#path, this.#storesKeys ? this.#notes : { ...this.#notes, after: undefined })
   }
 
-  /** Also if the clock was far ahead when the last one ended. */
+  /**
+   * Whether the interval has elapsed since the last scrub. A scrub is also due if the last end time is that far in the
+   * future, because the clock was ahead.
+   */
   isDue(nowMs: number): boolean {
     return (
       this.#notes !== undefined && this.#intervalMs > 0 && Math.abs(nowMs - this.#notes.endedAt) >= this.#intervalMs

@@ -13,7 +13,7 @@ export const isComplete = ({ uncheckedNodes, uncheckedPartitions, failure }: Scr
 const namedPartitionsMax = 20
 
 function differenceMessages(differences: ScrubStats['differences'], showsKeys: boolean): string[] {
-  // Those that need an operator come first.
+  // List unrepaired differences first, because they need an operator.
   const named = differences.toSorted((a, b) => Number(a.isReplaced) - Number(b.isReplaced)).slice(0, namedPartitionsMax)
   const messages = named.map(({ partition, keyCount, keys, unresolved }) => {
     const list = showsKeys ? `: ${keys.join(', ')}${keyCount > keys.length ? ' and others' : ''}` : ''

@@ -10,12 +10,15 @@ import type { ScrubReport } from './scrub-schema.js'
 import { hasFoundDamage, isComplete, scrubSummary } from './scrub-summary.js'
 
 export interface ScrubOptions {
-  /** With it, neither the log nor the plain file with the progress has a key, so a scrub begins again after a restart. */
+  /**
+   * If this is set, keys are omitted from the log and from the unencrypted progress file, so a scrub starts over after
+   * a restart.
+   */
   readonly encryption: EncryptionOptions | undefined
   readonly store: Store
   readonly tasks: Tasks
   readonly partitions: Partitions | undefined
-  /** From the end of one scrub in the background to the beginning of the next. 0: there are none. */
+  /** Time from the end of one background scrub to the start of the next. 0 disables background scrubs. */
   readonly intervalMs: number
   readonly clock: () => number
   readonly log: Logger
@@ -25,10 +28,17 @@ type ScrubRequest = { readonly about: 'scrub'; readonly topic: ScrubTopic; reado
 
 const taskName = 'scrub'
 const tickIntervalMsMax = 60_000
-/** A node that reads from a slow disk may need a while. */
+/** Timeout for scrub requests to peers, which may be reading from a slow disk. */
 const peerTimeoutMs = 5000
 
-/** The scrubs that this node runs: on request, and in the background if it is the first living member. */
+/**
+ * A node's entry point for scrubs. It owns the schedule and the `ScrubHandlers`, and creates a `ScrubRun` for each
+ * scrub that this node coordinates.
+ *
+ * `scrubRoutes` starts manual scrubs, which run at full speed, one at a time. Background scrubs are paced, and only the
+ * live member with the lowest number runs them. When a background scrub or a complete manual scrub ends, all members
+ * are notified, so that they share one schedule.
+ */
 export class Scrub {
   readonly #options: ScrubOptions
   readonly #handlers: ScrubHandlers
@@ -60,17 +70,17 @@ export class Scrub {
     this.#tick()
   }
 
-  /** See `ScrubSchedule.endedAt`. */
+  /** End time of the last scrub in milliseconds since the epoch, or 0 if none has ended. */
   get endedAt(): number {
     return this.#schedule.endedAt
   }
 
-  /** Of the last one that was requested. */
+  /** The report of the latest manual scrub, or `undefined` if this node has not run one. */
   get report(): ScrubReport | undefined {
     return this.#requested?.report
   }
 
-  /** Begins one at full speed, unless such a one runs. */
+  /** Starts a manual scrub at full speed unless one is running, and returns its report. */
   request(): ScrubReport {
     if (this.#requested === undefined || this.#requested.report.step === 'ended')
       this.#options.tasks.runOnce(taskName, 'full', (round) => this.#run({ isPaced: false, round })).catch(() => {})
@@ -94,7 +104,7 @@ export class Scrub {
     this.#persisting = this.#persisting
       .then(() => this.#schedule.persist(clock()))
       .catch((error: unknown) => log.warn({ event: 'scrub-not-noted', reason: String(error) }))
-    // Waking a scrub that runs would cut its rest short.
+    // Do not wake a running scrub, because that would cut its pause short.
     if (this.#options.tasks.status(taskName).state !== 'running') this.#background.wake()
   }
 
@@ -103,7 +113,8 @@ export class Scrub {
     const cluster = this.#cluster
     const showsKeys = this.#options.encryption === undefined
     const topology = () => cluster?.node.topology
-    // A dead node that is out has no records that count.
+    // Skip dead members in the `out` state (down for longer than the re-replication delay), because their records no
+    // longer count.
     const isParticipant = ({ number, state }: Topology['members'][number]) =>
       state !== 'removed' && (state !== 'out' || cluster!.node.strong?.dead.includes(number) !== true)
     const nodes = () =>
@@ -134,7 +145,7 @@ export class Scrub {
       if (this.#isClosed || (options.isPaced && !this.#isDue)) return
       log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, scrubSummary(report, showsKeys).join(' '))
       const endedAt = clock()
-      // One that has failed in the background is not repeated at once.
+      // A background scrub counts as ended even if it was incomplete, so that it is not repeated immediately.
       if (cluster !== undefined && (isComplete(report) || options.isPaced))
         for (const node of nodes()) void this.#callNode(node, 'ended', { endedAt })
     })
@@ -146,12 +157,12 @@ export class Scrub {
       const request = { about: 'scrub', topic, question: params }
       return cluster.livingOthers.includes(node) ? cluster.callNode(node, request, peerTimeoutMs) : undefined
     }
-    // Clients have a turn between two steps.
+    // Yield before a local request, so that clients are served between steps.
     await this.#options.tasks.runtime.nextTurn()
     return this.#handleRequest(topic, params as never) as never
   }
 
-  /** A later release may ask for more, and gets no answer. */
+  /** Handles a scrub request. An unknown topic, which a later release may send, yields `undefined`. */
   #handleRequest(topic: ScrubTopic, params: never): unknown {
     if (this.#isClosed) return undefined
     if (topic !== 'ended') return this.#handlers[topic]?.(params)
@@ -160,7 +171,7 @@ export class Scrub {
     return true
   }
 
-  /** Before the tasks and the store are closed. */
+  /** Stops scheduling scrubs and handling their requests. Call this before closing the tasks and the store. */
   async close(): Promise<void> {
     this.#cancelTimer?.()
     this.#isClosed = true

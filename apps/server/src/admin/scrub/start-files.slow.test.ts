@@ -6,7 +6,7 @@ import { caskade } from '../../testing/caskade-process.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 
-/** Damages the first file with such a name, and expects a scrub to name it and heal it. */
+/** Corrupts the first file whose name matches, and expects a scrub to report and repair it. */
 async function expectHealing(url: string, directory: string, name: RegExp): Promise<void> {
   const path = join(directory, readdirSync(directory).find((each) => name.test(each))!)
   const file = openSync(path, 'r+')

@@ -4,20 +4,20 @@ import { createRequire } from 'node:module'
 import { areAddressesScarce } from '@caskade/engine/internal'
 import type { RequestHead } from '../request-head.js'
 
-/** Longest request line with headers, and longest body, that the socket path serves. */
+/** Size limits of the socket path, for the request line with headers and for the body. */
 const headBytesMax = 8 * 1024
 const bodyBytesMax = 64 * 1024
 const inputBytes = 80 * 1024
 const headersMax = 64
 
-/** From llhttp.h: `llhttp_type`, `llhttp_errno` and `llhttp_method`. */
+/** Constants from llhttp.h: `llhttp_type`, `llhttp_errno` and `llhttp_method`. */
 const requestType = 1
 const ok = 0
 const paused = 21
 const abort = -1
 const methods = ['DELETE', 'GET', undefined, 'POST', 'PUT']
 
-/** TypeScript has these types only together with those of browsers. */
+/** Declared here because TypeScript ships the WebAssembly types only with the browser types. */
 declare const WebAssembly: {
   Module: new (bytes: Uint8Array) => object
   Instance: new (module: object, imports: object) => { exports: Exports }
@@ -35,14 +35,15 @@ interface Exports {
 
 export interface ParsedRequest extends RequestHead {
   readonly keepsAlive: boolean
-  /** `undefined`: the body has not arrived in full. */
+  /** The body, or `undefined` if it has not fully arrived. */
   readonly body: Buffer | undefined
 }
 
 /**
- * - `blank`: only line breaks, which may precede a request.
- * - `partial`: the headers have not arrived in full.
- * - The others are reasons to leave the bytes to node:http.
+ * The reason why `parse` returned no request:
+ * - `blank`: the input has only line breaks, which may precede a request.
+ * - `partial`: the headers have not fully arrived.
+ * - Any other value is a reason to delegate the input to node:http.
  */
 export type Unparsed = 'blank' | 'partial' | 'syntax' | 'size' | 'pipelined' | 'route' | 'fallback'
 
@@ -50,16 +51,16 @@ const noBody = Buffer.alloc(0)
 const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte === 0x09
 
 /**
- * llhttp, the parser of node:http, in the WebAssembly build that undici ships. Each call starts at the first byte of a
- * request, so one instance serves all connections.
+ * Wraps llhttp, the parser behind node:http, in the WebAssembly build that undici ships. Each call parses from the
+ * first byte of a request, so one instance serves all connections.
  */
 class Llhttp {
-  /** What `parse` reads. It lies in the parser's memory, and sockets read straight into it. */
+  /** The input buffer for `parse`. It is in the parser's WebAssembly memory, and sockets read directly into it. */
   readonly input: Buffer
   readonly #exports: Exports
   readonly #parser: number
   readonly #inputAt: number
-  /** Start and end in `input` of the URL, then of each header's name and value. */
+  /** Start and end offsets in `input`: first those of the URL, then those of each header's name and value. */
   readonly #spans = new Int32Array(2 + 4 * headersMax)
   #spansUsed = 0
   #hasBegun = false
@@ -68,7 +69,7 @@ class Llhttp {
   #bodyStart = 0
 
   constructor(wasm: Uint8Array) {
-    // The callbacks get the parser, and then the address and the length of a span.
+    // Each span callback receives the parser, followed by the span's address and length.
     const env = {
       wasm_on_message_begin: () => {
         this.#hasBegun = true
@@ -76,17 +77,17 @@ class Llhttp {
       },
       wasm_on_status: () => abort,
       wasm_on_url: (_: number, at: number, length: number) => this.#addSpan(at, length),
-      // llhttp may not report an empty value, so each name begins with one.
+      // Add an empty value span after each header name, because llhttp may not report an empty value.
       wasm_on_header_field: (_: number, at: number, length: number) =>
         this.#addSpan(at, length) || this.#addSpan(at + length, 0),
       wasm_on_header_value: (_: number, at: number, length: number) => {
         const value = this.#spansUsed - 2
-        // A second span is a folded line.
+        // A second span for the same value means a folded header line, which is left to node:http.
         if (this.#spans[value] !== this.#spans[value + 1]) return abort
         this.#spansUsed = value
         return this.#addSpan(at, length)
       },
-      // As node:http does, it ignores `Upgrade`, which the HTTP client of Java sends by default.
+      // Ignore `Upgrade`, as node:http does. Java's HTTP client sends it by default.
       wasm_on_headers_complete: (_: number, _status: number, _isUpgrade: number, keepsAlive: number) => {
         this.#hasHeaders = true
         this.#keepsAlive = keepsAlive !== 0
@@ -101,7 +102,7 @@ class Llhttp {
     const { exports } = new WebAssembly.Instance(new WebAssembly.Module(wasm), { env })
     this.#exports = exports
     this.#parser = exports.llhttp_alloc(requestType)
-    // Nothing is allocated later, so the memory does not grow, which would detach `input`.
+    // This is the last allocation. Growing the memory later would detach `input`.
     this.#inputAt = exports.malloc(inputBytes)
     this.input = Buffer.from(exports.memory.buffer, this.#inputAt, inputBytes)
   }
@@ -113,7 +114,7 @@ class Llhttp {
     return ok
   }
 
-  /** Parses the first `length` bytes of `input`. The result does not refer to them. */
+  /** Parses the first `length` bytes of `input`. The result is a copy, so `input` can be reused. */
   parse(length: number, socket: RequestHead['socket']): ParsedRequest | Unparsed {
     const llhttp = this.#exports
     const parser = this.#parser
@@ -133,7 +134,8 @@ class Llhttp {
     const textEnd = spans[this.#spansUsed - 1]!
     if (textEnd > headBytesMax) return 'size'
     const text = this.input.toString('latin1', 0, textEnd)
-    // llhttp also takes other versions, and RTSP. HTTP/1.0 without keep-alive is what nginx sends by default.
+    // Accept only HTTP/1.1, and HTTP/1.0 without keep-alive, which is nginx's default. llhttp also parses other
+    // versions and RTSP.
     const httpVersion = text.startsWith(' HTTP/1.1', spans[1]) ? '1.1' : '1.0'
     if (httpVersion === '1.0' && (this.#keepsAlive || !text.startsWith(' HTTP/1.0', spans[1]))) return 'syntax'
     const headers: IncomingHttpHeaders = {}
@@ -144,7 +146,8 @@ class Llhttp {
       const name = text.slice(spans[i], spans[i + 1])
       const value = text.slice(spans[i + 2], end)
       const field = name.toLowerCase()
-      // node:http has a rule for each repeated header. This also finds names such as `__proto__`.
+      // Leave repeated headers to node:http, which has a rule for each. This check also catches names such as
+      // `__proto__`.
       if (headers[field] !== undefined) return 'syntax'
       headers[field] = value
       rawHeaders.push(name, value)
@@ -168,14 +171,18 @@ export type RequestParser = Pick<Llhttp, 'input' | 'parse'>
 
 let shared: RequestParser | undefined
 
-/** The parser of this process. Where llhttp cannot be loaded, such as under `--jitless`, it leaves all to node:http. */
+/**
+ * Returns the process-wide parser. If llhttp cannot be loaded, such as under `--jitless`, the returned parser delegates
+ * every request to node:http.
+ */
 export function requestParser(): RequestParser {
   shared ??= loadLlhttp() ?? { input: Buffer.allocUnsafeSlow(inputBytes), parse: () => 'fallback' }
   return shared
 }
 
 function loadLlhttp(): Llhttp | undefined {
-  // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, that is left to tables and Lua.
+  // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, leave that space to mapped tables and
+  // Lua.
   if (areAddressesScarce()) return undefined
   try {
     const require = createRequire(import.meta.url)

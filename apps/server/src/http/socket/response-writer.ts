@@ -4,12 +4,12 @@ import type { Socket } from 'node:net'
 import { sendNow } from '@caskade/cluster'
 import type { DirectCall } from '../direct-route.js'
 
-/** Responses that fit are assembled here, and go out in one system call. */
+/** Scratch buffer in which small responses are assembled, so that each is sent with one system call. */
 const outgoing = Buffer.allocUnsafeSlow(64 * 1024)
-/** UTF-8 has at most three bytes for a UTF-16 code unit. */
+/** Maximum number of UTF-8 bytes per UTF-16 code unit. */
 const bytesPerUnitMax = 3
 
-/** Writes responses with the same headers as node:http. */
+/** Writes the socket path's responses, with the same headers as node:http. */
 export class ResponseWriter {
   readonly #keepAlive: string
   #dateSecond = 0
@@ -19,7 +19,10 @@ export class ResponseWriter {
     this.#keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleTimeoutMs / 1000)}\r\n\r\n`
   }
 
-  /** Header values are ASCII without line breaks: handlers put no text of a client into them. */
+  /**
+   * Formats the status line and headers. Values need no escaping: they are ASCII without line breaks, because handlers
+   * never put client text in them.
+   */
   #head({ status, headers, closes }: DirectCall, keepsAlive: boolean): string {
     const second = Math.floor(Date.now() / 1000)
     if (second !== this.#dateSecond) {
@@ -33,8 +36,8 @@ export class ResponseWriter {
   }
 
   /**
-   * Gives the kernel what it takes at once. Returns the rest, for `queue`, or `undefined` if all is sent. `keepsAlive`: the
-   * client has not asked to close the connection.
+   * Writes as much of the response as the kernel accepts immediately. Returns the remainder for `queue`, or `undefined`
+   * if everything was sent. `keepsAlive` is false if the client asked to close the connection.
    */
   send(socket: Socket, reply: DirectCall, keepsAlive: boolean): (string | Buffer)[] | undefined {
     const head = this.#head(reply, keepsAlive)

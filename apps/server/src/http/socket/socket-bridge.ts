@@ -4,64 +4,71 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 
 /**
- * Longest piece of input, except within a body of known length. node:http cannot pause within a piece, and makes objects of
- * 50 times the size of the shortest pipelined requests.
+ * Maximum size of an input slice passed to node:http, except within a body of known length. node:http cannot pause
+ * within a slice, and parsing the shortest pipelined requests creates objects of 50 times their size.
  */
 const sliceBytesMax = 2048
-/** The same within a chunked body, and at the end of any other. */
+/** Maximum slice size within a chunked body, and for the tail of any other body. */
 const bodySliceBytesMax = 8192
 
 type WriteCallback = (error?: Error | null) => void
 
 /**
- * Stands in for a socket while node:http serves it. node:http never gives a socket back, so it gets this stream instead,
- * which is idle while the socket path has the connection.
+ * A stream that stands in for a socket while node:http serves it. node:http never releases a socket, so it gets this
+ * bridge instead, which sits idle while the socket path has the connection.
+ *
+ * `SocketConnection` owns the bridge and feeds it the input. The bridge becomes idle only at a request boundary with no
+ * open responses, so only one parser ever decides where a request ends.
  */
 export class SocketBridge extends Duplex {
-  /** Bytes passed on to node:http. */
+  /** Total bytes fed to the bridge for node:http. */
   bytesRead = 0
   /** The latest request whose headers node:http has parsed, since the bridge was last idle. */
   request: IncomingMessage | undefined
-  /** A request has arrived in full since then. */
+  /** Whether a request has fully arrived since the bridge was last idle. */
   hasCompleteRequest = false
   readonly #socket: Socket
   readonly #onIdle: () => void
-  /** The latest request that was complete after a piece of input. */
+  /** The latest request that was found complete after parsing a slice. */
   #completed: IncomingMessage | undefined
-  /** The last byte that node:http has parsed was the last of a request. */
+  /** Whether the last byte that node:http parsed was the final byte of a request. */
   #isBetweenRequests = false
   #bytesParsed = 0
-  /** The body of the latest request reaches at least to this offset of the input. */
+  /** Lower bound of the input offset at which the latest request's body ends. */
   #bodyEnd = 0
   #latestResponse: ServerResponse | undefined
   #openResponses = 0
   #isIdle = false
 
-  /** `onIdle`: all requests are answered, no other has begun, and the bridge leaves the socket alone until `reuse`. */
+  /**
+   * `onIdle` is called when all responses have been sent and no further request has started. The bridge then leaves the
+   * socket alone until `reuse`.
+   */
   constructor(socket: Socket, onIdle: () => void) {
-    // Without a buffer of its own, the bridge pauses the socket as soon as node:http pauses the bridge.
+    // Use no read buffer, so that the bridge pauses the socket as soon as node:http pauses the bridge.
     super({ readableHighWaterMark: 0, decodeStrings: false })
-    // Requests take the size of their own buffers from this property.
+    // Expose the socket's high-water mark, because node:http sizes each request's buffer from this property.
     Object.defineProperty(this, 'readableHighWaterMark', { value: socket.readableHighWaterMark })
     this.#socket = socket
     this.#onIdle = onIdle
   }
 
-  /** Calls node:http's listener for new connections. */
+  /** Passes the bridge to node:http as a new connection. */
   attach(accept: (socket: Duplex) => void): void {
     accept(this)
-    // This listener runs after that of node:http.
+    // This listener runs after node:http's, so the slice has already been parsed.
     this.on('data', (slice: Buffer) => this.#afterParsing(slice.length))
   }
 
-  /** Takes the socket again after `onIdle`. */
+  /** Reactivates the bridge after `onIdle`. */
   reuse(): void {
     this.#isIdle = this.#isBetweenRequests = this.hasCompleteRequest = false
     this.request = undefined
   }
 
   /**
-   * The bytes are valid until it returns. The last one goes alone: if it completes a request, nothing follows that request.
+   * Passes input to node:http in slices. `bytes` only needs to stay valid during the call. The last byte is delivered
+   * separately: if it completes a request, no further request can have started.
    */
   feed(bytes: Buffer): void {
     const last = bytes.length - 1
@@ -76,13 +83,13 @@ export class SocketBridge extends Duplex {
     if (this.readableLength > 0) this.#socket.pause()
   }
 
-  /** Only a piece that must wait is copied. */
+  /** Delivers a slice to node:http, and copies it only if it has to be queued. */
   #deliver(slice: Buffer): void {
     if (this.readableFlowing && this.readableLength === 0 && !this.destroyed) this.emit('data', slice)
     else this.push(Buffer.from(slice))
   }
 
-  /** To be called for each request that node:http has parsed from this bridge. */
+  /** Registers a request and its response. Call this for every request that node:http parses from this bridge. */
   track(request: IncomingMessage, response: ServerResponse): void {
     this.hasCompleteRequest ||= this.request !== undefined
     this.request = request
@@ -103,7 +110,8 @@ export class SocketBridge extends Duplex {
     if (!hasJustCompleted) return
     this.#completed = request
     this.hasCompleteRequest = true
-    // node:http drops the rest of a piece after a request for an upgrade, so later responses would not match their requests.
+    // Close the connection after an upgrade request that may have more input behind it. node:http drops the rest of
+    // that slice, so later responses would not match their requests.
     if (sliceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
       this.#latestResponse!.shouldKeepAlive = false
     this.#releaseIfIdle()
@@ -138,7 +146,7 @@ export class SocketBridge extends Duplex {
     done(error)
   }
 
-  // What node:http and the routes use of a socket besides its stream.
+  // The socket members that node:http and the routes use, apart from the stream interface.
 
   get remoteAddress(): string | undefined {
     return this.#socket.remoteAddress

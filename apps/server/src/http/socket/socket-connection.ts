@@ -11,32 +11,44 @@ import type { ParsedRequest } from './llhttp.js'
 import { SocketBridge } from './socket-bridge.js'
 import type { SocketPath } from './socket-path.js'
 
-/** Maximum number of reads for one request. Each read parses the request from its start. */
+/**
+ * Maximum number of socket reads for one request before it is delegated. Each read parses the request again from its
+ * start.
+ */
 const readsMax = 64
-/** As in node:http, an idle connection stays open a little longer than the `Keep-Alive` header says. */
+/** As in node:http, an idle connection stays open this much longer than the `Keep-Alive` header announces. */
 const keepAliveMarginMs = 1000
 
 /**
- * A client's connection on the socket path. It serves one whole request at a time, if `DirectRoute` takes it, and makes no
- * error of its own. Any other request goes to node:http from its first byte, through a `SocketBridge`.
+ * One client connection on the socket path. `SocketPath` creates it, and calls `checkTimeouts` periodically.
+ *
+ * It serves one complete request at a time, if `DirectRoute` accepts the request, and never writes protocol errors
+ * itself. Any other request is delegated to node:http from its first byte, through a `SocketBridge`. The connection
+ * returns to the socket path once the bridge is idle.
  */
 export class SocketConnection {
   readonly #path: SocketPath
   readonly #socket: Socket
-  /** Present while node:http serves the connection. */
+  /** The active bridge, set while node:http serves the connection. */
   #bridge: SocketBridge | undefined
-  /** Kept for the next hand-over, because a new bridge costs more than a request. */
+  /** The previous bridge, kept for the next delegation because creating one takes longer than serving a request. */
   #idleBridge: SocketBridge | undefined
-  /** Received bytes that are not served yet. They begin with the first byte of a request. */
+  /** Received bytes that have not been served yet. They always start at the first byte of a request. */
   #pending: Buffer | undefined
   #reads = 0
-  /** The pending request, once its headers have passed the checks. As in node:http, they are not checked again. */
+  /**
+   * The pending request, once its headers have passed the checks. As in node:http, the checks are not repeated when the
+   * body arrives.
+   */
   #admitted: DirectCall | undefined
-  /** Since when the connection waits for the rest of a request, or for its first one. */
+  /**
+   * The time at which the connection started waiting for its first request or for the rest of a request. `undefined` if
+   * it is not waiting.
+   */
   #waitingSinceMs: number | undefined = performance.now()
-  /** A request is running, or waits for the routes to be built. */
+  /** Whether a request is running, or is waiting for the routes to be built. */
   #isBusy = false
-  /** `#pending` and the running request's body, in the budget of bodies. */
+  /** The body budget reservation for `#pending` and for the running request's body. */
   readonly #received: Reservation = { bytes: 0, sinceMs: 0, abort: undefined }
   readonly #unsent: Reservation = { bytes: 0, sinceMs: 0, abort: () => this.destroy() }
 
@@ -91,7 +103,7 @@ export class SocketConnection {
     return pending
   }
 
-  /** Goes on with what has arrived, unless a request is running. */
+  /** Processes the buffered input, unless a request is running. */
   #continue(): void {
     const socket = this.#socket
     if (this.#isBusy || socket.destroyed) return
@@ -104,7 +116,10 @@ export class SocketConnection {
     else this.#serve(pending.copy(parser.input))
   }
 
-  /** Decides about the first `length` bytes of the parser's input. */
+  /**
+   * Parses the first `length` bytes of the parser's input, and then runs the request, waits for more input, or
+   * delegates to node:http.
+   */
   #serve(length: number): void {
     const { parser, port } = this.#path
     const request = parser.parse(length, this.#socket)
@@ -139,7 +154,7 @@ export class SocketConnection {
     if (this.#reads === 1 || this.#waitingSinceMs === undefined) this.#waitingSinceMs = performance.now()
     if (this.#socket.readableEnded) this.#delegate('syntax')
     else if (this.#reads >= readsMax) this.#delegate('slow')
-    // Only a body that node:http reads can be refused to make room.
+    // Delegate if the budget is full, because only a body that node:http reads can be aborted to free memory.
     else if (this.#path.port.bodyBudget.isFull) this.#delegate('size')
   }
 
@@ -180,7 +195,8 @@ export class SocketConnection {
   #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
     const elapsedMs = direct.recordSent(reply)
     if (keepsAlive && !reply.closes) {
-      // The idle timer runs since the request arrived, because a direct write does not restart it.
+      // Restart the idle timer after a slow request. It has been running since the request arrived, because a direct
+      // write does not restart it.
       if (elapsedMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
       this.#isBusy = false
       this.#continue()
@@ -196,13 +212,13 @@ export class SocketConnection {
       this.#bridge = this.#waitingSinceMs = undefined
       this.#continue()
     })
-    // node:http stops listening for errors after a CONNECT.
+    // Ignore errors on the bridge, because node:http removes its own error listener after a CONNECT.
     return bridge.on('error', () => {})
   }
 
   #use(bridge: SocketBridge): SocketBridge {
     this.#bridge = bridge
-    // After the pending bytes, which the caller feeds.
+    // Signal the end of input in a microtask, after the caller has fed the pending bytes.
     if (this.#socket.readableEnded) queueMicrotask(() => bridge.push(null))
     return bridge
   }
@@ -210,11 +226,11 @@ export class SocketConnection {
   #delegate(reason: DelegationReason): void {
     const { port, accept } = this.#path
     port.counters.delegations[reason]++
-    // A request that arrived in one read has not waited, whatever the age of its connection.
+    // A request that arrived in a single read has not waited, so do not count the connection's age towards its timeout.
     if (this.#reads === 1 && reason !== 'slow') this.#waitingSinceMs = undefined
     const idle = this.#idleBridge
     this.#idleBridge = undefined
-    // A stopping node destroys idle bridges.
+    // The idle bridge may be unusable, because a stopping node destroys idle bridges.
     const bridge = this.#use(idle === undefined || idle.destroyed ? this.#newBridge() : idle)
     if (bridge === idle) bridge.reuse()
     else bridge.attach(accept)
@@ -222,11 +238,14 @@ export class SocketConnection {
     if (pending !== undefined) bridge.feed(pending)
   }
 
-  /** Hands a slow request over. Its timeouts count from its first byte, while those of node:http begin only then. */
+  /**
+   * Delegates a slow request to node:http, and enforces its timeouts. They count from the request's first byte, whereas
+   * node:http's own timeouts would start only at the delegation.
+   */
   checkTimeouts(nowMs: number): void {
     if (this.#waitingSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
-    // While the node stops, node:http would refuse a request that is already admitted.
+    // Do not delegate an admitted request while the node is stopping, because node:http would reject it.
     if (port.isClosing && this.#admitted !== undefined) return
     const waitedMs = nowMs - this.#waitingSinceMs
     const delegateAfterMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
@@ -237,7 +256,7 @@ export class SocketConnection {
       port.openConnections.fail(bridge as unknown as Socket, 'ERR_HTTP_REQUEST_TIMEOUT')
   }
 
-  /** Does nothing while node:http serves the connection, which `Connections` then closes. */
+  /** Closes the connection if it is idle. If node:http is serving it, `Connections` closes it instead. */
   closeIfIdle(): void {
     if (this.#bridge === undefined && this.#pending === undefined && !this.#isBusy) this.destroy()
   }

@@ -14,7 +14,10 @@ const put = (length: number) => putHead(length) + 'x'.repeat(length)
 const offeringUpgrade = (text: string) => text.replace('\r\n', '\r\nconnection: upgrade\r\nupgrade: h2c\r\n')
 const longTimeouts = { checkIntervalMs: 600_000 }
 
-/** Requests served from the socket, and hand-overs by reason, except those for other routes such as this one. */
+/**
+ * Returns the counts of directly served requests, and of delegations by reason. The reason `route` is omitted, because
+ * this `/metrics` request counts there too.
+ */
 async function counts({ http }: Node): Promise<Record<string, number>> {
   const text = await rawExchange(http.port, head('GET /metrics', 'connection: close'))
   const found = text.matchAll(/^caskade_http_(?:(direct)_requests_total|handovers_total\{reason="(\w+)"\}) (\d+)$/gm)
@@ -49,7 +52,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
     await client.responses(1)
     await client.send(...pieces)
     await client.responses(1 + statuses.length)
-    // An exchange on another connection, so that node:http has finished with this one.
+    // Make a request on another connection, to give node:http time to finish with the first connection.
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBe(0)
     await client.send(get)
     expect(await client.responses(2 + statuses.length)).toEqual([200, ...statuses, 200])
@@ -84,7 +87,7 @@ test('HTTP/1.0 without keep-alive is served from the socket', async () => {
 test('the start of a request that came with the end of another stays with node:http', async () => {
   const { node } = await testNode({ httpLimits: longTimeouts })
   const client = await RawHttpClient.connect(node.http.port)
-  // Without the first bytes, the rest would be a well-formed DELETE.
+  // If the stray "X" were lost, the next request would be a well-formed DELETE.
   await client.send(`${put(1)}X`)
   await client.responses(1)
   await client.send(head('DELETE /api/v1/kv/a'))
@@ -141,7 +144,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
       valueBytesMax: 65_536,
       httpLimits: { ...longTimeouts, hasSocketPath, bytesInFlightMax: 1 },
     })
-    // The limit is twice the longest body: 2.3 MB.
+    // The effective limit is twice the maximum body size, or 2.3 MB.
     for (let i = 0; i < 50; i++) await (await RawHttpClient.connect(node.http.port)).send(put(60_000).slice(0, -1))
     await pollMetric(node.http.port, 'caskade_http_clients_evicted_total').toBeGreaterThan(5)
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBeLessThan(2_400_000)

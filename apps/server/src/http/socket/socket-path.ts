@@ -8,17 +8,26 @@ import { requestParser } from './llhttp.js'
 import { ResponseWriter } from './response-writer.js'
 import { SocketConnection } from './socket-connection.js'
 
-/** Takes the connections of an HTTP server before node:http sees them: docs/server/internals.md#the-http-socket-path. */
+/**
+ * Intercepts an HTTP server's connections before node:http sees them, so that common requests are served directly from
+ * the socket. `HttpPort` creates one instance per server.
+ *
+ * It owns the `SocketConnection` objects, their shared response writer, and the timer that checks their timeouts. See
+ * docs/server/internals.md#the-http-socket-path.
+ */
 export class SocketPath {
   readonly port: HttpPort
   readonly limits: HttpLimits
   readonly parser = requestParser()
   readonly responses: ResponseWriter
-  /** Gives a connection to node:http. */
+  /** Passes a connection to node:http. */
   readonly accept: (socket: Duplex) => void
   readonly #connections = new Set<SocketConnection>()
 
-  /** `event`: the one for which node:http listens, as the last listener so far. */
+  /**
+   * `event` is the server's event for new connections. Its last registered listener must be node:http's, which this
+   * constructor replaces.
+   */
   constructor(server: Server, event: 'connection' | 'secureConnection', port: HttpPort, limits: HttpLimits) {
     this.port = port
     this.limits = limits
