@@ -66,8 +66,8 @@ export async function checkup(
 ): Promise<Checkup> {
   const { self = 0, members = [] } = overview ?? {}
   const others = members.filter(({ number, deadForMs }) => number !== self && deadForMs === undefined)
-  // Dial each peer's address. Two nodes share one connection, so a wrong address otherwise goes unnoticed until that
-  // connection has to be opened from this side.
+  // Dial each peer's address. Two nodes share one connection, so a wrong address otherwise goes unnoticed for as long
+  // as that peer opens the connection.
   const reasons = await Promise.all(others.map(({ address }) => tcpExchange(address, '').then(() => '', failureReason)))
   const { directory } = store
   const { type, bsize, bavail } = await statfs(directory)

@@ -93,7 +93,7 @@ export function errorResponse(error: unknown): ErrorResponse {
     return { status: errorStatus[translated], code: translated, message, version: undefined }
   if (typeof code === 'string' && code.startsWith('FST_') && (error as { statusCode?: number }).statusCode! < 500)
     return { status: 400, code: 'CASKADE_BAD_REQUEST', message, version: undefined }
-  // An engine error that has no HTTP status of its own keeps its message.
+  // Engine errors without an entry in `errorStatus` become internal errors, but keep their message.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))
     return { status: 500, code: 'CASKADE_INTERNAL', message, version: undefined }
   return {

@@ -30,8 +30,8 @@ interface ProtocolStatus {
   /** The protocol of the node's current topology. */
   readonly uses?: number | undefined
   /**
-   * Set when the format raise has succeeded. If it has failed, `failure` is set instead. Both are absent while it is
-   * running.
+   * Whether the node has raised its storage formats. If the attempt failed, `failure` is set instead. Both are absent
+   * while the attempt is running.
    */
   readonly isRaised?: boolean
   readonly failure?: string

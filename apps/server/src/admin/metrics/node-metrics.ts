@@ -93,7 +93,8 @@ export interface Metrics {
 export function createMetrics(sources: MetricSources): Metrics {
   const registry = new Registry()
   const registers = [registry]
-  // These are read once per scrape, because building the overview visits all partitions.
+  // The overview and the store statistics are read once per scrape, because building the overview visits all
+  // partitions.
   let overview: ReturnType<MetricSources['cluster']>
   let stats: ReturnType<MetricSources['stats']>
   const gauge = (name: string, help: string, read: () => number | Promise<number>) =>

@@ -11,8 +11,8 @@ import { hasFoundDamage, isComplete, scrubSummary } from './scrub-summary.js'
 
 export interface ScrubOptions {
   /**
-   * If this is set, keys are omitted from the log and from the unencrypted progress file, so a scrub starts over after
-   * a restart.
+   * Encryption settings. On an encrypted node, keys are omitted from the log and from the unencrypted progress file, so
+   * a scrub starts over after a restart.
    */
   readonly encryption: EncryptionOptions | undefined
   readonly store: Store
