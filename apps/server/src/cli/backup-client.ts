@@ -6,10 +6,15 @@ import { CliError, exitCode } from './exit-code.js'
 import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
-/** If no leader is reachable, the commands for all of them share the connections to one address. */
+/**
+ * Connections per address. If no leader is directly reachable, the commands for all leaders share one address's pool.
+ */
 const poolSize = 12
 
-/** Backups and restores use the Redis ports. For an HTTP address, this finds one that belongs to the same database. */
+/**
+ * Connects a client to a Redis port, which backups and restores need. Given an HTTP address, it finds a Redis port of
+ * the same database.
+ */
 export async function clientFrom(config: Config): Promise<Client> {
   const access = await nodeAccess(config, false)
   const { url, user, tls, credentials, respPort } = access
@@ -39,7 +44,10 @@ export async function clientFrom(config: Config): Promise<Client> {
   }
 }
 
-/** The node's own port at the given host, and then the advertised addresses. */
+/**
+ * Yields candidate Redis addresses: first the node's own Redis port at the given host, then the advertised addresses of
+ * the live nodes.
+ */
 async function* redisAddresses(http: NodeClient): AsyncGenerator<string, undefined> {
   yield `${http.url.hostname}:${await http.respPort()}`
   for (const node of (await http.json<ClusterReport>('/api/v1/cluster')).nodes) {
@@ -49,8 +57,9 @@ async function* redisAddresses(http: NodeClient): AsyncGenerator<string, undefin
 }
 
 /**
- * Behind a port forward, the node's own port number may lead to another database. Behind a load balancer, it leads to
- * another node of the same one. A cluster that does not tell its ids, as that of an earlier release, is trusted.
+ * Checks that the HTTP client and the Redis client reach the same database. Behind port forwarding, the port number
+ * that a node reports may lead to another database. Behind a load balancer, it may lead to another node of the same
+ * cluster, which is accepted. A cluster that reports no node ids, as in earlier releases, is trusted.
  */
 async function isSameDatabase(http: NodeClient, client: Client): Promise<boolean> {
   const hello: { epoch: number; nodes: { id: string }[] } = JSON.parse(

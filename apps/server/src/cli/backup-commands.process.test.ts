@@ -70,13 +70,13 @@ test('restore never writes over anything, and restores nothing that is damaged',
   const used = await restore(join(directory, 'data'))
   expect([used.code, used.err]).toEqual([1, expect.stringContaining('is not empty')])
 
-  // A restore that was killed begins anew.
+  // A restore that was killed starts over.
   const killed = join(directory, 'killed')
   await mkdir(killed)
   await writeFile(join(killed, 'UNFINISHED'), '')
   expect((await restore(killed)).code).toBe(0)
 
-  // The node has the same file open.
+  // Stop the node before corrupting the backup, because it has the same file open.
   server.child.kill('SIGTERM')
   await server.ended
   const [file] = (await readdir(backup)).filter((name) => name.endsWith('.log'))

@@ -25,13 +25,17 @@ import { NodeClient } from './node-client.js'
 import { stopSignal } from './stop-signals.js'
 import { escapingOutput } from './terminal-text.js'
 
-/** A node of an earlier release names the multi-master buckets, which its backups lack. */
+/**
+ * `omittedBuckets` is sent only by nodes of earlier releases. It lists the multi-master buckets, which their backups
+ * leave out.
+ */
 type BackupResponse = Backup & { omittedBuckets?: string[] }
 
 export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
   const isFlag = (name: 'data-dir' | 'backup-dir') => config.resolved.get(name)?.source === 'flag'
-  // A variable or a config file may name the directory of the very node that is to be asked.
+  // Only the flag selects an offline backup. An environment variable or config file may set `data-dir` for the running
+  // node itself.
   const offline = isFlag('data-dir')
   if (!offline && isFlag('backup-dir'))
     throw new CliError(
@@ -53,7 +57,10 @@ export const backup: Command = async ({ config, args, out, err }) => {
   return exitCode.ok
 }
 
-/** The directory of a member may lack keys of its cluster. */
+/**
+ * If the directory belongs to a cluster member, warns about what its backup would leave out. Throws if keys would be
+ * missing, unless `--partial` is given.
+ */
 async function checkMember(
   config: Config,
   encryption: EncryptionOptions | undefined,
@@ -77,7 +84,7 @@ async function checkMember(
 }
 
 async function backUpNode(config: Config, request: BackupRequest): Promise<Backup> {
-  // It takes as long as it takes: where files cannot be shared, they are copied.
+  // No timeout: a backup can take long, because files that cannot be hard-linked are copied.
   const client = new NodeClient({ ...(await nodeAccess(config)), timeoutMs: 0 })
   try {
     const { body } = await client.ask({
@@ -125,7 +132,7 @@ export const restore: Command = async (context) => {
         `--${name} needs the target of "caskade backup run". A backup such as ${from} has one moment, and becomes a data directory`,
       )
   const to = resolve(config.text('data-dir'))
-  // The store checks it again. This is for those who would wait for the verification first.
+  // Fail early on a non-empty destination. The store checks this too, but only after the slow verification.
   const present: string[] = await readdir(to).catch(() => [])
   const content = firstContentOf(present)
   if (content !== undefined && !present.includes(unfinishedMarker))

@@ -6,7 +6,10 @@ import { type NodeAccess, nodeAccess, portOf } from './node-address.js'
 import { NodeClient } from './node-client.js'
 import { Table } from './table.js'
 
-/** An HTTP request costs about ten times as much as a Redis command, so fewer of them take the same time. */
+/**
+ * The HTTP phase sends this many times fewer requests than the Redis phase. An HTTP request is about ten times as
+ * expensive, so both phases take equally long.
+ */
 const httpShare = 10
 const keyPrefix = 'caskade-bench:'
 const deletesPerRequest = 5000
@@ -27,7 +30,7 @@ interface BenchResult {
   maxUs: number
 }
 
-/** Writes `requests` records and reads as many, with the load generator. */
+/** Uses the load generator to write `requests` records, and then to do the same number of reads. */
 async function measure(
   config: Config,
   access: NodeAccess,

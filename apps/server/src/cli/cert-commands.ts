@@ -9,7 +9,7 @@ import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 
 const dayMs = 24 * 3600_000
-/** For machines whose clocks are behind. */
+/** Certificates are backdated by this time, so that machines with a slow clock accept them. */
 const backdateMs = 3600_000
 const [secretMode, publicMode] = [0o600, 0o644]
 
@@ -59,7 +59,7 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
     throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)
   const requested = validFor(config.optionalNumber('valid-days') ?? 365)
-  // So that the node's warning comes in time.
+  // A certificate expires no later than its authority, so that the node's expiry warning comes in time.
   const notAfter = new Date(Math.min(requested.notAfter.getTime(), Date.parse(authority.validTo)))
   if (notAfter.getTime() < Date.now())
     throw new CliError(exitCode.failed, `${path('ca.crt')} has expired: make a new authority`)
@@ -71,7 +71,7 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   return exitCode.ok
 }
 
-/** A running node never reads half a file. */
+/** Replaces a file atomically, so that a running node never reads a partly written one. */
 async function replace(path: string, text: string, mode: number): Promise<void> {
   await rm(`${path}.tmp`, { force: true })
   await writeFile(`${path}.tmp`, text, { mode, flag: 'wx', flush: true })

@@ -12,35 +12,38 @@ export type ChildSettings = Partial<Record<SettingName, SettingValue>>
 export interface ChildMessage {
   ready?: ReadyInfo
   isRemoved?: boolean
-  /** The admin page of a demo names a node to kill. */
+  /** Number of the node that the demo's admin page asks the parent to kill. */
   kill?: number
 }
 
 const program = fileURLToPath(new URL('../bin/child-node.js', import.meta.url))
 
-/** A node in a process of its own, for `caskade demo` and `caskade server --nodes`. It logs to our standard error. */
+/**
+ * A node running in a child process, started by `DemoCluster` (`caskade demo`) or by the supervisor of
+ * `caskade server --nodes`. The child logs to the parent's standard error, and exits when its IPC channel closes.
+ */
 export class ChildNode {
   readonly process: ChildProcess
-  /** False: it has ended before. */
+  /** Resolves to true when the node is ready, or to false if its process exits first. */
   readonly ready: Promise<boolean>
-  /** With words for how. */
+  /** Resolves when the process exits, to a phrase for the user that says how it ended. */
   readonly ended: Promise<'was killed' | 'has stopped' | 'has failed'>
-  /** Since it is ready. */
+  /** The node's number, addresses and directory, or `undefined` until the node is ready. */
   readyInfo: ReadyInfo | undefined
-  /** From its cluster. */
+  /** Whether the cluster has removed this node. */
   isRemoved = false
 
-  /** With `killDemoNode` it is a node of a demo, whose data goes when this process ends. */
+  /** Passing `killDemoNode` makes this a demo node, which deletes its data when the parent process exits. */
   constructor(settings: ChildSettings, killDemoNode?: (node: number) => void) {
     const child = fork(program, killDemoNode === undefined ? [] : ['demo'], {
-      // Not as flags, which all users of the machine can see.
+      // Settings are passed in the environment, because flags are visible to all users of the machine.
       env: Object.fromEntries([
         ...Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_')),
         ...Object.entries(settings).map(([name, value]) => [variableOf(name), String(value)]),
       ]),
       execArgv: withNodeFlags(),
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      // Ctrl-C goes to this process alone, which then ends the nodes.
+      // Detaching makes Ctrl-C reach only the parent, which then stops the nodes.
       detached: true,
       ...{ windowsHide: true },
     })
@@ -60,7 +63,10 @@ export class ChildNode {
     })
   }
 
-  /** As SIGTERM, which is not used: systemd sends it to the children too, and a second one cuts requests off. */
+  /**
+   * Stops the node gracefully by closing its IPC channel. SIGTERM is avoided because systemd also sends it to the
+   * children, and a second signal aborts their requests.
+   */
   stop(): void {
     if (this.process.connected) this.process.disconnect()
   }
@@ -70,7 +76,7 @@ export class ChildNode {
   }
 }
 
-/** Of nodes that are ready. */
+/** Formats a table of the nodes that are ready. */
 export function childrenTable(children: readonly ChildNode[], { withData = false } = {}): string {
   const titles = ['NODE', 'REDIS', 'HTTP', 'PROCESS', ...(withData ? ['DATA'] : [])]
   const table = new Table(
@@ -91,5 +97,8 @@ export function childrenTable(children: readonly ChildNode[], { withData = false
   return table.header() + table.rows(rows)
 }
 
-/** The default ports for Redis, HTTP and other nodes follow each other, so each node has those of the one before plus 3. */
+/**
+ * Returns the port of the child at `index`, given the first child's port. Ports advance by 3, because the default
+ * Redis, HTTP and peer ports are consecutive. Port 0 (any free port) stays 0.
+ */
 export const portOfChild = (first: number, index: number): number => (first === 0 ? 0 : first + 3 * index)

@@ -8,7 +8,7 @@ import { createTestCluster } from '../testing/test-cluster.js'
 import { rawExchange, temporaryDirectory, testNode } from '../testing/test-node.js'
 import { DemoCluster } from './demo-cluster.js'
 
-/** Repeats until the command prints what is expected. The time limit of the test ends it. */
+/** Repeats the command until its output matches. Only the test's timeout limits the wait. */
 async function until(pattern: RegExp, ...args: string[]): Promise<string> {
   for (;;) {
     const { out } = await caskade(args)

@@ -12,12 +12,12 @@ export interface Output {
 
 export interface CommandContext {
   config: Config
-  /** The positional arguments; their number is checked. */
+  /** The positional arguments. Their count has already been validated. */
   args: readonly string[]
   out: Output
   err: Output & NodeJS.WritableStream
   input: NodeJS.ReadableStream
-  /** Only in the process of a `ChildNode`. */
+  /** The parent process. Set only in the process of a `ChildNode`. */
   parent?: Parent
 }
 
@@ -28,20 +28,20 @@ export interface ReadyInfo {
   directory: string
 }
 
-/** The process that has started this node and others. */
+/** A child node's interface to the process that started it. */
 export interface Parent {
-  /** Resolves when all its nodes are to stop. */
+  /** Resolves when the parent asks this node to stop, or exits. */
   stopped: Promise<void>
   ready(readyInfo: ReadyInfo): void
-  /** The cluster has removed this node. */
+  /** Reports that the cluster has removed this node. */
   removed(): void
-  /** See `NodeConfig`. */
+  /** Asks the parent to kill the node with this number. Set only in `caskade demo`, whose admin page can kill nodes. */
   killDemoNode?: (node: number) => void
 }
 
 export type Command = (context: CommandContext) => Promise<ExitCode>
 
-/** Writes; the promise resolves when the stream takes more. */
+/** Writes with backpressure. If the stream's buffer is full, returns a promise that resolves when it has drained. */
 export function write(out: Output, data: string | Uint8Array): Promise<void> | undefined {
   if (out.write(data)) return undefined
   return new Promise((resolve) => out.once('drain', resolve))

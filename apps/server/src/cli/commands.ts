@@ -5,9 +5,9 @@ import { exitCode } from './exit-code.js'
 export interface CommandDefinition {
   name: string
   alias?: string
-  /** It writes control characters of its own to a terminal. Those of other commands are escaped. */
+  /** Whether the command may write raw control characters to a terminal. Other commands' output is escaped. */
   isFullScreen?: boolean
-  /** `<needed>` or `[optional]`, as commander takes them. */
+  /** The positional arguments, named `<required>` or `[optional]` in commander's syntax. */
   arguments: readonly (readonly [name: string, help: string])[]
   help: string
   examples: readonly string[]

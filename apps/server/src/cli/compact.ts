@@ -40,7 +40,7 @@ async function compactDirectory(context: Context, directory: string): Promise<vo
   out.write(`${isTable ? resultText(directory, report) : JSON.stringify({ directory, ...report })}\n`)
 }
 
-/** One node at a time, so that each partition keeps a quorum of replicas at full speed. */
+/** Compacts one node at a time, so that each partition keeps a quorum of replicas running at full speed. */
 async function compactNodes(context: Context): Promise<void> {
   const { config, out } = context
   const client = await NodeClient.from(config)

@@ -3,7 +3,10 @@ import { getPriority } from 'node:os'
 import { expect, test } from 'vitest'
 import { nodeFlags } from '../node-flags.js'
 
-/** Keeps the compiler busy, and returns the threads whose niceness has changed. The compiler is the third one. */
+/**
+ * Keeps V8's compiler busy, and returns the indexes of the threads whose niceness has changed. The compiler is the
+ * third thread.
+ */
 function loweredThreads(afterCpuMs: number) {
   const script = `
     import fs from 'node:fs'

@@ -2,17 +2,17 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { getPriority, setPriority } from 'node:os'
 import { isNode } from '../node-flags.js'
 
-/** The same as that of flushes and compactions. */
+/** Nice value for the compiler thread. Flushes and compactions run at the same value. */
 const niceness = 10
 const checkIntervalMs = 5000
 
-/** The CPU time of a thread of this process in user mode. */
+/** Returns the user-mode CPU time of one of this process's threads, in milliseconds. */
 const userMsOf = (thread: number): number =>
   10 * Number(readFileSync(`/proc/self/task/${thread}/stat`, 'latin1').split(') ').at(-1)!.split(' ')[11])
 
 /**
- * Lowers the priority of V8's compiler thread once the main thread has run for `afterCpuMs`, when its hot code is compiled.
- * Call it before any worker is started. See docs/design.md#tail-latency.
+ * Lowers the priority of V8's compiler thread once the main thread has used `afterCpuMs` of CPU time, by when the hot
+ * code is compiled. Must be called before any worker is started. See docs/design.md#tail-latency.
  */
 export function lowerCompilerPriority(afterCpuMs = 10_000): void {
   if (!isNode || process.platform !== 'linux') return
@@ -24,11 +24,12 @@ export function lowerCompilerPriority(afterCpuMs = 10_000): void {
     try {
       threads ??= readdirSync('/proc/self/task').map(Number)
       if (userMsOf(process.pid) < afterCpuMs) return
-      // Node 20 does not name its threads. The others from its start only wait, or make system calls.
+      // Node 20 does not name its threads, so take the one with the most user CPU time. The other startup threads only
+      // wait or make system calls.
       const [compiler] = threads.filter((id) => id !== process.pid).sort((a, b) => userMsOf(b) - userMsOf(a))
       if (compiler !== undefined && getPriority(compiler) < niceness) setPriority(compiler, niceness)
     } catch {
-      // A sandbox may hide /proc or forbid the call. The node works without it.
+      // A sandbox may hide /proc or forbid changing priorities. The node also works at the default priority.
     }
     clearInterval(timer)
   }

@@ -4,7 +4,7 @@ import type { CommandContext } from './command-context.js'
 export const canPrompt = ({ input, err }: CommandContext): boolean =>
   err.isTTY === true && 'isTTY' in input && input.isTTY === true
 
-/** Asks on the terminal whether to go on. The default is no. */
+/** Prints the warning and asks on the terminal whether to continue. The default is no. */
 export async function isConfirmed({ input, err }: CommandContext, warning: string): Promise<boolean> {
   err.write(`${warning} Go on? [y/N] `)
   const lines = createInterface({ input })

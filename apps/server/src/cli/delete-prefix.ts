@@ -6,9 +6,9 @@ import { NodeClient } from './node-client.js'
 import { createProgress } from './progress.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 
-/** A line of a listing without values is {"key": …}. */
+/** Replaces the opening brace of a keys-only listing line, `{"key": …}`, to turn it into a delete operation. */
 const deleteLineStart = Buffer.from('{"type": "delete", ')
-/** Keys can be long, and every node takes a body of 1 MiB. */
+/** Target size of a delete request's body. Every node accepts 1 MiB, which leaves room for a long last key. */
 const bodyBytesMax = 512 * 1024
 
 interface Deletion {
@@ -16,11 +16,11 @@ interface Deletion {
   readonly prefix: Buffer
   readonly query: string
   readonly dryRun: boolean
-  /** Gets the number of keys so far. */
+  /** Called with the number of keys deleted so far. */
   onProgress(deleted: number): void
 }
 
-/** `caskade del --prefix` */
+/** Implements `caskade del --prefix`. */
 export async function deletePrefix(
   { config, out, err }: CommandContext,
   prefix: Buffer,
@@ -56,7 +56,10 @@ export async function deletePrefix(
   return exitCode.ok
 }
 
-/** False: the node is of version 0.2, or the user lacks the right for this route. */
+/**
+ * Has the node delete the prefix in one request. Returns false if the node runs version 0.2, or if the user has no
+ * permission for this route.
+ */
 async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
   let last: { deleted: number; isDone?: boolean; error?: { code: string; message: string } } = { deleted: 0 }
   const { status } = await client.ask({
@@ -68,7 +71,7 @@ async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Del
         last = JSON.parse(line)
         onProgress(last.deleted)
       } catch {
-        // An answer that is cut off has no line with `isDone`.
+        // Ignore a truncated line. The missing `isDone` line reveals the incomplete response below.
       }
     },
   })
@@ -84,7 +87,7 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
     client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
   for (let page = await list(undefined), deleted = 0; ; ) {
     const cursor = page.headers['caskade-cursor'] as string | undefined
-    // First the next page: the cursor of a long key needs its record.
+    // Fetch the next page before deleting this one, because a long key's cursor is valid only while its record exists.
     const next = cursor === undefined ? undefined : await list(cursor)
     const lines = linesOf(page.body)
     while (lines.length > 0) {
@@ -101,7 +104,7 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
   }
 }
 
-/** In halves, if the entries of indexes make it too large. */
+/** Deletes the listed keys. If index entries make the batch too large for the node, it is split in half. */
 async function deleteListed(client: NodeClient, lines: readonly Buffer[], query: string): Promise<void> {
   const body = Buffer.concat(lines.flatMap((line) => [deleteLineStart, line.subarray(1)]))
   const { status } = await client.writeLines(body, lines.length > 1 ? [413] : [], query)

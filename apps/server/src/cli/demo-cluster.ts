@@ -18,16 +18,19 @@ export interface DemoOptions {
   nodes: number
   /** The replication factor. */
   replicas: number
-  /** Those of the first node. The others have the next ones. Free ones are used instead of those that are taken. */
+  /**
+   * Preferred ports of the first node. Later nodes use the following ports, and a port in use is replaced by a free
+   * one.
+   */
   ports: DemoPorts
-  /** A node that has ended starts again after this time. */
+  /** Delay before a node that has exited is restarted. */
   restartMs: number
-  /** Gets each message for the user. */
+  /** Prints a message for the user. */
   print: (line: string) => void
 }
 
 export interface DemoNode {
-  /** As the cluster counts its nodes, once they have joined. */
+  /** The node's member number once all nodes have joined. Until then, its position in the start order. */
   number: number
   readonly ports: DemoPorts
   child: ChildNode
@@ -35,7 +38,10 @@ export interface DemoNode {
 
 const pollMs = 500
 
-/** A cluster on this machine. Each node is a process. */
+/**
+ * The local cluster of `caskade demo`. It owns one `ChildNode` process per node, and a temporary directory with their
+ * data. A node that exits is restarted after `restartMs`, unless the cluster has removed it.
+ */
 export class DemoCluster {
   nodes: DemoNode[] = []
   readonly #options: DemoOptions
@@ -43,7 +49,7 @@ export class DemoCluster {
   isStopping = false
   #isPolling = false
 
-  /** Resolves when the nodes have been started. They have not joined yet. */
+  /** Spawns the nodes, and resolves without waiting for them to join. */
   static async start(options: DemoOptions): Promise<DemoCluster> {
     const cluster = new DemoCluster(options, await mkdtemp(join(tmpdir(), 'caskade-demo-')))
     const usedPorts = new Set<number>()
@@ -98,7 +104,7 @@ export class DemoCluster {
     }
   }
 
-  /** How many nodes may end once all copies are complete. */
+  /** How many nodes may fail once all partitions are fully replicated. */
   get toleratedFailures(): number {
     return (Math.min(this.#options.nodes, this.#options.replicas) - 1) >> 1
   }
@@ -110,7 +116,7 @@ export class DemoCluster {
     this.nodes.sort((a, b) => a.number - b.number)
   }
 
-  /** Says how safe the data is, once all partitions have all their copies. */
+  /** Waits until all partitions are fully replicated, then prints the cluster's health summary. */
   async reportWhenReplicated(): Promise<void> {
     if (this.#isPolling) return
     this.#isPolling = true
@@ -125,7 +131,10 @@ export class DemoCluster {
     if (report !== undefined) this.#options.print(report.summary.join(' '))
   }
 
-  /** The reports of all nodes, once each is as wanted. None if the cluster stops. */
+  /**
+   * Polls until every node's cluster report satisfies `predicate`, and returns the reports. Returns an empty array if
+   * the cluster stops first.
+   */
   async #waitForReports(predicate: (report: ClusterReport) => boolean): Promise<ClusterReport[]> {
     while (!this.isStopping) {
       const reports = await Promise.all(this.nodes.map(reportOf))
@@ -136,7 +145,7 @@ export class DemoCluster {
     return []
   }
 
-  /** Ends all nodes at once, and removes their data. */
+  /** Kills all nodes immediately, and deletes their data. */
   async stop(): Promise<void> {
     this.isStopping = true
     for (const { child } of this.nodes) child.kill()
@@ -145,7 +154,7 @@ export class DemoCluster {
   }
 }
 
-/** `undefined`: it does not answer. */
+/** Fetches a node's cluster report, or returns `undefined` if the request fails. */
 async function reportOf({ ports }: DemoNode): Promise<ClusterReport | undefined> {
   const url = new URL(`http://127.0.0.1:${ports.http}`)
   const client = new NodeClient({ url, timeoutMs: 5000, password: undefined })
@@ -158,7 +167,7 @@ async function reportOf({ ports }: DemoNode): Promise<ClusterReport | undefined>
   }
 }
 
-/** The wanted port, or another one if it is taken. */
+/** Returns the preferred port, or any free port if that one is in use. */
 async function freePort(preferred: number, usedPorts: Set<number>): Promise<number> {
   const port = await listenOnce(usedPorts.has(preferred) ? 0 : preferred).catch(() => listenOnce(0))
   if (usedPorts.has(port)) return freePort(0, usedPorts)

@@ -29,7 +29,7 @@ import { warn } from './terminal-text.js'
 
 const count = (value: number) => value.toLocaleString('en-US')
 
-/** In the data directory of a member of a cluster: the store with its own state and its multi-master records. */
+/** Returns the path of a cluster member's second store, which holds its own state and its multi-master records. */
 const stateDirectoryOf = (directory: string): string => join(directory, 'cluster', 'node')
 
 export const check: Command = async (context) => {
@@ -50,7 +50,8 @@ export const check: Command = async (context) => {
     report.errors.push(...stateReport.errors)
   }
   const { errors } = report
-  // A member may have only a part of a partition, which is being moved.
+  // An incomplete collection is not corruption on a member, which may hold only part of a partition that is being
+  // moved.
   const damaged = errors.length + (isMember ? 0 : collections.length)
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ directory, ...report, ...(collections.length > 0 && { collections }) })}\n`)
@@ -136,7 +137,8 @@ export const convert: Command = async ({ config, args, out, err }) => {
   if (content !== undefined) throw new CliError(exitCode.failed, `${to} is not empty: it contains ${content}`)
   const store = config.text('store') as StoreKind
   const keys = await encryptionFrom(config)
-  // A variable or the config file may have the setting for "backup run".
+  // Only the flag `--no-encryption` selects a plain copy. An environment variable or config file may set the option for
+  // `backup run`.
   const isPlainCopy = !config.boolean('encryption') && config.resolved.get('encryption')?.source === 'flag'
   const encryption = isPlainCopy ? undefined : keys
   if (store === 'bitcask' && encryption !== undefined)
@@ -147,7 +149,8 @@ export const convert: Command = async ({ config, args, out, err }) => {
     readOnly: true,
     encryption: isEncrypted ? keys : undefined,
   })
-  // A new store would begin with the versions that the records have had in the old one.
+  // Reopen the new store once, so that its sequence jumps ahead. Otherwise it would reuse versions that the records had
+  // in the old store.
   await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
   await using target = await openStore(to, { store, uniqueVersions: true, encryption })
   const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'
@@ -173,7 +176,7 @@ export const convert: Command = async ({ config, args, out, err }) => {
 const copyRecordsMax = 1000
 const copyBytesMax = 4 * 1024 * 1024
 
-/** Copies every record of a user with its expiry and tag, and its version or time of writing. */
+/** Copies every user record with its expiry, tag, and version or write time. Returns the number of records. */
 async function copyRecords(source: Store, target: Store): Promise<number> {
   let records = 0
   let batch: Parameters<Store['write']>[0][number][] = []

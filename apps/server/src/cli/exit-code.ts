@@ -1,13 +1,13 @@
-/** Documented in docs/server/cli.md. */
+/** The process exit codes, documented in docs/server/cli.md. */
 export const exitCode = {
   ok: 0,
-  /** No such record, a condition failed, the node refused, or any other failure. */
+  /** A missing record, a failed condition, a rejected request, or any other failure. */
   failed: 1,
-  /** Wrong flags, variables, config file or arguments. Nothing was done. */
+  /** Invalid flags, environment variables, config file or arguments. Nothing was done. */
   usage: 2,
-  /** No node answers. */
+  /** No node responds. */
   cannotConnect: 3,
-  /** The data is damaged. */
+  /** The data is corrupt. */
   corruption: 4,
   /** Another process uses the data directory. */
   locked: 5,
@@ -26,7 +26,7 @@ export class CliError extends Error {
   }
 }
 
-/** No answer came. The node may have done the request. */
+/** No response was received. The node may still have executed the request. */
 export class ConnectionError extends CliError {
   constructor(message: string) {
     super(exitCode.cannotConnect, message)

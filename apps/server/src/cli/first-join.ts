@@ -6,10 +6,13 @@ import { CliError, exitCode } from './exit-code.js'
 import type { NodeClient } from './node-client.js'
 import { warn } from './terminal-text.js'
 
-/** The first join fixes the number of partitions. Warns of what that does to programs, and on a terminal asks whether to go on. */
+/**
+ * Warns about how partitioning will affect the node's applications. The first join fixes the number of partitions, so
+ * on a terminal this also asks for confirmation.
+ */
 export async function warnBeforeFirstJoin(node: NodeClient, context: CommandContext): Promise<void> {
   const { config, err } = context
-  // A user may have the right to add nodes, and not that for a checkup.
+  // Ignore failures: a user may have permission to add nodes but not to run a checkup.
   const response = await node.ask({ method: 'POST', path: '/api/v1/checkup' }).catch(() => undefined)
   const report = response && (JSON.parse(response.body.toString()) as Checkup).partitionNotes
   if (report === undefined || report.notes.length === 0) return

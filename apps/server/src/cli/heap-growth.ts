@@ -1,24 +1,24 @@
 import { setFlagsFromString } from 'node:v8'
 import { isNode } from '../node-flags.js'
 
-/** How far the heap may grow after a full collection, in percent of what has survived it. */
+/** How far the heap may grow after a full GC, as a percentage of the surviving data. */
 const [busyPercent, quietPercent] = [200, 50]
-/** A process is quiet if it has had no full collection for so long. */
+/** A process counts as quiet after this time without a full GC. */
 const quietAfterMs = 60_000
 
 const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percent=${percent}`)
 
 /**
- * Lets the heap of a busy node grow far between full collections, so that they are rare. The heap of a quiet node grows
- * less: otherwise its memory would rise for a quarter of an hour and look like a leak. See docs/design.md.
+ * Lets a busy node's heap grow a lot between full GCs, so that they are rare. A quiet node's heap grows less, because
+ * its memory would otherwise rise for a quarter of an hour and look like a leak. See docs/design.md.
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   if (!isNode) return
-  // Else V8 puts some objects of each request into the old generation, because the same line of code has made long-lived ones
-  // before. They keep the whole request alive, and each young collection takes ten times as long.
+  // With pretenuring, V8 allocates some per-request objects in the old generation, because their allocation site once
+  // created long-lived ones. They keep the entire request alive, which makes each young GC ten times as slow.
   setFlagsFromString('--no-allocation-site-pretenuring')
   const quiet = setTimeout(() => set(quietPercent), afterMs).unref()
-  // Only a full collection reports that a registered object is gone.
+  // Detect full GCs with a `FinalizationRegistry`, whose callback runs only after a full GC.
   const onCollection = () => {
     set(busyPercent)
     quiet.refresh()
@@ -29,5 +29,5 @@ export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   onCollection()
 }
 
-/** A registry that is collected itself reports nothing. */
+/** Keeps the registries alive, because a garbage-collected registry runs no callbacks. */
 const registries: FinalizationRegistry<undefined>[] = []

@@ -1,4 +1,4 @@
-/** The list that `caskade --help` prints: by heading, the first word of each command and its one-line summary. */
+/** The command list of `caskade --help`. Each heading maps the first word of its commands to a one-line summary. */
 export const helpSections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Run nodes:': {
     server: 'Run a node in the foreground',

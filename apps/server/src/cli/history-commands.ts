@@ -46,7 +46,7 @@ async function show({ config, out }: CommandContext, request: HttpRequest): Prom
   }
 }
 
-/** What `--since` means to the node. */
+/** Converts `--since` to the node's `since` parameter: a cursor, a Unix time in milliseconds, or `snapshot`. */
 async function sinceOf({ config, err }: CommandContext, client: NodeClient): Promise<string | undefined> {
   const given = config.optionalText('since')
   if (given === undefined || /^(snapshot|\d{5,}(-\d+)?)$/.test(given)) return given
@@ -84,7 +84,7 @@ function changeText({ type, cursor, gte, lt, collection }: Change, line: string)
   return printable(`${start}  ${key}${type === 'put' ? `  ${encoding ? `base64 ${text}` : (text ?? value)}` : ''}`)
 }
 
-/** When the connection ends, it goes on after the last change that it has printed. */
+/** Prints the change stream. If the connection drops, reconnects and resumes after the last printed change. */
 export const watch: Command = async (context) => {
   const { config, out, err } = context
   const isTable = config.text('output') === 'table'
@@ -96,7 +96,7 @@ export const watch: Command = async (context) => {
     let since = await sinceOf(context, client)
     let state = 'new' as 'new' | 'reading' | 'waiting'
     const onLine = (line: string) => {
-      // The last line of a connection that was cut may be incomplete.
+      // Skip incomplete lines, which a dropped connection can leave at the end.
       if (controller.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
       const change: Change = JSON.parse(line)
       const { type, cursor, error } = change

@@ -10,12 +10,12 @@ import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
 const pollMs = 200
-/** `index check` names so many keys of each kind. */
+/** Maximum number of keys that `index check` lists for each kind of mismatch. */
 const shownMax = 20
 const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
 
 function pathOf({ args: [name] }: CommandContext): string {
-  // Any other would have no route, or that of something else.
+  // Validate the name here, because any other name would match no route, or an unrelated one.
   if (!/^[\w-][\w.-]*$/.test(name!))
     throw new CliError(exitCode.usage, 'the name of an index has letters, digits, "_", "-" and ".", and no "." first')
   return `/api/v1/indexes/${name}`
@@ -33,7 +33,7 @@ function print({ config, out }: CommandContext, response: object, tableText: str
   return exitCode.ok
 }
 
-/** One line on a terminal, which the next one replaces. */
+/** On a terminal, shows a progress line that replaces the previous one. */
 function showProgress({ err }: CommandContext, line: string): void {
   if (err.isTTY === true) err.write(`\r${line}\x1b[K`)
 }
@@ -135,9 +135,10 @@ export const query: Command = withClient(async (context, client) => {
   const pagePath = (limit: number, cursor: string | undefined) =>
     `${pathOf(context)}/records?${parameters}&limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
   const total = await printRecords(context, client, pagePath, false)
-  // A bound of the wrong type may also find too much.
+  // Ask the node for a hint if nothing was found, or if there are bounds: a bound of the wrong type can also match too
+  // many records.
   if (total === 0 || boundFlags.some((name) => parameters.has(name))) {
-    // The records are printed. A node of an earlier release refuses this request.
+    // Ignore failures: the records are already printed, and nodes of earlier releases reject this request.
     const response = await client
       .json<{ hint?: string }>(`${pagePath(1, undefined)}&explain=true`)
       .catch(() => undefined)

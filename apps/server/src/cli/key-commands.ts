@@ -10,7 +10,7 @@ import { bytesText, countOf } from '../number-text.js'
 import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 
-/* The commands for the keys of files: docs/operations/encryption.md */
+/* The `caskade key` commands, which manage the keys for encryption at rest. See docs/operations/encryption.md. */
 
 export const newKey: Command = async (context) => {
   const { config, args, out } = context
@@ -29,7 +29,10 @@ async function directoryOf({ config, args }: CommandContext): Promise<string> {
   throw new CliError(exitCode.failed, `there is no directory ${directory}`)
 }
 
-/** A directory and all below it, but for `lost/`, which belongs to its store. A journal may be a link to another disk. */
+/**
+ * Yields a directory and its subdirectories, except `lost/`, which is handled with its store. Follows symbolic links,
+ * because a journal may be on another disk.
+ */
 async function* directoriesIn(directory: string, seen = new Set<string>()): AsyncGenerator<string> {
   const real = await realpath(directory)
   if (seen.has(real)) return
@@ -38,7 +41,7 @@ async function* directoriesIn(directory: string, seen = new Set<string>()): Asyn
   for (const entry of await readdir(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name)
     const stats = entry.isSymbolicLink() ? await stat(path).catch(() => undefined) : entry
-    // Only root can read it.
+    // Skip `lost+found`, which only root can read.
     if (stats?.isDirectory() === true && entry.name !== 'lost+found') yield* directoriesIn(path, seen)
   }
 }
@@ -87,7 +90,7 @@ export const rewrite: Command = async (context) => {
   const [id] = encryptionKeyIds(encryption)
   if ((await filesIn(directory)).length === 0) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
   const rewritten: FileKey[] = []
-  // The store of the records is the first one, so a running node is noticed before anything changes.
+  // The main store comes first, so the lock of a running node is detected before anything is changed.
   for await (const each of directoriesIn(directory)) {
     if (fileKeys(each).length > 0) rewritten.push(...(await encryptStore(each, encryption)))
     for (const file of await bucketFileKeys(each))

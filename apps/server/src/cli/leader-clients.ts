@@ -4,11 +4,11 @@ import { portsFor } from '../routing/client-ports.js'
 import { urlAt } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
-/** An advertised address that is silent for so long counts as unreachable. */
+/** An advertised address that does not respond within this time counts as unreachable. */
 const probeTimeoutMs = 2000
 const refreshEveryMs = 10_000
 
-/** `undefined`: the node is unreachable, or refuses this user. */
+/** Fetches a node's slot map. Returns `undefined` if the node is unreachable, or rejects this user. */
 function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
   return client
     .ask({ path: '/api/v1/cluster/slots', signal: AbortSignal.timeout(probeTimeoutMs) })
@@ -17,13 +17,14 @@ function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
 }
 
 /**
- * HTTP clients for the leaders of a cluster. An advertised address is used only after it has answered as a member of the
- * cluster behind the given URL. All other requests go to that URL, whose node passes them on.
+ * Maps slots to HTTP clients for their leaders, so that imports and exports avoid forwarding. `Failover` refreshes the
+ * map after failed requests. An advertised address is used only after it has responded as a member of the seed node's
+ * cluster. All other requests go to `fallback`, whose node forwards them.
  */
 export class LeaderClients implements Disposable {
   readonly #seed: NodeClient
   readonly #timeoutMs: number
-  /** By address. */
+  /** Clients by HTTP address. */
   readonly #clients = new Map<string, NodeClient>()
   #bySlot: (NodeClient | undefined)[] = []
   #reachable: NodeClient[] = []
@@ -33,14 +34,14 @@ export class LeaderClients implements Disposable {
   #refreshedMs = 0
   #isClosed = false
 
-  /** The caller closes `seed`. */
+  /** `seed` is the client for `--url`. The caller remains responsible for closing it. */
   constructor(seed: NodeClient, timeoutMs: number) {
     this.#seed = seed
     this.#fallback = seed
     this.#timeoutMs = timeoutMs
   }
 
-  /** That of the given URL, or another member while that URL does not answer. */
+  /** The seed client, or another member's client while the seed does not respond. */
   get fallback(): NodeClient {
     return this.#fallback
   }
@@ -57,14 +58,14 @@ export class LeaderClients implements Disposable {
     return this.#bySlot[slot] ?? this.#fallback
   }
 
-  /** Starts a refresh if one is due. Resolves when the first one has ended. */
+  /** Starts a refresh if one is due. Resolves as soon as the very first refresh has finished. */
   refreshIfDue(): Promise<void> {
     this.#firstRefresh ??= this.refresh()
     if (performance.now() - this.#refreshedMs > refreshEveryMs) void this.refresh()
     return this.#firstRefresh
   }
 
-  /** Finds the present leaders. Call it after a failed request. It never rejects. */
+  /** Rediscovers the current leaders. Call it after a failed request. It never rejects. */
   refresh(): Promise<void> {
     this.#refreshing ??= this.#discover().finally(() => {
       this.#refreshing = undefined

@@ -9,7 +9,7 @@ import { nodesMax } from '../config/settings.js'
 import { type ChildSettings, portOfChild } from './child-node.js'
 import { reachable } from './start-summary.js'
 
-/** The settings of a node's ports, each with that of its host. */
+/** Each of a node's port settings, paired with the host setting that it binds to. */
 export const listeners = [
   ['resp-port', 'resp-host'],
   ['http-port', 'http-host'],
@@ -33,13 +33,19 @@ const advertised = [
   'advertise-sentinel-tls',
 ] as const
 
-/** The first node has the directory itself, so that of a single node can become the first of several. */
+/**
+ * Returns the directory of the node at `index`. The first node uses the base directory itself, so that a single node
+ * can become the first of several.
+ */
 const directoryOf = (first: string, index: number) => (index === 0 ? first : join(first, 'nodes', `${index + 1}`))
 
-/** This file says that the cluster has removed the node. It would refuse to start. */
+/**
+ * Path of the marker file which records that the cluster has removed a node. Such a node would refuse to start, so it
+ * is skipped.
+ */
 export const removedMarkerPath = (settings: ChildSettings): string => join(String(settings['data-dir']), 'REMOVED')
 
-/** The indexes of the nodes after the first that have a directory. */
+/** Returns the indexes of the nodes that already have a data directory, except the first node. */
 function storedNodes(config: Config): number[] {
   const directory = join(config.text('data-dir'), 'nodes')
   const numbers = existsSync(directory) ? readdirSync(directory).map(Number) : []
@@ -48,13 +54,16 @@ function storedNodes(config: Config): number[] {
     .map((number) => number - 1)
 }
 
-/** The setting `nodes` as a number. */
+/** Returns the `nodes` setting as a number. `auto` means one node per core. */
 export const requestedNodeCount = (config: Config): number | undefined =>
   isAuto(config) ? Math.min(availableParallelism(), nodesMax) : config.optionalNumber('nodes')
 
 const isAuto = (config: Config) => config.resolved.get('nodes')?.value === 'auto'
 
-/** How many nodes `caskade server` runs. None that has a directory is left out: the others may need it for a majority. */
+/**
+ * Returns how many nodes `caskade server` runs. This includes every node that has a data directory, because the others
+ * may need it for a majority.
+ */
 export function nodeCount(config: Config): number {
   const stored = Math.max(0, ...storedNodes(config)) + 1
   const requested = requestedNodeCount(config) ?? stored
@@ -65,13 +74,13 @@ export function nodeCount(config: Config): number {
   )
 }
 
-/** The settings of each of several nodes on this machine. */
+/** Returns the settings of each node that `caskade server --nodes` runs on this machine. */
 export function planMachine(config: Config, count: number): ChildSettings[] {
   if (config.text('store') !== 'lsm') throw new ConfigError('several nodes need their keys in order: use --store lsm')
   const [host, port] = [reachable(config.text('peer-host')), config.number('peer-port')]
   if (port === 0) throw new ConfigError('several nodes need a fixed --peer-port to find each other after a restart')
   const members = [0, ...storedNodes(config)].map((index) => addressText({ host, port: portOfChild(port, index) }))
-  // It would begin a second cluster.
+  // Without its data and without `--join`, the first node would bootstrap a second cluster.
   if (members.length > 1 && !config.has('join') && !existsSync(join(config.text('data-dir'), 'CURRENT')))
     throw new ConfigError(
       `the first node has lost its data. To join the others as a new node, add --join ${members[1]}`,
@@ -87,13 +96,16 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
   return remaining
 }
 
-/** Whether the first node may wait for this one, to found a cluster with it: `--join` names its port. */
+/**
+ * Whether the first node's `--join` names the peer port of the node at `index`. If so, the first node may wait for that
+ * node to bootstrap the cluster.
+ */
 export const isInJoinList = (plan: readonly ChildSettings[], index: number): boolean =>
   joinList(String(plan[0]!.join ?? '')).some((text) => addressFrom(text)?.port === plan[index]!['peer-port'])
 
 function settingsOf(config: Config, index: number): ChildSettings {
   const settings: ChildSettings = {}
-  // Not the defaults: some settings may only be given together with others.
+  // Copy only explicit settings, not defaults, because some settings are valid only in combination with others.
   for (const [name, { value, from }] of config.resolved) if (from !== undefined) settings[name] = value
   for (const [, host] of listeners) settings[host] = config.text(host)
   const directory = resolve(config.text('data-dir'))

@@ -21,13 +21,13 @@ const exitCodeOfStore: Partial<Record<string, ExitCode>> = {
   CASKADE_LOCKED: exitCode.locked,
 }
 
-/** Message and exit code for an error. Unexpected errors keep their stack. */
+/** Returns the message and exit code for an error. The message of an unexpected error includes its stack. */
 export function describeError(error: unknown): { message: string; code: ExitCode } {
   if (error instanceof CliError) return { message: error.message, code: error.exitCode }
   if (error instanceof ConfigError) return { message: error.message, code: exitCode.usage }
   if (!(error instanceof Error)) return { message: String(error), code: exitCode.failed }
   const { code } = error as { code?: unknown }
-  // Of the engine, which only some commands load.
+  // Recognise engine errors by code rather than by class, because only some commands load the engine.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))
     return { message: `${error.message} (${code})`, code: exitCodeOfStore[code] ?? exitCode.failed }
   const message = listenErrorMessage(error) ?? ('syscall' in error ? error.message : (error.stack ?? error.message))
@@ -41,7 +41,7 @@ const flagsWithValue = new Set([
   ),
 ])
 
-/** Moves flags before the command behind it. The arguments of a command line without a command are those of `server`. */
+/** Reorders the arguments so that the command precedes its flags. A command line without a command runs `server`. */
 export function withCommand(args: readonly string[]): readonly string[] {
   if (['--help', '-h', '--version', '-v'].includes(args[0] ?? '')) return args
   const flags: string[] = []
@@ -58,7 +58,10 @@ export function withCommand(args: readonly string[]): readonly string[] {
   return [...words, ...flags, ...rest]
 }
 
-/** `caskade backup list` makes a backup named "list". Such a word is a command only if a target follows, or --help. */
+/**
+ * Returns the commands that apply to this command line. `caskade backup list` makes a backup named "list": the word
+ * after `backup` is a subcommand only if a target or `--help` follows.
+ */
 function definitionsFor(args: readonly string[]): typeof commandDefinitions {
   const words = args.filter((word, i) => !word.startsWith('-') && !flagsWithValue.has(args[i - 1] ?? ''))
   const isName = words[0] === 'backup' && words.length === 2 && !args.includes('--help') && !args.includes('-h')

@@ -19,7 +19,10 @@ async function settled(measure, most) {
 }
 `
 
-/** Runs a program that prints a number. Without its memory reducer, V8 does not collect by itself while the program waits. */
+/**
+ * Runs a program, and returns the number that it prints. V8's memory reducer is off, so no GC starts by itself while
+ * the program waits.
+ */
 async function printedBy(program: string, env = {}): Promise<number> {
   const args = [...nodeFlags, '--expose-gc', '--no-memory-reducer', '--input-type=module', '-e', preamble + program]
   const options = { cwd: import.meta.dirname, env: { ...process.env, ...env } }

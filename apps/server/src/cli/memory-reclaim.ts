@@ -6,10 +6,13 @@ import { isNode } from '../node-flags.js'
 import { type MemorySample, ReclaimPolicy } from './reclaim-policy.js'
 
 const sampleEveryMs = 250
-/** The thresholds of malloc where memory is ample. */
+/** The mmap and trim thresholds of malloc on a machine with ample memory. */
 const [mmapBytes, trimBytes] = [8 << 20, 16 << 20]
 
-/** Keeps dead buffers and malloc's free blocks from filling the memory. See docs/design.md#memory-is-given-back. */
+/**
+ * Periodically triggers GCs and malloc trims, so that dead buffers and free malloc blocks do not fill the memory. See
+ * docs/design.md#memory-is-given-back.
+ */
 export function reclaimMemory(limitBytes: number): void {
   const sample = isNode ? openSampler() : undefined
   if (sample === undefined) return
@@ -22,19 +25,22 @@ export function reclaimMemory(limitBytes: number): void {
     const reclaim = policy.next(sample())
     if (reclaim === 'trim') allocator?.trim()
     if (reclaim !== 'collect') return
-    // Only a full collection reports that a registered object is gone.
+    // Trim once the GC has finished: the registry's callback runs only after a full GC.
     collections.register({}, undefined)
     startGarbageCollection()
   }, sampleEveryMs).unref()
 }
 
-/** Whether the operator has set them. */
+/** Whether the operator has set malloc's thresholds in the environment. */
 const hasMallocThresholds = (env: NodeJS.ProcessEnv): boolean =>
   'MALLOC_MMAP_THRESHOLD_' in env ||
   'MALLOC_TRIM_THRESHOLD_' in env ||
   /malloc\.(mmap|trim)_threshold/.test(env.GLIBC_TUNABLES ?? '')
 
-/** The file stays open, so that sampling works when descriptors run out. `undefined`: this system has no /proc. */
+/**
+ * Returns a function that samples memory use, or `undefined` if there is no /proc. The status file stays open, so that
+ * sampling still works when file descriptors run out.
+ */
 function openSampler(): (() => MemorySample) | undefined {
   let fd: number
   try {
@@ -48,7 +54,7 @@ function openSampler(): (() => MemorySample) | undefined {
       const status = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0))
       return 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0)
     } catch {
-      // The kernel is out of memory. The node works without this sample.
+      // The read can fail when the kernel is out of memory. One missing sample is harmless.
       return 0
     }
   }

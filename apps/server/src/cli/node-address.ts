@@ -1,4 +1,5 @@
-// Where the node of a command is. The commands speak HTTP, but caskade:// names Redis ports, as it does for programs.
+// Resolves the address of the node that a command connects to. Commands use HTTP, but a caskade:// URL names Redis
+// ports, as it does for client programs.
 
 import { connectTo } from '@caskade/client/internal'
 import { passwordFrom } from '../config/load-config.js'
@@ -12,18 +13,18 @@ import { reachable } from './start-summary.js'
 
 export interface NodeAccess {
   url: URL
-  /** Absent: `default`. */
+  /** The user name, or `undefined` for the `default` user. */
   user?: string | undefined
   password: string | undefined
-  /** Present exactly if `url` begins with https. */
+  /** TLS certificates and key. Present if and only if `url` uses https. */
   tls?: Pems | undefined
-  /** `password` and `tls` as their files have them now, for a later connection. */
+  /** Returns the current `password` and `tls` from their files, so that later connections use rotated credentials. */
   credentials?: (() => Credentials) | undefined
-  /** If the address has named it. */
+  /** The node's Redis port, if the given URL named it. */
   respPort?: number
 }
 
-/** Without the password that it may have. */
+/** Builds the error for an invalid `--url`, masking any credentials in it. */
 const invalidUrlError = (text: string) =>
   new CliError(
     exitCode.usage,
@@ -31,7 +32,7 @@ const invalidUrlError = (text: string) =>
       `or begin with https:// or caskades://; not ${text.replace(/[^/]*@/g, '…@') || 'empty'}`,
   )
 
-/** `address`: HOST or HOST:PORT. */
+/** Builds an HTTP URL from `address`, which is HOST or HOST:PORT. */
 function httpUrl(address: string, defaultPort: number, given: string, tls: Pems | undefined): URL {
   const host = /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(address) ? `[${address}]` : address.replace(/^:/, '127.0.0.1:')
   if (!URL.canParse(`http://${host}`)) throw invalidUrlError(given)
@@ -40,7 +41,7 @@ function httpUrl(address: string, defaultPort: number, given: string, tls: Pems 
   return url
 }
 
-/** `address`: HOST:PORT of an HTTP port. */
+/** Builds a URL from `address`, which is the HOST:PORT of an HTTP listener. */
 export const urlAt = (address: string, tls: Pems | undefined): URL => new URL(`http${tls ? 's' : ''}://${address}`)
 
 export const portOf = ({ port, protocol }: URL): number => Number(port || (protocol === 'https:' ? 443 : 80))
@@ -53,7 +54,10 @@ function pemPathsOf(config: Config): PemPaths {
   return { caFile, certFile, keyFile }
 }
 
-/** A scheme decides. Without one, TLS is used if a setting names a file for it. */
+/**
+ * Returns the TLS files, or `undefined` for a plain connection. The URL's scheme decides. Without a scheme, TLS is used
+ * if any TLS file is configured.
+ */
 function tlsFor(scheme: string, config: Config): Pems | undefined {
   const isTls =
     scheme === '' ? tlsSettings.some((name) => config.has(name)) : /^(?:https|caskades|rediss)$/i.test(scheme)
@@ -65,7 +69,10 @@ function tlsFor(scheme: string, config: Config): Pems | undefined {
 
 export const httpPortSetting = (tls: Pems | undefined) => (tls ? 'http-tls-port' : 'http-port')
 
-/** Without `needsHttp`, an address of a Redis port gives only the host in `url`, and `respPort`. */
+/**
+ * Resolves the node's address and credentials from the settings. For a Redis URL, `needsHttp = false` skips finding the
+ * HTTP port, so only `respPort` and the host in `url` are meaningful.
+ */
 export async function nodeAccess(config: Config, needsHttp = true): Promise<NodeAccess> {
   const given = (config.optionalText('url') ?? reachable(config.text('http-host'))).trim()
   const [, scheme = '', login = '', hosts = ''] = /^(?:([\w+]+):\/\/)?(?:(.*)@)?(.*)$/s.exec(given)!
@@ -99,7 +106,10 @@ export async function nodeAccess(config: Config, needsHttp = true): Promise<Node
   throw failure
 }
 
-/** A name in a URL that no user has means `default`. HTTP takes it so, but the Redis port would refuse it. */
+/**
+ * Drops a user name from the URL if the node has no such user. HTTP treats an unknown name as `default`, but the Redis
+ * port would reject it.
+ */
 async function withKnownUser(access: NodeAccess, config: Config): Promise<NodeAccess> {
   const { NodeClient } = await import('./node-client.js')
   const client = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
@@ -112,7 +122,7 @@ async function withKnownUser(access: NodeAccess, config: Config): Promise<NodeAc
 
 type Login = Pick<NodeAccess, 'user' | 'password'>
 
-/** `undefined`: none is needed. */
+/** Returns the AUTH command for a login, or `undefined` if there are no credentials. */
 export function authCommand({ user, password }: Login): string[] | undefined {
   if (user !== undefined) return ['AUTH', user, password ?? '']
   return password === undefined ? undefined : ['AUTH', password]
@@ -121,20 +131,20 @@ export function authCommand({ user, password }: Login): string[] | undefined {
 const commandText = (args: readonly string[]) =>
   `*${args.length}\r\n${args.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`).join('')}`
 
-/** The same as it is sent. */
+/** Returns the AUTH command encoded as RESP, or an empty string if there are no credentials. */
 export function authText(login: Login): string {
   const args = authCommand(login)
   return args === undefined ? '' : commandText(args)
 }
 
-/** Asks the Redis port for the HTTP port. */
+/** Finds the node's HTTP port by sending INFO to its Redis port. */
 async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: boolean): Promise<NodeAccess> {
   const { url: seed, password, tls } = access
   const info = await fetchInfo(access, config.number('timeout-ms'))
   if (info.startsWith('HTTP/')) return access
   const respPort = portOf(seed)
   const address = `${seed.hostname}:${respPort}`
-  // A name in the URL may be that of no user, and then means `default`.
+  // Retry as `default`, which is what an unknown user name in the URL stands for.
   if (info.startsWith('-WRONGPASS') && access.user !== undefined && !config.has('user'))
     return accessViaRespPort({ ...access, user: undefined }, config, needsHttp)
   if (/^-NOPERM/m.test(info))
@@ -159,7 +169,8 @@ async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: 
   const setting = httpPortSetting(tls)
   const [respField, httpField] = tls ? ['tls_port', 'http_tls_port'] : ['tcp_port', 'http_port']
   const isGiven = config.resolved.get(setting)?.source !== 'default'
-  // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
+  // Trust the reported HTTP port only if the Redis port is not remapped. Behind a Docker port mapping or a tunnel, it
+  // may lead to another node.
   const reportedPort = Number(field(respField)) === respPort ? Number(field(httpField)) : undefined
   if (!reportedPort && !isGiven)
     throw new CliError(
@@ -169,7 +180,7 @@ async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: 
   return { ...access, url: urlAt(`${seed.hostname}:${reportedPort || config.number(setting)}`, tls), respPort }
 }
 
-/** All that the port sends until it closes the connection. */
+/** Sends AUTH, INFO and QUIT, and returns everything received until the connection closes. */
 function fetchInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number): Promise<string> {
   return new Promise((resolve, reject) => {
     let reply = ''
@@ -187,7 +198,10 @@ function fetchInfo({ url: seed, tls, ...login }: NodeAccess, timeoutMs: number):
   })
 }
 
-/** `mayBeResp`: an address for HTTP that has not answered yet. */
+/**
+ * Converts a socket error into a message with advice. `mayBeResp` means that the address has never responded to HTTP,
+ * so it may be a Redis port.
+ */
 export function connectionError(origin: string, error: NodeJS.ErrnoException, mayBeResp = false): ConnectionError {
   const hint = mayBeResp ? `. If this is a Redis port, write ${origin.replace(/^http/, 'caskade')}` : ''
   const tlsFailure = tlsFailureOf(error)

@@ -13,27 +13,31 @@ export interface HttpResponse {
 
 export interface HttpRequest {
   method?: 'GET' | 'PUT' | 'DELETE' | 'POST'
-  /** Sent unchanged. (`fetch` would resolve a key named `..`.) */
+  /** The request path, sent unchanged. (`fetch` would normalise away a key named `..`.) */
   path: string
   headers?: OutgoingHttpHeaders
   body?: Uint8Array | string
-  /** Statuses from 400 that do not throw. */
+  /** Error statuses (400 and above) that are returned instead of thrown. */
   accept?: readonly number[]
   signal?: AbortSignal
-  /** Gets each line of a successful answer when it arrives. The answer then has no `body`. */
+  /** Called for each line of a successful response as it arrives. The returned `body` is then empty. */
   onLine?: (line: string) => void
 }
 
 const basic = (user: string, password: string) => `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
 
-/** The HTTP API of one node. Its errors are messages for the user. */
+/**
+ * HTTP client for one node's API, used by most commands that need a running node. It owns a pool of keep-alive
+ * connections, which `close` releases. Its errors are `CliError`s with messages for the user. It resends a request only
+ * after a 401, if it has another password to try.
+ */
 export class NodeClient {
   readonly url: URL
   readonly #agent: Agent
   readonly #timeoutMs: number
   readonly access: NodeAccess
   #password: string | undefined
-  /** For a node that refuses the login, because it has not joined the cluster of this user yet. */
+  /** Authorization header to try after a 401. A new node does not know the cluster's users until it has joined. */
   readonly #newNodeAuthorization: string | undefined
   #hasResponded = false
 
@@ -53,7 +57,10 @@ export class NodeClient {
     return new NodeClient({ ...(await nodeAccess(config)), timeoutMs: config.number('timeout-ms'), connections })
   }
 
-  /** Throws a `ConnectionError` if no answer came, and a `CliError` with the node's message for statuses from 400. */
+  /**
+   * Sends a request. Throws a `ConnectionError` if no response arrives, and a `CliError` with the node's message for an
+   * error status that is not in `accept`.
+   */
   async ask(httpRequest: HttpRequest): Promise<HttpResponse> {
     const { method = 'GET', path, headers, body, accept = [], signal, onLine } = httpRequest
     const { user, tls, credentials } = this.access
@@ -81,7 +88,8 @@ export class NodeClient {
           this.#hasResponded = true
           const chunks: Buffer[] = []
           let joined = 0
-          // A proxy may cut the answer into tiny chunks. The engine's `pushChunk` would slow down the start of each command.
+          // Merge every 256 chunks, because a proxy may split the response into tiny ones. Importing the engine's
+          // `pushChunk` for this would slow every command's startup.
           const onChunk = (chunk: Buffer): void => {
             if (chunks.push(chunk) - joined === 256) chunks.push(Buffer.concat(chunks.splice(joined++)))
           }
@@ -111,7 +119,7 @@ export class NodeClient {
     return httpResponse
   }
 
-  /** A GET, or a POST of `body`. Throws as `ask` does. */
+  /** Sends a GET, or a POST if `body` is given, and parses the JSON response. Throws as `ask` does. */
   async json<T>(path: string, body?: object): Promise<T> {
     const post = {
       method: 'POST',
@@ -121,7 +129,7 @@ export class NodeClient {
     return JSON.parse((await this.ask({ path, ...(body && post) })).body.toString())
   }
 
-  /** The node's Redis port: that with TLS, if this client uses TLS. */
+  /** Returns the node's Redis port, or its Redis TLS port if this client uses TLS. */
   async respPort(): Promise<number> {
     const { resp, tls } = await this.json<{ resp: { port: number }; tls?: { ports: { resp: number } } }>(
       '/api/v1/status',
@@ -134,7 +142,7 @@ export class NodeClient {
     )
   }
 
-  /** Does the operations of these lines of NDJSON. In a cluster, each partition does all of its own or none. */
+  /** Sends NDJSON write operations as one batch. In a cluster, the batch is atomic only within each partition. */
   writeLines(
     body: Buffer | string,
     accept: readonly number[] = [],
@@ -151,12 +159,12 @@ export class NodeClient {
     })
   }
 
-  /** Passes on the data of server-sent events until the node ends them. Throws as `ask` does. */
+  /** Calls `onData` for each server-sent event until the node ends the stream. Throws as `ask` does. */
   async listen(path: string, signal: AbortSignal, onData: (data: string) => void): Promise<void> {
     await this.ask({ path, signal, onLine: (line) => line.startsWith('data: ') && onData(line.slice(6)) })
   }
 
-  /** The message for an answer with a status from 400. */
+  /** Returns the message to show for an error response. */
   refusal({ status, body }: HttpResponse): string {
     if (status === 401)
       return `${this.url.origin} needs a password: give it with --password-file FILE, and its user with --user NAME`

@@ -16,7 +16,10 @@ import { waitForMoves } from './wait-for-moves.js'
 
 type Connect = (address: string) => NodeClient
 
-/** What a command line asks for. `addresses`: of running nodes that are to join. */
+/**
+ * The membership change that a command line requests. `addresses` are the HTTP addresses of running nodes that are to
+ * join.
+ */
 type ChangeRequest = MemberChange & { addresses?: readonly string[] }
 
 const isNumber = (text: string) => /^\d+$/.test(text)
@@ -83,7 +86,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
         const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
         print(`${newNode.url.host} has joined as node ${node}.\n`)
       }
-      // The last node that has joined knows of all changes so far.
+      // Continue at the node that joined last, because it knows all topology changes so far.
       const upToDateNode = newNodes.at(-1) ?? cluster
       await upToDateNode.json('/api/v1/cluster/changes', memberChange)
       const others = living.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
@@ -96,7 +99,10 @@ async function run(context: CommandContext, request: ChangeRequest) {
   }
 }
 
-/** Asks the new nodes where they are. Those that have joined already are left out, so that a command can be repeated. */
+/**
+ * Asks each new node for its machine and zone, and builds the membership change. Nodes that have already joined are
+ * skipped, so the command can be repeated.
+ */
 async function resolve({ addresses = [], ...request }: ChangeRequest, nodes: ClusterReport['nodes'], connect: Connect) {
   const join = [...(request.join ?? [])]
   const newNodes: NodeClient[] = []

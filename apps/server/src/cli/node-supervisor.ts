@@ -10,10 +10,17 @@ import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { isInJoinList, listeners, removedMarkerPath } from './machine-plan.js'
 import { onStopSignal } from './stop-signals.js'
 
-/** A node that ends starts again after a second. If it ends again soon, the pause doubles up to this. */
+/**
+ * Maximum delay before a node is restarted. The delay starts at one second, and doubles while the node keeps exiting
+ * soon after its start.
+ */
 const pauseSecondsMax = 32
 
-/** `caskade server` with several nodes: starts a process for each, starts it again if it ends, and passes signals on. */
+/**
+ * Runs `caskade server` with several nodes on one machine. It owns one `ChildNode` process per node, forwards signals
+ * to them, and restarts a node that exits unless the cluster has removed it. If any node fails its first start, all
+ * nodes are stopped.
+ */
 export class NodeSupervisor {
   readonly #plan: readonly ChildSettings[]
   readonly #out: Output
@@ -25,9 +32,10 @@ export class NodeSupervisor {
     this.#out = out
   }
 
-  /** Resolves when all nodes have ended. */
+  /** Starts the nodes, and resolves when all of them have exited. */
   async run(): Promise<ExitCode> {
-    // A node joins before it opens its ports. If it failed then, the cluster would have a member that never runs.
+    // Check all ports first. A node joins before it opens its ports, so a port conflict would leave the cluster with a
+    // member that never runs.
     for (const settings of this.#plan)
       for (const [port, host] of listeners) await listenOnce(Number(settings[port] ?? 0), String(settings[host]))
     const stopped = this.#handleSignals()
@@ -45,7 +53,7 @@ export class NodeSupervisor {
 
   async #handleSignals(): Promise<void> {
     process.on('SIGHUP', () => {
-      // Earlier, the signal might end the node.
+      // Wait until the node is ready, because SIGHUP would kill it before its handler is installed.
       for (const child of this.#children) void child.ready.then(() => child.process.kill('SIGHUP'))
     })
     await onStopSignal(() => {
@@ -57,7 +65,8 @@ export class NodeSupervisor {
   async #serve(): Promise<void> {
     const indexes = [...this.#plan.keys()]
     this.#out.write(`Starting ${countOf(indexes.length, 'node')} on this machine.\n`)
-    // New nodes join those that were there before, and get no directory if one of those cannot start.
+    // Start the existing nodes first, because new nodes join them. If one of them fails, no new directories are
+    // created.
     const existing = indexes.filter(
       (index) => index === 0 || existsSync(String(this.#plan[index]!['data-dir'])) || isInJoinList(this.#plan, index),
     )
@@ -83,7 +92,7 @@ export class NodeSupervisor {
     throw new CliError(code, `the node of ${this.#plan[index]!['data-dir']} did not start, so all nodes have stopped`)
   }
 
-  /** Resolves when the cluster has removed the node. */
+  /** Restarts a node whenever it exits. Resolves when the cluster has removed the node. */
   async #keepRunning(index: number): Promise<void> {
     const { signal } = this.#stopping
     let child = this.#children[index]!

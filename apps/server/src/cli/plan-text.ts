@@ -5,7 +5,7 @@ import { Table } from './table.js'
 export const dryRunText = 'Nothing was changed, because of --dry-run.\n'
 export const notWaitingText = 'The cluster goes on by itself. The same command with --wait shows how far it is.\n'
 
-/** The partitions that each node gets and gives, and the summary. */
+/** Formats a rebalancing plan: the partitions that each node gains and loses, followed by the summary. */
 export function planText({ nodes, summary }: Plan): string {
   const counts = ['PARTITIONS', 'GETS', 'GIVES', 'AFTERWARDS'].map((title) => ({ title, right: true }))
   const table = new Table([{ title: 'NODE' }, ...counts], Number.POSITIVE_INFINITY)

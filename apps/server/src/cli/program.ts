@@ -23,8 +23,8 @@ function addSetting(command: Command, setting: Setting): void {
     command.addOption(new Option(`${short}--${setting.name} <${placeholder}>`, help))
     return
   }
-  // A flag must be able to overrule a variable or the file in both directions. Help shows the form that changes the
-  // default.
+  // Add both `--x` and `--no-x`, so that a flag can override the environment or config file either way. Help shows only
+  // the form that changes the default.
   command.addOption(new Option(`${short}--${setting.name}`, help).hideHelp(setting.default === true))
   command.addOption(new Option(`--no-${setting.name}`, `not: ${setting.help}`).hideHelp(setting.default !== true))
 }
@@ -43,7 +43,7 @@ const variablesHelp = (definition: CommandDefinition) => {
   return `\nEvery flag can also be a variable or a key of the config file (--config FILE)${example}.\n`
 }
 
-/** Calls `finish` with the exit code of the command that ran. */
+/** Builds the command-line parser. It calls `finish` with the exit code of the command that ran. */
 export function createProgram(
   streams: ProgramStreams,
   environment: Readonly<Record<string, string | undefined>>,
@@ -66,7 +66,8 @@ export function createProgram(
     for (const [word, summary] of Object.entries(summaries)) program.command(word).summary(summary).description(summary)
   }
   program.helpCommand('help [command]', 'Show the arguments, flags and examples of a command')
-  // Without the arguments, each summary fits on one line. The commands, created above, do not inherit this setting.
+  // List the commands without their arguments, so that each summary fits on one line. The commands created above do not
+  // inherit this setting.
   program.configureHelp({ subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|') })
 
   for (const definition of definitions) {
@@ -97,5 +98,8 @@ export function createProgram(
   return program
 }
 
-/** Commander ends the program after help and version, and when the command line is wrong. */
+/**
+ * Maps a `CommanderError` to an exit code. Commander throws one after printing help or the version, and for an invalid
+ * command line.
+ */
 export const exitCodeOf = (error: CommanderError): ExitCode => (error.exitCode === 0 ? exitCode.ok : exitCode.usage)

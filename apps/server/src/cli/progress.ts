@@ -1,7 +1,7 @@
 import type { Output } from './command-context.js'
 
 export interface Progress {
-  /** `done` and `total` are in any one unit; total 0 is unknown. */
+  /** Reports progress. `done` and `total` may be in any common unit. A `total` of 0 means unknown. */
   update(done: number, total: number, records: number): void
   stop(): void
 }
@@ -22,12 +22,15 @@ function timeText(seconds: number): string {
   return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`
 }
 
-/** Measures from the first update on, so that the work of an interrupted run does not count as speed. */
+/**
+ * Estimates the rate and the remaining time. It measures from the first update, so that work resumed from an
+ * interrupted run does not inflate the rate.
+ */
 class RateEstimator {
   #samples: Sample[] = []
 
   add(sample: Sample): void {
-    // The next phase or base has begun.
+    // Start over when the record count shows that a new phase or base backup has begun.
     const last = this.#samples.at(-1) ?? sample
     if (sample.records < last.records || (last.records === 0 && sample.records > 0)) this.#samples = []
     const samples = this.#samples
@@ -35,7 +38,7 @@ class RateEstimator {
     while (samples.length > 2 && sample.atMs - samples[1]!.atMs >= windowMs) samples.shift()
   }
 
-  /** The records, and as far as they are known, their rate and the time left. */
+  /** Formats the record count and, once they can be estimated, the rate and the remaining time. */
   stats({ atMs, done, records }: Sample, total: number): string[] {
     const first = this.#samples[0]!
     const seconds = (atMs - first.atMs) / 1000
@@ -48,7 +51,7 @@ class RateEstimator {
   }
 }
 
-/** Shows a line every two seconds. */
+/** Reports progress as a plain line every two seconds. */
 export function lineProgress(verb: string, err: Output, clock: () => number): Progress {
   const rate = new RateEstimator()
   let last = clock()
@@ -58,7 +61,7 @@ export function lineProgress(verb: string, err: Output, clock: () => number): Pr
       rate.add(sample)
       if (sample.atMs - last < plainEveryMs) return
       last = sample.atMs
-      // An estimate may cover only the strong keys of one node.
+      // Omit the percentage if `done` exceeds `total`, which may be an estimate of only one node's strong keys.
       const percentText = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
       err.write(`${verb}:${percentText} ${rate.stats(sample, total).join(', ')}\n`)
     },
@@ -66,7 +69,10 @@ export function lineProgress(verb: string, err: Output, clock: () => number): Pr
   }
 }
 
-/** Shows a bar on a terminal, else a line every two seconds. `clock`: monotonic milliseconds. */
+/**
+ * Reports progress as a bar on a terminal, and otherwise as a line every two seconds. `clock` returns monotonic
+ * milliseconds.
+ */
 export async function createProgress(
   verb: string,
   err: Output & NodeJS.WritableStream,

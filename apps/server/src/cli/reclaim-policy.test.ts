@@ -5,7 +5,7 @@ const MiB = 2 ** 20
 const busy = (second: number) => second
 const idle = () => 0
 
-/** The seconds of a minute at which a process with a limit of 256 MiB collects and trims. */
+/** Simulates one minute under a limit of 256 MiB, and returns the seconds at which the policy collects and trims. */
 function run(usedMiB: (second: number) => number, activeSeconds: (second: number) => number, heapMiB = 30) {
   const at = (second: number) => ({
     nowMs: 1000 * second,

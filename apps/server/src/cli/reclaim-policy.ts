@@ -1,4 +1,4 @@
-/** A measurement of the server process. */
+/** One sample of the server process's memory use and activity. */
 export interface MemorySample {
   readonly nowMs: number
   /** Resident memory without mapped files. */
@@ -8,23 +8,34 @@ export interface MemorySample {
   readonly activeMs: number
 }
 
-/** `collect`: start a garbage collection, and trim after it. `trim`: only return malloc's free pages to the system. */
+/** `collect`: start a GC, then trim. `trim`: only return malloc's free pages to the operating system. */
 export type Reclaim = 'collect' | 'trim' | undefined
 
-/** Above this share of its limit, the process is under memory pressure. */
+/** The process is under memory pressure when it uses more than this fraction of its memory limit. */
 const pressureShare = 1 / 2
-/** Under pressure, it collects whenever it has grown by this share of the room that was left, and by this share of the limit. */
+/**
+ * Under pressure, a GC starts once memory has grown by both `headroomShare` of the remaining headroom and `growthShare`
+ * of the limit.
+ */
 const [headroomShare, growthShare] = [1 / 4, 1 / 16]
-/** Collections are a second apart for each 32 MiB of heap, which bounds their share of the CPU time. */
+/** Minimum time between GCs: one second per 32 MiB of heap, which bounds their share of the CPU time. */
 const pauseMsPerHeapByte = 1000 / (32 << 20)
-/** Above this share of the limit, collections may be so many times as frequent, and the process trims between them. */
+/**
+ * Above `urgentShare` of the limit, GCs may be `urgentFactor` times as frequent, and the process trims between them.
+ */
 const [urgentShare, urgentFactor] = [3 / 4, 4]
-/** The process is idle if its event loop was busy for less than this share of a period. */
+/** The process is idle if its event loop was busy for less than `idleShare` of a period. */
 const [idleShare, periodMs] = [0.05, 10_000]
-/** An idle process collects if it has worked for so long, or grown by so much, since it last did. */
+/**
+ * An idle process starts a GC if, since the last one, it has been busy for `idleAfterActiveMs` or has grown by
+ * `idleAfterBytes`.
+ */
 const [idleAfterActiveMs, idleAfterBytes] = [5000, 8 << 20]
 
-/** Decides when a server gives unused memory back: under pressure and when idle, but never while it is busy and has room. */
+/**
+ * Decides when a server returns unused memory to the operating system: under memory pressure and when idle, but never
+ * while it is busy and has headroom. It does no I/O: `reclaimMemory` feeds it samples and carries out its decisions.
+ */
 export class ReclaimPolicy {
   readonly #limitBytes: number
   #collected: MemorySample
@@ -60,7 +71,7 @@ export class ReclaimPolicy {
       this.#lowBytes = anonymousBytes
       return 'collect'
     }
-    // Young collections and background threads free memory at their own times.
+    // Trim even without a GC, because young GCs and background threads free memory at any time.
     return isIdle || isUrgent ? 'trim' : undefined
   }
 }

@@ -8,7 +8,7 @@ import { NodeClient } from './node-client.js'
 import { pageText, recordText } from './record-text.js'
 import { printable } from './terminal-text.js'
 
-/** A key on the command line is text, or base64 with `key-base64`. */
+/** Decodes a key from the command line: UTF-8 text, or base64 with `--key-base64`. */
 function keyBytes(key: string, config: Config): Buffer {
   const bytes = Buffer.from(key, config.boolean('key-base64') ? 'base64' : 'utf8')
   if (config.boolean('key-base64') && bytes.toString('base64') !== key)
@@ -35,7 +35,10 @@ function contextHeaders(config: Config): Record<string, string> {
   return context === undefined ? {} : { 'caskade-context': context }
 }
 
-/** The siblings in an answer, one on each line, and how to merge them. Empty if it has none. */
+/**
+ * Formats the siblings in a response, one per line, with advice on merging them. Returns an empty string if there are
+ * none.
+ */
 function siblingsText(body: Buffer): string {
   const siblings = pageText(body, 'siblings').items.map((slice) => recordText(body, slice))
   if (siblings.length === 0) return ''
@@ -129,7 +132,10 @@ function textBody(value: Buffer): string {
   return JSON.stringify({ value: value.toString() })
 }
 
-/** Only the flag counts: a variable or a config file may have the prefix for `scan` and `export`. */
+/**
+ * Returns the prefix to delete, or `undefined` for a single key. Only the flag counts, because the environment or
+ * config file may set a prefix for `scan` and `export`.
+ */
 function prefixToDelete({ config, args }: CommandContext): Buffer | undefined {
   const isFlag = (name: 'prefix' | 'dry-run') => config.resolved.get(name)?.source === 'flag'
   const refuse = (message: string): never => {

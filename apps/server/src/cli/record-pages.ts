@@ -1,9 +1,9 @@
 import { percentEncode } from '../keyspace/percent-bytes.js'
 
-/** Records of one request. */
+/** Maximum number of records per listing request. */
 export const pageRecords = 1000
 
-/** The path of one page of records. */
+/** Returns the request path for one page of a listing. */
 export function listPath(
   prefix: string | Buffer | undefined,
   records: number,
@@ -17,7 +17,7 @@ export function listPath(
   return `/api/v1/kv?${parameters.join('&')}`
 }
 
-/** The lines of a page of NDJSON, each with its line feed. */
+/** Splits an NDJSON page into lines, keeping the line feeds. */
 export function linesOf(page: Buffer): Buffer[] {
   const lines: Buffer[] = []
   for (let from = 0, at = page.indexOf(10); at !== -1; from = at + 1, at = page.indexOf(10, from))

@@ -1,20 +1,20 @@
 import { JsonScanner, type JsonSlice, textOf } from '../keyspace/json-scanner.js'
 
-/** A record of an API answer. `value` is the JSON text as received. */
+/** A record from an API response. `value` is the JSON text as received. */
 export interface RecordText {
   key: string
   value: string
   /** The value, if it is a string. */
   text: string | undefined
   encoding: string | undefined
-  /** Of a collection, which has no value. */
+  /** A collection's type. A collection has `type` and `size` instead of a value. */
   type?: string
   size?: number
   version: number
   expiresAt: number | undefined
 }
 
-/** Does not parse the value, so that large numbers keep all digits. */
+/** Extracts a record's fields. The value is not parsed, so that large numbers keep all their digits. */
 export function recordText(bytes: Buffer, slice: JsonSlice): RecordText {
   const scanner = new JsonScanner(bytes, slice.start, slice.end)
   const record: RecordText = {
@@ -46,7 +46,7 @@ export interface PageText {
   cursor: string | undefined
 }
 
-/** `member`: the name of the list. */
+/** Extracts the cursor of a JSON response, and the items of its array named `member`. */
 export function pageText(bytes: Buffer, member = 'items'): PageText {
   const scanner = new JsonScanner(bytes)
   const page: PageText = { items: [], cursor: undefined }

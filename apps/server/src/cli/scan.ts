@@ -7,10 +7,10 @@ import { pageText, recordText } from './record-text.js'
 import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
-/** The path of the page with so many records after a cursor. */
+/** Builds the request path for a page of up to `limit` records after `cursor`. */
 type PagePath = (limit: number, cursor: string | undefined) => string
 
-/** Calls `page` with each page, up to `limit` records. */
+/** Calls `page` for each page until `--limit` is reached. Returns the number of records. */
 async function eachPage(
   { config }: CommandContext,
   client: NodeClient,
@@ -44,7 +44,7 @@ export const scan: Command = async (context) => {
   return exitCode.ok
 }
 
-/** Resolves to their number. */
+/** Prints the records of a listing in the chosen output format, and returns how many there were. */
 export async function printRecords(
   context: CommandContext,
   client: NodeClient,

@@ -3,7 +3,10 @@ import type { VerifyOptions } from '@caskade/backup'
 import { connect } from '@caskade/client'
 import { startNode } from '../node.js'
 
-/** The node to which `backup verify --restore` restores multi-master buckets. Only this process has its password. */
+/**
+ * Starts the temporary node into which `backup verify --restore` restores multi-master buckets. Only this process knows
+ * its password.
+ */
 export const startScratchNode: NonNullable<VerifyOptions['startNode']> = async (dataDir, encryption) => {
   const password = randomBytes(24).toString('hex')
   const ports = { respPort: 0, httpPort: 0, peerPort: 0 }

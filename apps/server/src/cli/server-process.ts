@@ -5,7 +5,10 @@ import { adaptHeapGrowth } from './heap-growth.js'
 import { reclaimMemory } from './memory-reclaim.js'
 import { limitYoungGeneration } from './young-generation.js'
 
-/** Settings for a process that runs only a node. `startNode` does not make them, because it also runs inside other programs. */
+/**
+ * Tunes V8, malloc and thread priorities for a process that runs only a node. `startNode` does not do this, because it
+ * also runs inside other programs.
+ */
 export function prepareServerProcess(limitBytes: number = memoryLimitBytes()): void {
   adaptHeapGrowth()
   limitYoungGeneration(limitBytes)

@@ -15,7 +15,7 @@ import { prepareServerProcess } from './server-process.js'
 import { commandAt, startSummary } from './start-summary.js'
 import { onStopSignal } from './stop-signals.js'
 
-/** After a signal, a node that opens its store gets so long for that. */
+/** After a stop signal during startup, the node gets this long to finish opening its store before the process exits. */
 const startGraceMs = 3000
 
 export const server: Command = async (context) => {
@@ -38,7 +38,7 @@ export const server: Command = async (context) => {
 }
 
 async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext): Promise<ExitCode> {
-  // Signals can arrive before there is a node.
+  // The signal handlers are installed before the node starts, so they must cope with `undefined`.
   let node: Node | undefined
   let isReloadDue = false
   const reload = () => {
@@ -84,10 +84,10 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   if (isRemoved) parent?.removed()
   if (isRemoved) out.write('The cluster has removed this node. Its data directory is not needed any more.\n')
   out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
-  // If all nodes of the cluster stop together, none can take over.
+  // Skip the leadership transfer if the supervisor is stopping the entire cluster, because no node could take over.
   const hasOtherMachines = node.partitions?.node.overview?.members.some(({ host }) => host !== nodeConfig.machine)
   const closed = parent === undefined || process.connected || hasOtherMachines ? node.close() : node.closeWithCluster()
-  // No other node answers it any more.
+  // Peers do not respond to a removed node, so do not wait for them.
   if (isRemoved) node.hurry()
   await closed
   const { readOnlyReason } = node.store.stats()
@@ -96,7 +96,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   return exitCode.ok
 }
 
-/** `undefined`: it was stopped while it waited for its cluster. */
+/** Starts the node. Returns `undefined` if it was stopped while waiting for its cluster. */
 async function startUnlessStopped(config: NodeConfig, stopped: Promise<void>, out: Output): Promise<Node | undefined> {
   const stopping = new AbortController()
   let isStarting = true
@@ -104,7 +104,7 @@ async function startUnlessStopped(config: NodeConfig, stopped: Promise<void>, ou
   void stopped.then(() => {
     if (!isStarting) return
     stopping.abort()
-    // A recovery may be cut off anywhere, and so may a question to the name server.
+    // Exiting is safe, because recovery and DNS lookups may be interrupted at any point.
     timer = setTimeout(() => process.exit(exitCode.ok), startGraceMs).unref()
   })
   try {

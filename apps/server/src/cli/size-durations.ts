@@ -1,14 +1,15 @@
-// The arithmetic of docs/operations/sizing.md#backups-and-replacements.
+// Estimates backup, restore and replacement times for `caskade size`. See
+// docs/operations/sizing.md#backups-and-replacements.
 import { defaultNodeConfig } from '@caskade/cluster/internal'
 import { measured } from './size-figures.js'
 import { causalityBytes, measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'
 
-/** 10 Gbit/s, less the overhead of the protocols. */
+/** 10 Gbit/s, minus protocol overhead. */
 const networkBytesPerSecond = 1e9
 /** The defaults of `--jobs` and `--bytes-per-second`. */
 const jobsMax = 8
 const backupBytesPerLeader = 32 << 20
-/** Clients keep the rest of each core during a backup or a replacement. */
+/** Fraction of each core available to a backup or replacement. The rest serves clients. */
 const backgroundShare = 0.5
 /** How fast a node pulls multi-master records, unless `--move-bytes-per-second` is set. */
 const { repairBytesPerSecond } = defaultNodeConfig
@@ -27,7 +28,10 @@ export interface Durations {
   readonly replaceSeconds: number
 }
 
-/** Each is the time of its slowest resource. The command runs on one more machine of the same kind. */
+/**
+ * Estimates each duration from its slowest resource. Assumes that the backup or restore command runs on an additional
+ * machine of the same kind.
+ */
 export function durationsOf(
   { keys, recordBytes, replicas, kind }: Workload,
   machines: number,
@@ -44,7 +48,8 @@ export function durationsOf(
   )
   const restoreNodesUs = (costs.restoreNodesUs * replicas) / measuredReplicas
   const restore = slowest(cpuSeconds(restoreNodesUs) / nodes, cpuSeconds(costs.restoreCommandUs) / jobs)
-  // A new node works all the time, and each of its neighbours with its spare share. A sole copy comes from the old node.
+  // The new nodes use their entire cores, and each sending neighbour uses `backgroundShare`. With one replica, the old
+  // node is the only sender.
   const senders = Math.max(1, replicas - 1)
   const pulls = kind === 'multi-master' ? (keys * (recordBytes + causalityBytes)) / (cores * repairBytesPerSecond) : 0
   const replace =

@@ -11,7 +11,7 @@ test.each(simulated.slice(0, rounds(simulated.length, 6)))(
 )
 
 test.for([5e6, 1e7, 2e7, 5e7, 3e8])('with the recommended memory, all tables of %i records stay mapped', (records) => {
-  // Their size in the simulation, so that compression leaves no slack.
+  // Use the simulation's record size, so that compression leaves no slack.
   const dataBytes = 82 * records
   const memoryBytes = memoryOfNode(dataBytes)
   expect(simulatedCompactions(records, memoryBytes).space * dataBytes).toBeLessThan(mappedBytesFor(memoryBytes))

@@ -22,7 +22,7 @@ test('the number of machines is three, or what the processors or the memory need
   const busiestOf = (count: number) => (1e6 / (2 * count)) * takeoverFactor(count, 2).balanced
   expect(busiestOf(machines)).toBeLessThanOrEqual(rateOfNode(16, 0))
   expect(busiestOf(machines - 1)).toBeGreaterThan(rateOfNode(16, 0))
-  // 360 GB, and a quarter more in runs.
+  // 360 GB of data, plus a quarter for the sorted runs.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
 })
@@ -34,7 +34,7 @@ test('the replication factor sets the fewest machines, the copies, the traffic a
   const needs = factors.map((replicas) =>
     machineRequirements({ ...small, keys: 1e9, opsPerSecond: 1000, backlog, replicas }, 10),
   )
-  // 120 GB for each copy, on the 10, 9 or 8 machines that remain.
+  // 120 GB per replica, spread over the 10, 9 or 8 surviving machines.
   const dataOf = ({ diskBytes, backlogDiskBytes }: MachineRequirements) =>
     Math.round((diskBytes - backlogDiskBytes - 2 ** 30) / 2.25e9)
   expect(needs.map(dataOf)).toEqual([12, 40, 75])

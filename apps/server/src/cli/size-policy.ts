@@ -1,10 +1,14 @@
-// The arithmetic of docs/operations/sizing.md, which says where each figure was measured.
+// The capacity model of `caskade size`: pure functions from a workload to CPU, memory, disk and network needs.
+// docs/operations/sizing.md gives the formulas, and the source of each figure.
 import { defaultNodeConfig, takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
 import { memoryForTables } from '../config/memory-sizes.js'
 import { measured } from './size-figures.js'
 
-/** How often compactions rewrite a write, by the number of records on a node: simulated over the engine's policy. */
+/**
+ * Write amplification of compaction ("rewrites") by the number of records on a node, from a simulation of the engine's
+ * compaction policy.
+ */
 export const simulated: readonly (readonly [records: number, rewrites: number])[] = [
   [1e6, 0.6],
   [2e6, 1.1],
@@ -16,70 +20,77 @@ export const simulated: readonly (readonly [records: number, rewrites: number])[
   [2e8, 4],
   [5e8, 5],
 ]
-/** Of those records. */
+/** Record size assumed by the `simulated` table. */
 export const simulatedRecordBytes = 120
 
-/** Fewer records on a node save no more CPU time. */
+/** Below this number of records per node, the CPU time per operation stops falling. */
 const recordsMin = 300_000
 const writeShare = 0.3
 /** The replication factor of the benchmarks. */
 export const measuredReplicas = 3
-/** The share of the measured main-thread time that each follower causes. */
+/** Fraction of the measured main-thread time that each follower accounts for. */
 const followerShare = 0.18
-/** Of the requests to any of three nodes, the share that misses the leader. */
+/** Fraction of requests that miss the leader when they are sent to any of three nodes. */
 const measuredForwardedShare = 2 / 3
 /** Keys in each measured HTTP batch. */
 const measuredBatch = 100
-/** In addition to key and value. */
+/** Overhead per record beyond its key and value: on disk, and on the network. */
 const storedBytes = 20
 const sentBytes = 60
-/** What HTTP adds to that: the headers of a request and its response, and the JSON around each key. */
+/** Additional network overhead of HTTP: the headers of a request and its response, and the JSON around each key. */
 const httpRequestBytes = 400
 const httpKeyBytes = 40
-/** A multi-master record adds its bucket and hash, a dot and a timestamp, and a version vector with one entry. */
+/**
+ * Extra bytes in a multi-master record: its bucket and hash, a dot, a timestamp, and a version vector with one entry.
+ */
 export const causalityBytes = 51
-/** With the runs above the last level, which have newer versions of its records. */
+/** Space amplification from the sorted runs above the last level, which hold newer versions of its records. */
 const tablesFactor = 1.25
-/** Also for compactions and moves. */
+/** Disk space per byte of data: the tables, plus room for compactions and rebalancing. */
 const diskFactor = tablesFactor + 1
-/** Four begin a compaction, and one more is flushed while it runs. */
+/** Tables in a full level 0: four trigger a compaction, and one more is flushed while it runs. */
 const level0Tables = 5
-/** Maximum size of the hints that a node keeps for absent owners of multi-master records. */
+/** Maximum size of the hints that a node keeps for absent replicas of multi-master records. */
 const { hintBytesMax } = defaultNodeConfig
-/** Logs and journals. */
+/** Fixed disk space per node, for logs and journals. */
 const nodeDiskBytes = 2 ** 30
 
 export interface Workload {
   readonly keys: number
   readonly opsPerSecond: number
-  /** Key and value. */
+  /** Size of a key and its value together. */
   readonly recordBytes: number
   /** Keys in each Redis pipeline or HTTP request. */
   readonly pipeline: number
-  /** Absent: redis. HTTP batches are not atomic. */
+  /** Defaults to `redis`. HTTP batches are assumed to be non-atomic. */
   readonly protocol?: 'redis' | 'http'
-  /** Where clients send their requests. Absent: to the leaders. */
+  /** Where clients send their requests. Defaults to `leaders`. */
   readonly routing?: 'leaders' | 'any'
   /** The replication factor. */
   readonly replicas: number
-  /** Absent: strong. A multi-master bucket has N = `replicas`, majority quorums and `lww`. */
+  /**
+   * Defaults to `strong`. A multi-master bucket is assumed to have N = `replicas`, majority quorums and the rule `lww`.
+   */
   readonly kind?: 'strong' | 'multi-master'
-  /** For how long writes are kept for an absent machine, and how many bytes of them on each node. */
+  /** How long writes are kept for an absent machine, and their maximum size per node. */
   readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
 
 export interface MachineRequirements {
-  /** One node runs on each. */
+  /** Number of cores, each of which runs one node. */
   readonly cores: number
   readonly memoryBytes: number
   readonly diskBytes: number
-  /** The part of the disk for the writes that an absent machine misses. */
+  /** The part of `diskBytes` reserved for the writes that an absent machine misses. */
   readonly backlogDiskBytes: number
-  /** Sent and received together. */
+  /** Sum of sent and received traffic. */
   readonly networkBytesPerSecond: number
 }
 
-/** Rewrites roughly follow the logarithm of the size: between the simulated sizes, and beyond them. */
+/**
+ * Returns the write amplification for a node's data size. It grows roughly with the logarithm of the size, so the
+ * simulated values are interpolated and extrapolated that way.
+ */
 export function rewritesOf(nodeDataBytes: number): number {
   const records = Math.max(simulated[0]![0], nodeDataBytes / simulatedRecordBytes)
   const next = simulated.findIndex(([size]) => size > records)
@@ -90,33 +101,40 @@ export function rewritesOf(nodeDataBytes: number): number {
 
 interface Clients {
   readonly isHttp?: boolean
-  /** The share of requests that their node forwards to another one. */
+  /** Fraction of requests that the receiving node forwards to another node. */
   readonly forwardedShare?: number
 }
 
-/** CPU time of the main threads for each key, on nodes of the measured size. */
+/** Returns the main-thread CPU time per key, on nodes of the measured size. */
 function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], clients: Clients): number {
   const { isHttp = false, forwardedShare = 0 } = clients
   const isBucket = kind === 'multi-master'
-  /** `httpTimes`: the measured ratio to the Redis port at any node. */
+  /**
+   * Returns the CPU time per key at a measured pipeline depth. `httpTimes` is the measured ratio of HTTP to Redis
+   * requests sent to any node.
+   */
   function usAt(measuredPipeline: 1 | 16 | 64, httpTimes = 1): number {
     const kindTimes = isBucket ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
     const anyNodeTimes = measured[`anyNodePipeline${measuredPipeline}Times`]
     const replication = kindTimes * (1 + (replicas - measuredReplicas) * followerShare)
     const forwarding = ((anyNodeTimes - 1) * forwardedShare) / measuredForwardedShare
-    // Each of three nodes owns all keys of a multi-master bucket, so its benchmark forwards little.
+    // The multi-master benchmark forwards little, because each of its three nodes holds all keys. Its baseline
+    // therefore omits `anyNodeTimes`.
     const http = Math.max(0, httpTimes - 1) * (isBucket ? kindTimes : anyNodeTimes)
     return measured[`pipeline${measuredPipeline}Us`] * (replication + forwarding + http)
   }
   if (!isHttp) return usAt(pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64)
   const singleUs = usAt(1, isBucket ? measured.bucketHttpSingleTimes : measured.httpSingleTimes)
   const batchUs = usAt(16, isBucket ? measured.bucketHttpBatchTimes : measured.httpBatchTimes)
-  // A time for each request and one for each key, fitted to both measurements.
+  // Fit a per-request cost and a per-key cost to the two measurements.
   const requestUs = (singleUs - batchUs) / (1 - 1 / measuredBatch)
   return singleUs - requestUs + requestUs / Math.min(pipeline, measuredBatch)
 }
 
-/** Of all nodes and threads. Each copy of a write is flushed once, and then rewritten. */
+/**
+ * Returns the CPU time per operation, summed over all nodes and threads. Each replica flushes a write once, and then
+ * rewrites it in compactions.
+ */
 export function cpuUsPerOp(
   pipeline: number,
   nodeDataBytes: number,
@@ -129,18 +147,23 @@ export function cpuUsPerOp(
   return Math.round(10 * (us + writeShare * replicas * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
-/** Operations a second that a node leads with p99 below 10 ms: the measured rate, scaled by CPU time. */
+/**
+ * Returns the operations per second that a node can lead with p99 below 10 ms: the measured rate, scaled by CPU time.
+ */
 export const rateOfNode = (...load: Parameters<typeof cpuUsPerOp>): number =>
   (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) / cpuUsPerOp(...load)
 
-/** Enough to map all tables, also when level 0 is full. Each of its tables has the size of a memtable. */
+/**
+ * Returns the memory that a node needs to map all its SSTables, even with a full level 0. Each level-0 table is as
+ * large as a memtable.
+ */
 export function memoryOfNode(nodeDataBytes: number): number {
   const sortedBytes = tablesFactor * nodeDataBytes
   const memtableBytes = Math.max(64 << 20, memtableBytesMaxFor(memoryForTables(sortedBytes)))
   return memoryForTables(sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes))
 }
 
-/** How many machines may fail. The others need the capacity to take over. */
+/** Returns how many machines may fail. The remaining machines need the capacity to take over. */
 export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
 
 const recordOverheadOf = ({ kind }: Workload): number => (kind === 'multi-master' ? causalityBytes : 0)
@@ -153,7 +176,7 @@ function dataBytesOf(workload: Workload, machines: number): number {
   )
 }
 
-/** The load of a node, if each of so many machines has so many nodes. */
+/** Returns the arguments of `cpuUsPerOp` for a cluster of `machines` machines with `cores` nodes each. */
 function loadAt(workload: Workload, machines: number, cores: number): Parameters<typeof cpuUsPerOp> {
   const { pipeline, replicas, kind, protocol, routing } = workload
   const clients = { isHttp: protocol === 'http', forwardedShare: routing === 'any' ? 1 - 1 / (machines * cores) : 0 }
@@ -163,7 +186,10 @@ function loadAt(workload: Workload, machines: number, cores: number): Parameters
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
   cpuUsPerOp(...loadAt(workload, machines, cores))
 
-/** A neighbour of the absent machine keeps the writes of the copysets that they share. A backlog leaves as much free as it uses. */
+/**
+ * Returns the disk space for the writes that a neighbour of an absent machine keeps for their shared copysets. It is
+ * doubled, because a backlog leaves as much space free as it uses.
+ */
 function backlogDiskBytesOf(
   { opsPerSecond, recordBytes, replicas, kind, backlog }: Workload,
   machines: number,
@@ -175,14 +201,17 @@ function backlogDiskBytesOf(
   return 2 * Math.ceil(Math.min(sharedWrites * (recordBytes + storedBytes) * backlog.seconds, cores * backlog.bytesMax))
 }
 
-/** The fewest nodes on each machine with which the busiest one keeps its latency while machines are dead. */
+/**
+ * Returns the fewest nodes per machine with which the busiest node meets its latency target while machines are down.
+ */
 function coresOf(workload: Workload, machines: number, coresMax: number): number {
   const { replicas } = workload
   let cores = 1
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
     const rate = rateOfNode(...loadAt(workload, machines, cores))
     const headroom = (machines * cores * rate) / workload.opsPerSecond
-    // The factor takes long to compute. It is at least this, because partitions are whole.
+    // `takeoverFactor` is slow to compute, so check a cheap lower bound first. The bound holds because partitions are
+    // indivisible.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
     if (headroom >= least && headroom >= takeoverFactor(machines, cores, nodesMax, replicas).balanced) break
   }
@@ -192,17 +221,17 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
 const memoryOfMachine = (workload: Workload, machines: number, cores: number): number =>
   Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores))
 
-/** What each of so many machines needs, so that the others can take over for those that may fail. */
+/** Returns the resources that each machine needs, including the capacity to take over from failed machines. */
 export function machineRequirements(workload: Workload, machines: number): MachineRequirements {
   const { opsPerSecond, recordBytes, replicas } = workload
   const working = machines - failuresOf(workload)
   const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
-  // A write also leaves one machine, and arrives at another one, for each further copy.
+  // For each additional replica, a write is sent once and received once.
   const replications = writeShare * (replicas - 1) * 2
-  // A quorum read fetches the record from the other owners of a majority.
+  // A quorum read fetches the record from the other replicas in a majority.
   const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
-  // A forwarded request also leaves one machine and arrives at another.
+  // A forwarded request is also sent once and received once.
   const forwards = workload.routing === 'any' ? 2 * (1 - 1 / machines) : 0
   const transfers = 1 + replications + fetches + forwards
   const httpBytes = workload.protocol === 'http' ? httpKeyBytes + httpRequestBytes / workload.pipeline : 0
@@ -219,10 +248,13 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   }
 }
 
-/** Each node should lead a partition. */
+/** Maximum cluster size. It equals the number of partitions, because each node should lead at least one. */
 export const nodesMax = 1024
 
-/** The fewest machines of this kind that are enough. `undefined`: a cluster cannot have so many. */
+/**
+ * Returns the fewest machines of the given kind that can serve the workload, or `undefined` if no cluster can be large
+ * enough.
+ */
 export function machinesFor(
   workload: Workload,
   machine: Pick<MachineRequirements, 'cores' | 'memoryBytes'>,

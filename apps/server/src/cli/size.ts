@@ -7,7 +7,10 @@ import { cpuUsPerOpAt, failuresOf, machineRequirements, machinesFor, nodesMax, t
 
 type Requests = Required<Pick<Workload, 'pipeline' | 'protocol' | 'routing'>>
 
-/** By default, Redis clients are cluster clients, and HTTP clients send single keys through a load balancer. */
+/**
+ * Derives the request pattern from the settings. By default, Redis clients are cluster clients, and HTTP clients send
+ * single keys through a load balancer.
+ */
 function requestsOf(config: Parameters<Command>[0]['config']): Requests {
   const isHttp = config.text('protocol') === 'http'
   const routing = config.optionalText('routing') ?? (isHttp ? 'any' : 'leaders')

@@ -12,18 +12,18 @@ export interface StartupInfo {
   resp: { host: string; port: number }
   http: { host: string; port: number }
   tls?: (TlsConfig & { ports: { resp: number; http: number } }) | undefined
-  /** For other nodes, if they can join. */
+  /** The address for other nodes, or `undefined` if none can join. */
   peers: { host: string; port: number } | undefined
   sentinelPorts?: { plain?: number; tls?: number }
   passwordSet: boolean
   insecure: boolean
-  /** How to run the command line. */
+  /** The shell command that runs this CLI, as returned by `commandAt`. */
   command: string
 }
 
-/** How this installation runs the command line `caskade`, whose program is at `path`. */
+/** Returns the shell command that runs `caskade` in this installation, given the `path` of one of its modules. */
 export function commandAt(path: string): string {
-  // From a git URL, which npx would fetch again.
+  // If npx installed the package from a git URL, name the cached binary, because npx would fetch it again.
   const [, cached] = /^(.*[\\/]_npx[\\/]\w+[\\/]node_modules)[\\/]caskade[\\/]/.exec(path) ?? []
   if (cached !== undefined) return join(cached, '.bin', 'caskade').replace(/^.* .*$/, '"$&"')
   if (/[\\/]_npx[\\/]/.test(path)) return 'npx @caskade/server'
@@ -32,10 +32,10 @@ export function commandAt(path: string): string {
 }
 
 const bracketed = (host: string) => (host.includes(':') ? `[${host}]` : host)
-/** A client cannot connect to the address that stands for all addresses of the machine. */
+/** Replaces a wildcard listen address, to which a client cannot connect, with the loopback address. */
 export const reachable = (host: string) => (host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host)
 
-/** What each program needs for the TLS ports. */
+/** Returns the TLS flags for redis-cli, curl and caskade. */
 function tlsFlags({ caFile = 'CA_FILE', clients }: TlsConfig) {
   const clientCertFlags = (cert: string, key: string) => (clients === 'required' ? ` ${cert} FILE ${key} FILE` : '')
   return {
@@ -45,7 +45,7 @@ function tlsFlags({ caFile = 'CA_FILE', clients }: TlsConfig) {
   }
 }
 
-/** What `caskade server` prints when it is ready. */
+/** Formats the summary that `caskade server` prints when it is ready. */
 export function startSummary(info: StartupInfo): string {
   const { resp, http, tls, peers, stats } = info
   const isOnlyTls = tls?.closesPlainPorts === true
@@ -57,7 +57,7 @@ export function startSummary(info: StartupInfo): string {
     ? { redis: ' --askpass', curl: ' -H "Authorization: Bearer $PASSWORD"', caskade: ' --password-file FILE' }
     : { redis: '', curl: '', caskade: '' }
   const url = base === 'http://127.0.0.1:7380' ? '' : ` --url ${base}`
-  // After many deletions, the estimate may be 0 although there are keys.
+  // Detect an empty store by its sequence. After many deletions, the key estimate may be 0 although keys remain.
   const keys =
     stats.sequence === 0
       ? 'empty'

@@ -8,9 +8,9 @@ import { printable } from './terminal-text.js'
 
 export interface Screen {
   url: string
-  /** The latest ones, the oldest first. */
+  /** The most recent updates, oldest first. */
   updates: readonly Update[]
-  /** Why no more arrive. */
+  /** The connection error, while no updates arrive. */
   problem: string | undefined
   columns: number
   rows: number
@@ -22,7 +22,10 @@ type Line = [text: string, style?: Style]
 
 const styleOf = { good: 'green', warning: 'yellow', bad: 'red' } as const
 
-/** The lines of `caskade status --watch`. They fit the terminal: the least important come last, and are left out first. */
+/**
+ * Renders the screen of `caskade status --watch`. Lines that do not fit the terminal are dropped, so the least
+ * important come last.
+ */
 export function screenLines({ url, updates, problem, columns, rows, hasColors }: Screen): string[] {
   const latest = updates.at(-1)
   const wrapped = (text: string, style?: Style) =>
@@ -62,7 +65,7 @@ export function screenLines({ url, updates, problem, columns, rows, hasColors }:
     })
 }
 
-/** The columns from `firstRight` to `lastRight` are aligned to the right. */
+/** Renders a table in which the columns from `firstRight` to `lastRight` are right-aligned. */
 function table(titles: string[], [firstRight, lastRight]: [number, number], rows: string[][]): Line[] {
   const columns = titles.map((title, i) => ({ title, right: i >= firstRight && i <= lastRight }))
   const text = new Table(columns, Number.POSITIVE_INFINITY)
@@ -80,7 +83,7 @@ function fitColumns(lines: Line[], width: number): Line[] {
 const textOrDash = (value: number | undefined, text: (value: number) => string) =>
   value === undefined ? '–' : text(value)
 
-// Spaces in titles keep the columns in place when figures change.
+// Spaces in the titles set minimum widths, so that the columns do not shift when the numbers change.
 
 function nodeLines({ nodes }: Update): Line[] {
   return table(

@@ -5,10 +5,16 @@ import { printable } from './terminal-text.js'
 
 type NodeTasks = Pick<ClusterReport['nodes'][number], 'node' | 'state' | 'tasks'>
 
-/** A task that has recovered stays listed, because the metrics count its failures but lack the message. */
+/**
+ * Whether a task is listed by default. A task that has recovered stays listed, because the metrics count its failures
+ * but do not show the message.
+ */
 const runsOrHasFailed = ({ state, failures }: TaskReport): boolean => state !== 'idle' || failures > 0
 
-/** The task table of `caskade status`: first the node that has answered, then the other live nodes. Empty without rows. */
+/**
+ * Formats the task table of `caskade status`: first the responding node, then the other live nodes. Returns an empty
+ * string if there are no rows.
+ */
 export function tasksText(
   { tasks = [], clockMs }: { tasks?: TaskReport[]; clockMs: number },
   { node: self, nodes }: { node: number; nodes: readonly NodeTasks[] },

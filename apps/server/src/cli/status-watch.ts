@@ -6,7 +6,10 @@ import { ConnectionError } from './exit-code.js'
 import type { NodeClient } from './node-client.js'
 import { screenLines } from './status-screen.js'
 
-/** The second screen of the terminal, without a cursor and without wrapping of lines; and back. */
+/**
+ * Escape sequences that switch to the alternate screen, hide the cursor and disable line wrapping. `leave` reverses
+ * them.
+ */
 const enter = '\x1b[?1049h\x1b[?25l\x1b[?7l'
 const leave = '\x1b[?7h\x1b[?25h\x1b[?1049l'
 const clear = '\x1b[2J'
@@ -14,7 +17,7 @@ const ctrlC = '\x03'
 const trendUpdates = 30
 const retryMs = 1000
 
-/** Shows the cluster on the whole terminal until q or Ctrl-C. Only lines that have changed are drawn, so nothing flickers. */
+/** Shows a full-screen view of the cluster until q or Ctrl-C. Only changed lines are redrawn, which avoids flicker. */
 export async function watchOnScreen(client: NodeClient, { out, input }: CommandContext): Promise<void> {
   let updates: Update[] = []
   let problem: string | undefined

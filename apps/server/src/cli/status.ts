@@ -26,7 +26,7 @@ interface Status {
   http: { host: string; port: number }
   tls?: { ports: { resp: number; http: number }; certificateExpiresAt: number }
   residentMemoryBytes: number
-  /** Earlier releases have none. */
+  /** State of the continuous backup. Nodes of earlier releases do not report it. */
   backup?: TargetReport
   history?: NodeHistoryStats
   eviction?: EvictionStats
@@ -131,7 +131,7 @@ function clusterText(report: ClusterReport): string {
 
 interface StatusOutput {
   ready: boolean
-  /** For people, for programs, and in one line. */
+  /** The status as tables. `json` is the same for scripts, and `line` is a one-line summary. */
   text: string
   json: string
   line: string
@@ -170,7 +170,9 @@ export const status: Command = async (context) => {
   }
 }
 
-/** For files and pipes: a line for each change, or JSON once a second. */
+/**
+ * Implements `--watch` without the full-screen view: prints a line whenever the status changes, or JSON once a second.
+ */
 async function watch(client: NodeClient, out: Output, isTable: boolean): Promise<never> {
   let before = ''
   for (;;) {

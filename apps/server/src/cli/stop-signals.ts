@@ -1,6 +1,6 @@
 import { CliError, exitCode } from './exit-code.js'
 
-/** Resolves on the first SIGTERM or SIGINT. Calls `again` on each later one, with how many came before it. */
+/** Resolves on the first SIGTERM or SIGINT. Calls `again` on each later signal, with the number of earlier signals. */
 export function onStopSignal(again: (earlier: number) => void): Promise<void> {
   return new Promise((resolve) => {
     let signals = 0
@@ -13,7 +13,10 @@ export function onStopSignal(again: (earlier: number) => void): Promise<void> {
   })
 }
 
-/** Aborts on SIGINT and SIGTERM with this message, so that what was begun can be ended. A second signal ends the process. */
+/**
+ * Returns a signal that aborts with `message` on SIGINT or SIGTERM, so that the command can clean up. A second SIGINT
+ * or SIGTERM exits the process.
+ */
 export function stopSignal(message: string): AbortSignal {
   const stopped = new AbortController()
   void onStopSignal(() => process.exit(exitCode.failed)).then(() =>
@@ -23,11 +26,11 @@ export function stopSignal(message: string): AbortSignal {
 }
 
 /**
- * The first process of a container gets only the signals that it handles. This ends it on SIGTERM and SIGINT, as any other
- * process, unless a command has its own handler by then.
+ * Exits on SIGTERM and SIGINT, unless a command has installed its own handler. This is needed because PID 1 in a
+ * container receives only the signals that it handles.
  */
 export function endOnStopSignals(code: (signal: 'SIGTERM' | 'SIGINT') => number): void {
-  // Before those that were added with `once` are gone.
+  // Prepend the listener, so that it counts the `once` listeners before they are removed.
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.prependListener(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(code(signal))

@@ -1,16 +1,16 @@
 export interface Column {
   title: string
-  /** Aligns to the right. */
+  /** Whether the column is right-aligned. */
   right?: boolean
 }
 
-/** Aligned columns. A line longer than the terminal is cut. */
+/** Formats rows as aligned columns. Lines longer than `lineWidth` are truncated. */
 export class Table {
   readonly #columns: readonly Column[]
   readonly #widths: number[]
   readonly #lineWidth: number
 
-  /** `lineWidth`: Infinity if the output is no terminal. */
+  /** Pass `Infinity` as `lineWidth` if the output is not a terminal. */
   constructor(columns: readonly Column[], lineWidth: number) {
     this.#columns = columns
     this.#widths = columns.map(({ title }) => title.length)
@@ -21,7 +21,7 @@ export class Table {
     return this.#line(this.#columns.map(({ title }) => title))
   }
 
-  /** Also widens the columns for these and later rows. */
+  /** Formats the rows, widening the columns as needed. Later rows keep the new widths. */
   rows(rows: readonly (readonly string[])[]): string {
     this.fit(rows)
     return rows.map((row) => this.#line(row)).join('')

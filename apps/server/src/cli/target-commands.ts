@@ -25,7 +25,7 @@ import { createProgress, lineProgress, type Progress } from './progress.js'
 import { stopSignal } from './stop-signals.js'
 import { escapingOutput, warn } from './terminal-text.js'
 
-/* The commands for a target of continuous backups: docs/operations/continuous-backup.md */
+/* The commands for continuous backups. See docs/operations/continuous-backup.md. */
 
 const dayMs = 86_400_000
 const usage = (message: string) => new CliError(exitCode.usage, message)
@@ -36,7 +36,7 @@ async function targetOptions(
 ): Promise<TargetOptions & { signal: AbortSignal }> {
   if (config.resolved.get('s3-endpoint')?.source === 'flag' && !args[0]!.startsWith('s3://'))
     throw usage(`with --s3-endpoint the target is s3://BUCKET/PATH, not ${JSON.stringify(args[0])}`)
-  // It warns of its own later releases, which this program does not install.
+  // Silence the AWS SDK's Node version warning, which concerns later SDK releases that this program does not install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
   const path = config.optionalText('key-file')
   const key =
@@ -67,7 +67,10 @@ async function withProgress<T>(
   }
 }
 
-/** In lines, since a bar would be in the way of the runner's other output. Each multi-master bucket has its own estimate. */
+/**
+ * Reports a base backup's progress in plain lines, because a bar would clash with the command's other output. Each
+ * multi-master bucket has its own estimate.
+ */
 function baseProgress({ config, err }: CommandContext): (event: Extract<BackupEvent, { type: 'progress' }>) => void {
   let shown: { readonly verb: string; readonly progress: Progress } | undefined
   return ({ records, fraction, bucket }) => {
@@ -175,21 +178,21 @@ export const verify: Command = async (context) => {
   return problems.length === 0 ? exitCode.ok : exitCode.corruption
 }
 
-/** A time without a zone would mean another moment on each machine. */
+/** Parses `--at`. A zone is required, because a local time would mean a different instant on each machine. */
 function parseTimestamp(text: string): Date {
   const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
   const at = new Date(text.replace(' ', 'T'))
-  // `Date` would take the 30th of February for a day in March.
+  // Check the day, because `Date` rolls February 30 over into March.
   if (day !== undefined && !Number.isNaN(at.getTime()) && new Date(day).toISOString().startsWith(day)) return at
   throw usage(
     `--at takes a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, not ${text}`,
   )
 }
 
-/** `caskade restore` of a target. */
+/** Implements `caskade restore` for a continuous backup. */
 export async function restoreTarget(context: CommandContext): Promise<ExitCode> {
   const { config, args, err } = context
-  // A variable or the config file may have both.
+  // Only flags choose the destination, because the environment or config file may set both options.
   const isFlag = (name: 'url' | 'data-dir') => config.resolved.get(name)?.source === 'flag'
   if (isFlag('url') && isFlag('data-dir')) throw usage('restore either to --data-dir or to --url')
   const at = config.optionalText('at')

@@ -1,25 +1,29 @@
-// A terminal obeys the control characters in a text: they move the cursor, hide text, or write to the clipboard.
+// Escapes control characters, with which untrusted text could make a terminal move the cursor, hide text or write to
+// the clipboard.
 import type { Output } from './command-context.js'
 
-/** With the characters that end a line or turn the direction of the text. */
+/** Control characters, plus Unicode's line separators and text direction controls. */
 const controls = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
 const controlsInLines = new RegExp(`(?![\\n\\t]|\\r\\n)${controls.source}`, 'gu')
 
 const hex = (character: string, digits: number) => character.charCodeAt(0).toString(16).padStart(digits, '0')
 
-/** For a text that must stay in one line. */
+/** Escapes all control characters, including newlines and tabs, so that the text stays on one line. */
 export const printable = (text: string): string =>
   text.replace(controls, (character) =>
     character === '\n' ? '\\n' : character === '\t' ? '\\t' : `\\x${hex(character, 2)}`,
   )
 
-/** Lines and tabs stay. What JSON may have in a string gets an escape of JSON, so that JSON stays what it was. */
+/**
+ * Escapes control characters other than newlines and tabs. Those that are legal in JSON strings get JSON escapes, so
+ * JSON output keeps its meaning.
+ */
 const escaped = (text: string) =>
   text.replace(controlsInLines, (character) =>
     character < ' ' ? `\\x${hex(character, 2)}` : `\\u${hex(character, 4)}`,
   )
 
-/** Escapes control characters if `out` is a terminal. Bytes must be whole characters. */
+/** Wraps `out` so that control characters are escaped if it is a terminal. A write must not split a UTF-8 character. */
 export function escapingOutput(out: Output): Output {
   if (out.isTTY !== true) return out
   return {

@@ -21,7 +21,7 @@ async function run(
     if (status === 404) throw oldReleaseError(client)
     const report: UpgradeReport = JSON.parse(body.toString())
     out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
-    // Such a node takes the protocol of its own release for the last one.
+    // An old node considers its own release's protocol the latest, so its success does not finish the upgrade.
     if (request.method === 'POST' && report.highest < highestProtocol) throw oldReleaseError(client)
     return exitCode.ok
   } finally {

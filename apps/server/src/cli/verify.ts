@@ -13,7 +13,9 @@ import { Verification } from './verify/verification.js'
 import { WatchedCluster } from './verify/watched-cluster.js'
 
 const pollMs = 1000
-/** Before a fault the cluster must have been complete so often in a row: nodes need time to notice the last one. */
+/**
+ * Consecutive healthy polls required before a fault is injected, because nodes need time to notice the previous fault.
+ */
 const healthyPollsBeforeFault = 3
 const recoveryTimeoutMs = 60_000
 
@@ -67,7 +69,9 @@ async function checkReachable(cluster: WatchedCluster): Promise<void> {
   }
 }
 
-/** Follows the changes of the cluster until the time is over, and causes the faults. Returns their number. */
+/**
+ * Polls the cluster until the run ends, and injects faults with the `--chaos` command. Returns the number of faults.
+ */
 async function watch(
   cluster: WatchedCluster,
   verification: Verification,
@@ -84,7 +88,7 @@ async function watch(
     await causeFault(command, cluster, verification, context)
     faults++
     healthyPolls = 0
-    // So that the nodes notice it, also if the time is over.
+    // Give the nodes time to notice the fault, even if the run is over.
     await delay(pollMs)
   }
   return faults

@@ -6,12 +6,12 @@ import { countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'
 
-/** Each question costs all nodes some time, so the pauses grow. */
+/** The polling interval grows, because each poll makes work for all nodes. */
 const [pauseMinMs, pauseMaxMs] = [250, 1000]
-/** In a file or a pipe. On a terminal one line is written over. */
+/** Interval between progress lines in a file or pipe. On a terminal, one line is overwritten instead. */
 const lineEveryMs = 2000
 
-/** Shows the progress until all partitions are where they should be, and returns how the cluster is then. */
+/** Shows progress until rebalancing is complete, and returns the cluster's summary. */
 export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext): Promise<string> {
   const startedAtMs = performance.now()
   let total = 0
@@ -30,7 +30,7 @@ export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext)
   }
 }
 
-/** A node may end meanwhile, for example because it is the one that is removed. Then the next one is asked. */
+/** Fetches the rebalancing state. If a node fails, for example because it has been removed, the next one is tried. */
 async function fetchMoves(nodes: NodeClient[]): Promise<{ moves: MovesReport; summary: string[] }> {
   for (let failures = 1; ; failures++) {
     try {

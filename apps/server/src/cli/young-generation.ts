@@ -2,14 +2,15 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { sizeForMemory } from '@caskade/engine'
 import { isNode } from '../node-flags.js'
 
-/** The size of a semi-space that `sizeForMemory` scales down. The young generation has two. */
+/** Semi-space size with ample memory, which `sizeForMemory` scales down. The young generation has two semi-spaces. */
 const semiSpaceBytes = 32 << 20
-/** That of Node 24. V8 prints an error for a flag that it does not have, so later versions are left alone. */
+/** The V8 version of Node 24. Later versions are not tuned, because V8 prints an error for an unknown flag. */
 const lastKnownV8 = 13
 
 /**
- * Stops V8's young generation from growing once it has a 32nd of a small memory limit. V8 sizes it for the machine or container, and
- * knows nothing of `memory-limit-bytes`. Its maximum is fixed at the start, but its growth factor can change.
+ * Under a small memory limit, stops V8's young generation from growing beyond 1/32 of the limit. V8 sizes it for the
+ * machine or container, and does not know `memory-limit-bytes`. Its maximum is fixed at startup, so this changes its
+ * growth factor instead.
  */
 export function limitYoungGeneration(limitBytes: number): void {
   const bytesMax = sizeForMemory(semiSpaceBytes, limitBytes)
@@ -22,7 +23,7 @@ export function limitYoungGeneration(limitBytes: number): void {
     setFlagsFromString(`--semi-space-growth-factor=${factor}`)
   }
   new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
-  // The start of a worker resets the factor.
+  // Starting a worker resets the growth factor, so set it again.
   process.on('worker', (worker) => worker.once('online', adjust))
   adjust()
 }

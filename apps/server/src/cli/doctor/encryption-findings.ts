@@ -2,7 +2,10 @@ import type { Checkup } from '../../admin/checkup.js'
 import { nodeNames } from '../../admin/node-names.js'
 import type { Finding } from './finding.js'
 
-/** Every node has copies of records, so one with plain files shows what the others hide. */
+/**
+ * Warns if only some nodes encrypt their files. Records are replicated, so an unencrypted node exposes the data that
+ * the others protect.
+ */
 export function* encryptionFindings(checkups: readonly Checkup[]): Generator<Finding> {
   const plain = checkups.filter(({ isEncrypted }) => isEncrypted !== true).map(({ node }) => node)
   if (plain.length > 0 && plain.length < checkups.length)

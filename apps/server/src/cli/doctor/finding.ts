@@ -1,5 +1,5 @@
 export interface Finding {
-  /** `problem`: something does not work now. `warning`: it may not later. */
+  /** `problem`: something is broken now. `warning`: something may break later. */
   readonly level: 'problem' | 'warning'
   readonly text: string
   readonly advice: string

@@ -19,11 +19,14 @@ export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks'
 
 const freeBytesMin = 2 ** 30
 const syncMsMax = 100
-/** For tables, segments and connections to other nodes. */
+/** File descriptors that a node needs besides client connections: for SSTables, log segments and peer connections. */
 const filesBesidesClients = 1000
 const memoryShareMax = 0.8
 
-/** What is wrong, and what to do about it. `inspections`: of the living nodes. */
+/**
+ * Returns the problems and warnings of `caskade doctor` by topic, each with advice. `inspections` covers the live
+ * nodes.
+ */
 export function findingsOf(
   report: ClusterReport,
   inspections: readonly NodeInspection[],
@@ -70,7 +73,7 @@ function* clusterFindings({
   for (const { node, machine, peers } of dead)
     yield problem(
       `Node ${node} on ${machine} is dead, or cannot be reached at ${peers}.`,
-      // Without a majority, a removal never ends.
+      // Without a majority, `node remove` would never finish, so advise `node give-up` instead.
       withoutLeader > 0
         ? `Start it with its data directory. If the dead nodes are lost and partitions stay without a leader: ${giveUp}`
         : `Start it with its data directory. If that is lost: caskade node remove ${node}`,

@@ -4,14 +4,17 @@ import { countDomains } from '../../admin/redundancy-summary.js'
 import { countOf } from '../../number-text.js'
 import { type Finding, warning } from './finding.js'
 
-/** Warns of failures that the cluster cannot survive with these machines, zones and replicas, even while all is well. */
+/**
+ * Warns of machine and zone failures that the cluster's layout and replication factor cannot survive, even if the
+ * cluster is healthy now.
+ */
 export function* layoutFindings(report: ClusterReport): Generator<Finding> {
   const { replicas = 3, spareMachines, spareZones, withFewerCopies } = report
   const nodes = report.nodes.filter(({ change }) => change === undefined || change === 'joining')
   if (nodes.length < 2) return
   const [machines, zones] = [countDomains(nodes, 'machine'), countDomains(nodes, 'zone')]
   if (replicas === 1) {
-    // On one machine, more replicas would not help either.
+    // No warning for a single machine, where more replicas would not help.
     if (machines > 1)
       yield warning(
         'Each partition has one replica, so no machine or zone may fail.',
@@ -30,7 +33,7 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
       'To go on when a machine fails, a cluster needs three.',
     )
   if (zones === 2) yield warning('The nodes are in 2 zones.', 'To go on when a zone fails, a cluster needs three.')
-  // Otherwise the figures show a failure or a move, which other findings name.
+  // During a failure or a rebalance, the spare counts reflect that event and not the layout. Other findings report it.
   if (withFewerCopies > 0 || !report.nodes.every(isSettled)) return
   const exposed = machines >= 3 && spareMachines === 0 ? 'machine' : zones >= 3 && spareZones === 0 ? 'zone' : undefined
   if (exposed !== undefined)

@@ -10,19 +10,23 @@ import { NodeClient } from '../node-client.js'
 export type Listener = 'resp' | 'clusterClient' | 'http'
 type Member = ClusterReport['nodes'][number]
 
-/** What `caskade doctor` has found at a living node. */
+/** The result of probing one live node for `caskade doctor`. */
 export interface NodeInspection {
   readonly member: Member
-  /** The TLS addresses were tried, not the plain ones: the password must not leave as plain text. */
+  /** Whether the TLS addresses were probed instead of the plain ones, so that the password is not sent unencrypted. */
   readonly isTls?: boolean
-  /** Why an advertised address does not lead from here to the node. */
+  /** For each advertised address that does not reach the node from this machine, the reason. */
   readonly failures: Partial<Record<Listener, string>>
-  /** Both absent if the node was not reached over HTTP. The offset is that from the clock of this machine. */
+  /** The node's self-check. Absent if the node was not reached over HTTP. */
   readonly checkup?: Checkup
+  /** How far the node's clock is ahead of this machine's. Absent if the node was not reached over HTTP. */
   readonly clockOffsetMs?: number
 }
 
-/** `isSeed`: the node has answered already, at the address of `access`. */
+/**
+ * Probes a node's advertised addresses, and fetches its checkup. `isSeed` means that the node has already responded at
+ * the address in `access`, which then serves as a fallback.
+ */
 export async function inspectNode(member: Member, access: NodeAccess, isSeed: boolean): Promise<NodeInspection> {
   const { tls } = access
   const isTls = tls !== undefined

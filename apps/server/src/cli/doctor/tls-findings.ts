@@ -2,7 +2,7 @@ import type { Checkup } from '../../admin/checkup.js'
 import { nodeNames } from '../../admin/node-names.js'
 import type { TransitWarning } from '../../tls/transit-warnings.js'
 
-/** What the nodes say of their connections. What several say is one finding. */
+/** Collects the nodes' TLS warnings. Identical warnings from several nodes are merged into one finding. */
 export function tlsFindings(checkups: readonly Checkup[]): TransitWarning[] {
   const byText = new Map<string, { warning: TransitWarning; nodes: number[] }>()
   for (const { node, transit = [] } of checkups)

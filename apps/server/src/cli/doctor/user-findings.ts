@@ -18,7 +18,7 @@ const warnings: Record<UserRisk, [text: string, advice: string]> = {
   ],
 }
 
-/** The ways past the rights of users. */
+/** Warns of settings that let a client bypass user permissions. */
 export const userFindings = (checkups: readonly Checkup[]): Finding[] =>
   Object.entries(warnings).flatMap(([risk, [text, advice]]): Finding[] => {
     const nodes = checkups.filter(({ userRisks }) => userRisks?.includes(risk as UserRisk)).map(({ node }) => node)

@@ -9,40 +9,54 @@ import { type BadLine, type ImportWrite, splitIntoLines } from './line-writes.js
 export interface SenderOptions extends RequestLimits {
   failover: Failover
   nodeClockMs: number
-  /** As latin1. In these buckets, a retried put can leave a second value. */
+  /**
+   * Prefixes of the buckets that keep siblings, as latin1. In these buckets, a retried put can leave a second value.
+   */
   siblingPrefixes: readonly string[]
-  /** The longest body that the node takes. */
+  /** Maximum request body size that the node accepts. */
   bodyBytesMax: number
-  /** Concurrent requests, if they are spread over so many nodes. */
+  /** Returns the maximum number of concurrent requests when they are spread over `nodes` nodes. */
   inFlightMax(nodes: number): number
   start: InputPosition
   warn(message: string): void
-  /** Absent: a line that the node refuses ends the import. */
+  /** Called for each line that the node rejects. If `undefined`, a rejected line ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
-  /** The node has stored this line, and before it all up to `before`. */
+  /**
+   * Called with the last line of each stored request. All input up to `before` was stored before that request was sent.
+   */
   onStored(line: Buffer, before: InputPosition): void
 }
 
-/** The node has refused lines, for a cause that is in the file. */
+/** Input lines were rejected because of their content, so rerunning the import with the same file would not help. */
 export class RefusedError extends CliError {
   constructor(message: string) {
     super(exitCode.failed, message)
   }
 }
 
-/** `plain` requests may be split. `repeatable` ones are also regrouped and retried. A `continued` one adds siblings to the line before. */
+/**
+ * How a request may be handled:
+ * - `plain`: has no conditions, contexts or siblings, so it may be split.
+ * - `repeatable`: like `plain`, and is also regrouped by leader and retried.
+ * - `conditional`: has a condition, context or siblings, and is sent once, unchanged.
+ * - `continued`: adds siblings to the key of the preceding request.
+ */
 type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable'
 
-/** A round has so many batches: by default about 60 records for each of 1,024 partitions. */
+/** Batches per round. By default, this gives about 60 records for each of 1,024 partitions. */
 const roundBatches = 64
 const roundRecordsMax = 128_000
 const roundBytesMax = 16 << 20
-/** With slow input, a round is sent after this time although it is not full. */
+/** With slow input, a round is sent after this time even if it is not full. */
 const roundMs = 2000
 
 /**
- * Sends the writes of an import in batches. For a cluster, it gathers batches into a round, and regroups that by leader and
- * partition. One round is sent while the next is read. Conditions depend on their batch, so such a batch stays as it is.
+ * Batches the writes of a JSON or CSV import, and sends them through an `ImportWindow`. `importRecords` is the only
+ * caller.
+ *
+ * For a cluster, batches are collected into a round, which is regrouped by leader and partition. One round is sent
+ * while the next is read. A batch with conditions is never regrouped, because conditions are evaluated per batch.
+ * Writes to the same key keep their input order.
  */
 export class BatchSender {
   readonly #options: SenderOptions
@@ -50,13 +64,13 @@ export class BatchSender {
   #writes: ImportWrite[] = []
   #bytes = 0
   #siblings = 0
-  /** The keys of the first `#keyed` writes, as latin1. They are collected only for conditions. */
+  /** Keys of the first `#keyed` writes in the batch, as latin1. Filled lazily, when a write has a condition. */
   readonly #keys = new Set<string>()
   #keyed = 0
   #end: InputPosition
   readonly #writer: LeaderWriter
   #round: { lines: PackedLine[]; bytes: number; end: InputPosition; timer: NodeJS.Timeout } | undefined
-  /** Resolves when all queued requests are in the window. */
+  /** Resolves when all queued requests have been handed to the `ImportWindow`. */
   #queue: Promise<void> = Promise.resolve()
   #queued = 0
   #queuedEnd: InputPosition
@@ -77,13 +91,15 @@ export class BatchSender {
     return this.#window.acknowledged
   }
 
-  /** A promise, if the caller is to wait before the next write. */
+  /** Adds a write. Returns a promise if the caller must wait before adding the next one. */
   add(write: ImportWrite): Promise<void> | undefined {
     const { recordsMax, bytesMax, onRefused } = this.#options
-    // Only the node can tell whether it takes such a line. It must not take others down with it.
+    // Only the node knows whether it accepts a write with a condition, context or siblings. When bad lines are skipped,
+    // such a write is sent alone, so that its rejection does not fail other lines.
     const mayBeRefused = !isPlain(write)
     if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAsOwnBatch(write)
-    // A node checks conditions against the state before the batch, so they would not see an earlier line of it.
+    // The node evaluates conditions against the state before the batch. An earlier write to the same key must therefore
+    // go in an earlier batch.
     const needsEarlier = write.operation.conditions.length > 0 && this.#hasKey(write.operation.key)
     const isFull = this.#bytes + write.bytes.length >= bytesMax || this.#siblings + siblingsOf(write) > batchSiblingsMax
     const sent = needsEarlier || isFull ? this.#flush() : undefined
@@ -114,13 +130,13 @@ export class BatchSender {
     this.#end = { records: this.#end.records + records, line: write.line }
   }
 
-  /** Sends the rest, and waits for all answers. */
+  /** Sends all remaining writes, and waits for all responses. */
   async finish(): Promise<void> {
     await this.#flush()
     await this.stop()
   }
 
-  /** Sends the complete batches, and waits for their answers. Rejects if one of them fails. */
+  /** Sends the batches that are already complete, and waits for their responses. Rejects if one fails. */
   async stop(): Promise<void> {
     this.#sendRound()
     await this.#queue.finally(() => this.#window.finish())
@@ -150,7 +166,7 @@ export class BatchSender {
     round.end = end
     const isFull =
       round.lines.length >= Math.min(roundBatches * recordsMax, roundRecordsMax) || round.bytes >= roundBytesMax
-    // An empty queue rejects if a request has failed.
+    // Awaiting an empty queue does not block, but surfaces the failure of an earlier request.
     if (isFull || this.#queued === 0) await this.#queue
     if (isFull) this.#sendRound()
   }
@@ -162,13 +178,14 @@ export class BatchSender {
     this.#round = undefined
     const { leaders } = this.#options.failover
     this.#enqueue(end, 'repeatable', async () => {
-      // A small import does not wait for silent addresses.
+      // Only a round larger than one batch waits for leader discovery, so unresponsive addresses do not delay a small
+      // import.
       if (lines.length > this.#options.recordsMax) await leaders.refreshIfDue()
       return requestsByLeader(lines, (slot) => leaders.of(slot), this.#options)
     })
   }
 
-  /** The input up to `end` counts as stored only after all of these requests. */
+  /** Queues a group of requests. The input up to `end` counts as stored only when all of them have succeeded. */
   #enqueue(end: InputPosition, kind: RequestKind, requestsOf: () => Promise<PackedLine[][]>): void {
     const { failover, inFlightMax } = this.#options
     const start = this.#queuedEnd
@@ -183,7 +200,7 @@ export class BatchSender {
       }
     }
     this.#queue = this.#queue.then(send).finally(() => this.#queued--)
-    // The next batch or `stop` reports the failure.
+    // Avoid an unhandled rejection. The next batch or `stop` reports the failure.
     this.#queue.catch(() => {})
   }
 
@@ -197,11 +214,12 @@ export class BatchSender {
       : this.#writer.writeOnce(body, kind !== 'continued'))
     if (response.status === 200) return onStored(bytes.subarray(start, end), before)
     const message = failover.leaders.fallback.refusal(response)
-    // The node counts the lines and operations of one batch.
+    // Line and operation numbers in the node's error are relative to the request, so map them back to the input line.
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
-    // Entries of indexes may have made it too large. Regrouped lines are no range that a message could name.
+    // If the error names no line, retry in halves. Index entries may have made the request too large, and regrouped
+    // lines form no line range that an error could name.
     if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && response.status === 413))) {
       await this.#send(writes.slice(0, writes.length >> 1), kind)
       return this.#send(writes.slice(writes.length >> 1), kind)
@@ -211,13 +229,13 @@ export class BatchSender {
         refused ? `line ${refused.line}: ${cause}` : `lines ${writes[0]!.line} to ${writes.at(-1)!.line}: ${cause}`,
       )
     if (writes.length === 1) onRefused({ line: writes[0]!.line, column: '1', cause })
-    // These lines have no conditions, so those that a partition has stored already can be stored again.
+    // Resend the lines one by one to find the bad ones. They have no conditions, so storing a line twice is harmless.
     else for (const write of writes) await this.#send([write], kind)
   }
 }
 
-/** Whether it can be stored twice. */
 const siblingsOf = ({ operation }: ImportWrite): number => operation.siblings?.length ?? 0
 
+/** Whether a write is idempotent, because it has no condition, context or siblings. */
 const isPlain = ({ operation: { conditions, context, siblings } }: ImportWrite): boolean =>
   conditions.length === 0 && context === undefined && siblings === undefined

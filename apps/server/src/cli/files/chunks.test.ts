@@ -1,4 +1,4 @@
-// The readers must give the same result wherever a file is cut into chunks.
+// The readers must give the same result however a file is split into chunks.
 import assert from 'node:assert'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'

@@ -14,7 +14,10 @@ const linesOf = (count: number, value: number) =>
   Array.from({ length: count }, (_, i) => `{"key": "k${1000 + i}", "value": ${value}}\n`).join('')
 const exported = async (url: string) => (await caskade(['export', '--url', url])).out
 
-/** Hides the leaders, as from a restricted user. `onWrite` may return a status in place of the node's answer. */
+/**
+ * Starts a proxy that hides the slot map, as a node does from a restricted user. `onWrite` may return a status to send
+ * instead of the node's response.
+ */
 async function proxyTo(
   url: string,
   onWrite: (send: () => Promise<HttpResponse>) => number | undefined,

@@ -1,4 +1,4 @@
-// The lines of a hash, list, set, sorted set or stream in an export: docs/server/import-and-export.md#collections
+// Formats a hash, list, set, sorted set or stream as export lines. See docs/server/import-and-export.md#collections.
 import type { CollectionType } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { keyJson } from '../../http/record-json.js'
@@ -8,25 +8,26 @@ import type { NodeClient } from '../node-client.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
-/** What a listing says of a collection. */
+/** A collection as it appears in a key listing, without its members. */
 export interface ListedCollection {
   key: Buffer
   type: CollectionType
   expiresAt?: number | undefined
 }
 
-/** A line has about so many bytes of members, or one longer member. */
+/** Approximate size of the members on one line. A larger member gets a line of its own. */
 const lineBytes = 1 << 20
 const membersPerRequest = 1000
 
-/** Every line of a collection has it. */
+/** Text that occurs in every line that describes a collection. */
 export const typeMarker: Buffer = Buffer.from(', "type": "')
 
 type Link = Pick<RedisLink, 'select' | 'call'>
 
-/** `undefined`: the line of the listing is of another record. */
+/** Parses a listing line that describes a collection. Returns `undefined` for any other record. */
 export function listedCollection(line: Buffer): ListedCollection | undefined {
-  // In the key, quotes are escaped. So the first of these follows it, and any later one is inside a value.
+  // Quotes inside a key are escaped, so the marker cannot match there. After `"value"`, a match is part of a JSON
+  // value.
   const at = line.indexOf(typeMarker)
   if (at < 0 || line.subarray(0, at).includes(', "value": ')) return undefined
   const { key, type, expiresAt } = JSON.parse(line.toString())
@@ -40,9 +41,12 @@ const pairsOf = (flat: RedisReply) =>
 const fieldsOf = (flat: RedisReply) => Object.fromEntries(pairsOf(flat).map(([name, value]) => [String(name), value]))
 const scoreJson = (score: RedisReply) => (String(score).endsWith('inf') ? `"${score}"` : String(score))
 
-/** The name of a list in a line, and the JSON of some of its items. */
+/**
+ * Part of a collection's line: the name of a JSON array, a page of its items as JSON, and optional extra JSON fields.
+ */
 type Section = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
 
+/** Reads one collection page by page with Redis commands. It has one method per collection type. */
 class CollectionReader {
   readonly #link: Link
   readonly #key: Uint8Array
@@ -53,7 +57,7 @@ class CollectionReader {
     this.#key = key
   }
 
-  /** Asks for fewer members if the reply would be too long. */
+  /** Fetches one page. If the reply would be too large, retries with a smaller page size. */
   async #fetchPage(argsOf: (count: number) => Argument[]): Promise<RedisReply[]> {
     for (;;)
       try {
@@ -86,7 +90,7 @@ class CollectionReader {
     }
   }
 
-  /** Each item of the replies begins with its id. */
+  /** Yields the pages of `XRANGE` or `XPENDING`, continuing after the id that begins each page's last item. */
   async *#byId(argsOf: (start: string, count: string) => Argument[]): AsyncGenerator<RedisReply[][]> {
     for (let start = '-'; ; ) {
       const page = (await this.#fetchPage((count) => argsOf(start, `${count}`))) as RedisReply[][]
@@ -121,7 +125,10 @@ class CollectionReader {
   }
 }
 
-/** Each with its line feed. None, if the key has gone since it was listed. */
+/**
+ * Yields a collection's export lines, each with its line feed. Yields nothing if the key was deleted after it was
+ * listed.
+ */
 export async function* collectionLines(link: Link, { key, type, expiresAt }: ListedCollection): AsyncGenerator<Buffer> {
   const reader = new CollectionReader(link, await link.select(key))
   const start = `{"key": ${keyJson(key)}, "type": "${type}"`
@@ -136,12 +143,12 @@ export async function* collectionLines(link: Link, { key, type, expiresAt }: Lis
         from = to
       }
   } catch (error) {
-    // It was deleted or replaced meanwhile. An export is no snapshot.
+    // Ignore errors that mean that the key was deleted or replaced meanwhile. An export is not a snapshot.
     if (!(error instanceof RedisError && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(error.message))) throw error
   }
 }
 
-/** For `caskade get`. */
+/** Prints a collection in export format, for `caskade get`. */
 export async function printCollection(
   config: Config,
   http: NodeClient,

@@ -1,4 +1,4 @@
-// Turns a line of a collection into Redis commands: docs/server/import-and-export.md#collections
+// Converts the import lines of a collection into Redis commands. See docs/server/import-and-export.md#collections.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
@@ -12,23 +12,23 @@ import { RedisError } from './redis-connection.js'
 export interface CollectionChunk {
   line: number
   bytes: Buffer
-  /** As the store has it. */
+  /** The key as stored, including any database prefix. */
   key: Buffer
   type: string
-  /** It adds to what the line before has begun. */
+  /** Whether this line continues the collection of the previous line. */
   isMore: boolean
   expiresAt: number
-  /** `key`: its name in its database. */
+  /** Returns the commands that add this line's items. `key` is the key without its database prefix. */
   commands(key: Argument): Argument[][]
 }
 
 const types = ['hash', 'list', 'set', 'zset', 'stream']
 const commonMembers = ['key', 'type', 'more', 'members', 'expiresAt']
 const streamMembers = [...commonMembers, 'groups', 'pending', 'lastId', 'maxDeletedId', 'entriesAdded']
-/** A node takes a million arguments. */
+/** Keeps each command well below the node's limit of a million arguments. */
 const itemsPerCommandMax = 10_000
 
-/** Of a value of the file that has not the form that it should. */
+/** A value in the input file has the wrong type or shape. */
 class UnexpectedValueError extends Error {}
 
 function expect<T>(value: T, isValid: boolean, form: string): T {
@@ -61,10 +61,13 @@ function bytesOf(value: unknown, bytesMax: number): Buffer {
 export const hasItems = (members: readonly JsonMember[]): boolean =>
   members.some(({ name }) => ['members', 'groups', 'pending'].includes(name))
 
-/** Lines of an export are shorter, unless they have long members. */
+/**
+ * A JSON array longer than this is validated item by item before it is parsed. Exported lines are shorter, unless a
+ * single member is this long.
+ */
 const longListBytes = 2 << 20
 
-/** Tries the items of the list at `at` one by one, and keeps none. */
+/** Validates the items of the JSON array at offset `at` one by one, without keeping them in memory. */
 function checkItems(bytes: Buffer, { at, json }: JsonMember, parse: (item: unknown) => unknown): void {
   if (!json.startsWith('[')) throw new UnexpectedValueError(`expected a list, not ${json.slice(0, 40)}`)
   const scanner = new JsonScanner(bytes, at)
@@ -74,7 +77,7 @@ function checkItems(bytes: Buffer, { at, json }: JsonMember, parse: (item: unkno
   })
 }
 
-/** `undefined`: the line is of no collection. @throws Fault */
+/** Parses one line of a collection. Returns `undefined` if the line does not describe a collection. */
 export function collectionChunkOf(
   line: number,
   bytes: Buffer,
@@ -87,7 +90,7 @@ export function collectionChunkOf(
   const unknown = members.find(({ name }) => !(type === 'stream' ? streamMembers : commonMembers).includes(name))
   if (unknown !== undefined)
     throw new RecordError(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
-  // A listing has such lines. They would delete the key.
+  // Key listings contain collection lines without members. Importing such a line would delete the key.
   if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} has "members"`)
 
   function read<T>(name: string, parse: (value: unknown) => T, parseItem?: (item: unknown) => unknown): T {
@@ -159,7 +162,7 @@ export function collectionChunkOf(
       read('maxDeletedId', idOf),
     ]
     return (name) => [
-      // A stream may be empty.
+      // Create an empty stream by creating and destroying a temporary group.
       ...(isMore || entries.length > 0
         ? []
         : [
@@ -185,12 +188,15 @@ export function collectionChunkOf(
   return { line, bytes, key, type, isMore, expiresAt, commands }
 }
 
-/** Appending to these types cannot be repeated. The length tells whether an uncertain attempt has happened. */
+/**
+ * Length commands of the types whose appends are not idempotent. After an uncertain attempt, the length shows whether
+ * the append happened.
+ */
 const lengthCommands: Record<string, string> = { list: 'LLEN', stream: 'XLEN' }
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof RedisError && error.message.startsWith(code)
 
-/** The first line replaces the key. Each line is one transaction. */
+/** Stores one line of a collection in one transaction, with retries. A collection's first line replaces the key. */
 export async function storeCollectionChunk(link: FailoverLink, chunk: CollectionChunk): Promise<void> {
   const key = await link.select(chunk.key)
   const lengthCommand = chunk.isMore ? lengthCommands[chunk.type] : undefined
@@ -210,7 +216,7 @@ export async function storeCollectionChunk(link: FailoverLink, chunk: Collection
         ['EXEC'],
       ])
     } catch (error) {
-      // The uncertain attempt has created the groups.
+      // On a retry, BUSYGROUP means that the earlier, uncertain attempt has already created the groups.
       if (failedMs !== undefined && chunk.isMore && hasCode(error, 'BUSYGROUP')) return
       if (connection.hasConnected && !hasCode(error, 'TRYAGAIN')) failedMs = performance.now()
       throw error

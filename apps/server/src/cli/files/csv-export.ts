@@ -8,12 +8,15 @@ import type { ExportFormatter } from './export-formatter.js'
 import { membersOf } from './json-records.js'
 import { guarded, guardedInside, guardedSuffix } from './spreadsheet-text.js'
 
-/** Excel cuts a longer cell. */
+/** Excel truncates cells that are longer than this. */
 const cellCharactersMax = 32_767
-/** The end of the year 9999. Later times have no usual form. */
+/** The end of the year 9999. Later times have no ordinary ISO 8601 form, and are written as milliseconds. */
 const isoMsMax = 253_402_300_799_999
 
-/** `undefined`: a spreadsheet would not keep these bytes. */
+/**
+ * Decodes bytes as text. Returns `undefined` for invalid UTF-8 and for control characters, which a spreadsheet would
+ * not preserve.
+ */
 function textOf(bytes: Buffer): string | undefined {
   const text = isUtf8(bytes) ? bytes.toString() : undefined
   return text === undefined || /[^\t\n\r -\uffff]/.test(text) ? undefined : text
@@ -44,12 +47,12 @@ function cellsOf(line: Buffer): string[] {
 export function csvFormatter(): ExportFormatter {
   let longCells = 0
   return {
-    // Without the byte order mark Excel does not read UTF-8.
+    // Excel needs the byte order mark to read the file as UTF-8.
     start: '\ufeffkey,value,encoding,expiresAt,keyEncoding\r\n',
     page(lines) {
       const rows = lines.map(cellsOf)
       longCells += rows.flat().filter((cell) => cell.length > cellCharactersMax).length
-      // In many countries a spreadsheet splits at semicolons.
+      // Also quote cells with semicolons, which spreadsheets use as the delimiter in many countries.
       return Buffer.from(stringify(rows, { record_delimiter: '\r\n', quoted_match: /[;\t\r\n]| $/ }))
     },
     end: '',

@@ -1,16 +1,16 @@
-// Finds the row with the names of the columns, and with it the delimiter.
+// Finds the header row of a CSV file, and with it the delimiter.
 import { type Dialect, RowReader } from './csv-rows.js'
 
 export interface Header extends Dialect {
   line: number
-  /** Where its line begins, in bytes. */
+  /** Byte offset at which the header line begins. */
   offset: number
   names: string[]
 }
 
 const lineEnds = /\r\n|\n|\r/g
 const delimiters = [',', ';', '\t', '|']
-/** A title and notes may take so many lines. */
+/** The header is searched for in this many lines, because a title and notes may precede it. */
 const linesMax = 50
 
 const plainName = (name: string) =>
@@ -19,7 +19,7 @@ const plainName = (name: string) =>
     .toLowerCase()
     .replace(/[\s_-]/g, '')
 
-/** The index of a column, or -1. Capitals and spaces matter only where two columns differ in nothing else. */
+/** Returns the index of a column, or -1. An exact match wins; otherwise case, spaces, `_` and `-` are ignored. */
 export function columnOf(names: readonly string[], name: string): number {
   return names.includes(name) ? names.indexOf(name) : names.map(plainName).indexOf(plainName(name))
 }
@@ -29,10 +29,13 @@ function namesOf(text: Buffer, delimiter: string): string[] {
   return row !== undefined && 'cells' in row ? row.cells.map((cell) => cell.trim()) : []
 }
 
-/** Each of the first lines, read as a header with the delimiter that gives the most columns first. */
+/**
+ * Yields each of the first lines as a candidate header, once per delimiter. The delimiter that gives the most columns
+ * comes first.
+ */
 export function* possibleHeaders(head: string): Generator<Header> {
   const bytes = Buffer.from(head, 'latin1')
-  // Excel's way to name the delimiter.
+  // Excel's convention: a first line such as `sep=;` names the delimiter.
   const named = /^"?sep=([\t -~])"?[\r\n]/i.exec(head)?.[1]
   const offsets = [0, ...Array.from(head.matchAll(lineEnds), ({ index, 0: end }) => index + end.length)]
   for (const [index, offset] of offsets.slice(0, linesMax).entries()) {

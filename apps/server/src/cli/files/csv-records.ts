@@ -1,4 +1,4 @@
-// Reads records or documents from the rows of a table. No cell is taken for a number or a date: all stay text.
+// Reads records or documents from CSV rows. All cells stay text: none is converted to a number or a date.
 import { base64Bytes } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { columnOf, type Header, possibleHeaders } from './csv-header.js'
@@ -75,7 +75,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
   const others = names.filter((name, at) => name !== '' && !columns.includes(at))
   if (others.length > 0) warn(`these columns are left out: ${quoted(others)}. With --key, whole rows are stored`)
   return (cells) => {
-    // Only an export has this column, and apostrophes that are no part of the text.
+    // Only exported files have an `encoding` column, so only they have guard apostrophes to strip.
     const cell = (at: number) => (encoding === -1 ? (cells[at] ?? '') : unguarded(cells[at] ?? ''))
     const encoded = (at: number, encodingAt: number): [text: string, encoding: string] => {
       const name = cell(encodingAt).trim()
@@ -100,7 +100,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
     const [time, seconds] = [cell(expiresAt).trim(), cell(ttlSeconds).trim()]
     if (time !== '') members.push({ name: 'expiresAt', json: expiryJson(time, expiresAt), at: expiresAt })
     if (seconds === '') return members
-    // In 1.000 the point may stand between thousands.
+    // At most two decimals are allowed, because the point in 1.000 may be a thousands separator.
     if (!/^\d+(?:\.\d\d?)?$/.test(seconds))
       throw new RecordError(ttlSeconds, `ttlSeconds is a number such as 3600 or 1.5, not ${quoted([seconds])}`)
     return [...members, { name: 'ttlSeconds', json: String(Number(seconds)), at: ttlSeconds }]
@@ -131,7 +131,7 @@ function findHeader(head: string, requiredColumns: readonly string[]): Header | 
   let fallback: Header | undefined
   for (const header of possibleHeaders(head)) {
     const hasAll = requiredColumns.every((name) => columnOf(header.names, name) !== -1)
-    // A title can be the name of the key alone.
+    // Prefer a line with several columns, because a title line may consist of just the key column's name.
     if (hasAll && header.names.length > 1 && width(header) > 1) return header
     if (hasAll) fallback ??= header
     if (width(header) > width(widest)) widest = header
@@ -145,7 +145,10 @@ function findHeader(head: string, requiredColumns: readonly string[]): Header | 
   return { line, column: '1', cause, isFatal: true }
 }
 
-/** The function tells whether all chunks so far were UTF-8. */
+/**
+ * Returns a function that takes each chunk (`undefined` at the end), and reports whether the input so far is valid
+ * UTF-8.
+ */
 function utf8Check(): (chunk: Buffer | undefined) => boolean {
   const decoder = new TextDecoder('utf-8', { fatal: true })
   let isValid = true

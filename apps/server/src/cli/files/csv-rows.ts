@@ -1,58 +1,65 @@
-// Reads the rows of CSV, and goes on after a broken one. A row is only scanned until its end is found, so that one without
-// an end costs little.
+// Splits CSV into rows, and continues after a malformed row. Cells are decoded only once the row's end is found, so an
+// unterminated row is cheap.
 import { bytesText, countText } from '../../number-text.js'
 
 export interface Row {
-  /** Where it begins. */
+  /** Number of the line on which the row begins. */
   line: number
   cells: string[]
 }
 
 export interface BrokenRow {
   line: number
-  /** From 0. */
+  /** Zero-based index of the malformed cell. */
   cell: number
   cause: string
 }
 
 export interface Dialect {
   delimiter: string
-  /** Spaces after a delimiter are no part of the cell. */
+  /** Whether leading spaces are stripped from unquoted cells. */
   isSpaced: boolean
 }
 
 const quote = 0x22
 const lf = 0x0a
 const cr = 0x0d
-/** A sheet of Excel has 16,384 columns. */
+/** Maximum number of cells in a row. For comparison, an Excel sheet has 16,384 columns. */
 const cellsMax = 100_000
 
-/** What is known of a row so far. Offsets count from its first byte. */
+/** Scanner state of the current row. Offsets are relative to the row's first byte. */
 class PartialRow {
-  /** `closed`: after a quote that ends the cell, unless a second one follows. `broken`: its first line is being left out. */
+  /**
+   * `closed`: after a quote that ends the cell, unless a second quote follows. `broken`: the row is malformed, and its
+   * first line is being skipped.
+   */
   state: 'plain' | 'quoted' | 'closed' | 'broken' = 'plain'
   scanned = 0
   cellStart = 0
-  /** The start and the end of each complete cell, with its quotes. */
+  /** Start and end offsets of each complete cell, including its quotes. */
   readonly bounds: number[] = []
   doubledQuotes = 0
   lines = 1
 }
 
-/** Overwrites the cell. */
+/** Decodes a quoted cell. The quotes are removed in place, which overwrites `bytes`. */
 function unquoted(bytes: Buffer, start: number, end: number): string {
   let to = start
   for (let at = start + 1; at < end - 1; at += bytes[at] === quote ? 2 : 1) bytes[to++] = bytes[at]!
   return bytes.toString('utf8', start, to)
 }
 
+/**
+ * Incremental CSV parser. It buffers the current row across chunks, and reports a row longer than `rowBytesMax` as
+ * malformed.
+ */
 export class RowReader {
   readonly #delimiter: number
   readonly #isSpaced: boolean
   readonly #rowBytesMax: number
   #line: number
   #row = new PartialRow()
-  /** The row begins at `#from`, and the text so far ends at `#to`. */
+  /** Input buffer. The current row begins at `#from`, and the buffered text ends at `#to`. */
   #bytes = Buffer.alloc(0)
   #from = 0
   #to = 0
@@ -65,7 +72,7 @@ export class RowReader {
     this.#rowBytesMax = rowBytesMax
   }
 
-  /** The rows that end in this chunk. Each is read only when it is asked for. `isLast`: the text ends with the chunk. */
+  /** Lazily yields the rows that end in this chunk. `isLast` marks the final chunk of the input. */
   *read(chunk: Buffer, isLast = false): Generator<Row | BrokenRow> {
     this.#append(chunk)
     while (this.#from < this.#to) {
@@ -87,7 +94,7 @@ export class RowReader {
 
   #append(chunk: Buffer): void {
     if (this.#to + chunk.length > this.#bytes.length) {
-      // Room that is never written takes no memory.
+      // Over-allocating is cheap, because pages that are never written use no memory.
       const larger = Buffer.allocUnsafe(4 * (this.#to - this.#from) + chunk.length)
       this.#to = this.#bytes.copy(larger, 0, this.#from, this.#to)
       this.#from = 0
@@ -96,7 +103,7 @@ export class RowReader {
     this.#to += chunk.copy(this.#bytes, this.#to)
   }
 
-  /** Goes on to the end of the row or of the text so far. Returns what is wrong on the way. */
+  /** Scans to the end of the row, or of the buffered text. Returns an error message if the row is malformed. */
   #scan(row: PartialRow): string | undefined {
     const bytes = this.#bytes
     const from = this.#from
@@ -154,7 +161,7 @@ export class RowReader {
     return row
   }
 
-  /** The next row begins after the next line end. */
+  /** Advances past the next line end, where a new row begins. */
   #skipLine(): void {
     while (this.#from < this.#to) {
       const byte = this.#bytes[this.#from++]

@@ -1,4 +1,5 @@
-// A line of DynamoDB's export to S3 is {"Item": {"name": {"S": "Ada"}, …}}: each value is an object that names its type.
+// Converts DynamoDB's S3 export format to plain JSON. In that format, each value is wrapped in an object that names its
+// type: {"Item": {"name": {"S": "Ada"}, …}}.
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { type JsonMember, RecordError } from './line-writes.js'
 
@@ -12,7 +13,7 @@ function rawString(scanner: JsonScanner): string {
   return scanner.bytes.toString('utf8', start, end)
 }
 
-/** Numbers are strings of up to 38 digits. All digits are kept. */
+/** Converts a DynamoDB number, which is a string of up to 38 digits, to a JSON number without losing precision. */
 function number(scanner: JsonScanner): string {
   const { offset } = scanner
   const text = scanner.string()
@@ -67,7 +68,7 @@ function typed(scanner: JsonScanner, type: string, depth: number): string | unde
   }
 }
 
-/** DynamoDB allows 32 levels. */
+/** Maximum nesting depth. DynamoDB itself allows 32 levels. */
 const depthMax = 100
 
 function attribute(scanner: JsonScanner, depth: number): string {
@@ -85,7 +86,7 @@ function attribute(scanner: JsonScanner, depth: number): string {
   return json
 }
 
-/** The item as plain JSON. Bytes stay in base64, and sets become arrays. */
+/** Converts a DynamoDB item to plain JSON. Binary values stay in base64, and sets become arrays. */
 export function plainDocument(line: Buffer): string {
   const scanner = new JsonScanner(line)
   let document: string | undefined

@@ -1,7 +1,7 @@
-/** How an export is written. The node sends lines of NDJSON. */
+/** Converts the NDJSON lines that the node sends into an export's file format. */
 export interface ExportFormatter {
   start: string
-  /** `lines`: at least one, each with its line feed. */
+  /** Formats one page. `lines` has at least one line, and each ends with a line feed. */
   page(lines: readonly Buffer[], isFirst: boolean): Buffer
   end: string
   warning?(): string | undefined

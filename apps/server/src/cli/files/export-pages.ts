@@ -6,17 +6,20 @@ import type { HttpResponse } from '../node-client.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
 import type { Failover } from './failover.js'
 
-/** A part of a multi-master bucket, which is read concurrently with the other parts. */
+/** Export progress in one slot range of a multi-master bucket. The ranges are read concurrently. */
 interface SlotRange {
-  /** The cursor of its last exported record. */
+  /** Cursor of the last record exported from this range. */
   readonly cursor: string
   readonly isDone: boolean
 }
 
-/** Where an export goes on. */
+/** The position at which an export continues. */
 export interface ExportPosition {
   readonly cursor: string
-  /** The rest of the multi-master bucket in which `cursor` lies. The ranges take turns, beginning with `turn`. */
+  /**
+   * Progress in the multi-master bucket that contains `cursor`. Its ranges are exported round-robin, starting at index
+   * `turn`.
+   */
   readonly bucket?:
     | { readonly prefix: string; readonly ranges: readonly SlotRange[]; readonly turn: number }
     | undefined
@@ -25,7 +28,7 @@ export interface ExportPosition {
 interface ExportPage {
   /** Lines of NDJSON. */
   readonly body: Buffer
-  /** `undefined`: this is the last page. */
+  /** Position of the next page, or `undefined` if this is the last page. */
   readonly next: ExportPosition | undefined
 }
 
@@ -39,15 +42,18 @@ function keyOfLine(line: Buffer): Buffer {
   return typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.base64, 'base64')
 }
 
-/** Reads the pages of an export, each while the one before is written. Large multi-master buckets come from all nodes at once. */
+/**
+ * Reads the pages of an export for `exportFile`, prefetching the next page while the current one is written. A
+ * multi-master bucket that spans several pages is split into slot ranges, which are read from all nodes concurrently.
+ */
 export class ExportPages {
   readonly #failover: Failover
   readonly #prefix: string | undefined
   readonly #remaining: (() => number) | undefined
-  /** Of the multi-master buckets that may still be read in parallel. */
+  /** Prefixes of the multi-master buckets for which a parallel read has not been tried yet. Fetched on first use. */
   #buckets: string[] | undefined
 
-  /** `remaining`: the number of records that may still be exported. With such a limit, pages are read one by one. */
+  /** `remaining` returns how many records may still be exported. With such a limit, pages are read one at a time. */
   constructor(failover: Failover, prefix: string | undefined, remaining: (() => number) | undefined) {
     this.#failover = failover
     this.#prefix = prefix
@@ -72,7 +78,10 @@ export class ExportPages {
     return Math.min(pageRecords, this.#remaining?.() ?? pageRecords)
   }
 
-  /** Returns the cursor of the bucket's last record. */
+  /**
+   * Yields the rest of a multi-master bucket, reading its slot ranges concurrently. Returns the cursor of the bucket's
+   * last record.
+   */
   async *#bucket(cursor: string, start: NonNullable<ExportPosition['bucket']>): AsyncGenerator<ExportPage, string> {
     const { prefix } = start
     const ranges = [...start.ranges]
@@ -99,7 +108,10 @@ export class ExportPages {
     return ranges.findLast((range) => range.cursor !== cursor)?.cursor ?? cursor
   }
 
-  /** `undefined`: the cursor is in no multi-master bucket, or in one that must be read page by page. */
+  /**
+   * Plans a parallel read of the multi-master bucket that contains `cursor`. Returns `undefined` if there is no such
+   * bucket, or if it must be read sequentially.
+   */
   async #bucketAt(cursor: string): Promise<ExportPosition['bucket']> {
     if (!this.#failover.isCluster || this.#remaining !== undefined || !cursor.startsWith('a')) return undefined
     this.#buckets ??= await this.#multiMasterPrefixes()
@@ -108,7 +120,8 @@ export class ExportPages {
     if (index < 0) return undefined
     const [bucket] = this.#buckets.splice(index, 1) as [string]
     const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket
-    // A cluster refuses slots until it is upgraded, and a user may lack the right to list the whole bucket.
+    // Probe first: a cluster rejects the `slots` parameter until it is upgraded, and the user may not have permission
+    // to list the entire bucket.
     const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
     const ranges = Array.from({ length: rangeCount }, () => ({ cursor, isDone: false }))
     return status === 200 ? { prefix, ranges, turn: 0 } : undefined
@@ -129,7 +142,7 @@ export class ExportPages {
       { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' } },
       slot,
     )
-    // A failure is reported after the pages before it have been written.
+    // Avoid an unhandled rejection. A failure is reported after the preceding pages have been written.
     page.catch(() => {})
     return page
   }

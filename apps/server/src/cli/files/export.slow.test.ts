@@ -27,7 +27,7 @@ async function nodeWith(records: readonly object[], start = testNode) {
 
 type Server = Awaited<ReturnType<typeof nodeWith>>
 
-/** Exports in each format, imports into a new node, and compares what the nodes have. */
+/** Exports in each format, imports into a new node, and compares the two nodes' records. */
 async function expectRoundTrips(from: Server, newNode: () => Promise<Server>, tried = formats): Promise<void> {
   const file = join(await temporaryDirectory(), 'out')
   const expected = (await from.caskade('export')).out
@@ -35,12 +35,12 @@ async function expectRoundTrips(from: Server, newNode: () => Promise<Server>, tr
     const to = await newNode()
     expect((await from.caskade('export', file, '--format', format)).code).toBe(0)
     expect(await to.caskade('import', file, '--no-progress'), format).toMatchObject({ code: 0, err: '' })
-    // A difference would be too long to print.
+    // Compare as a boolean, because a diff would be too long to print.
     expect((await to.caskade('export')).out === expected, format).toBe(true)
   }
 }
 
-/** Passes requests on to a node, and cuts the connection of those to `path` after the first `count`. */
+/** Starts a proxy to a node. After `count` requests to `path`, it drops the connection of each further one. */
 async function failingProxy(url: string, path: string, count: number): Promise<string> {
   let left = count
   const proxy = createServer((incoming, outgoing) => {

@@ -23,7 +23,7 @@ import { fetchServerInfo, fetchSourceContents } from './server-info.js'
 
 interface ExportProgress extends ExportPosition {
   records: number
-  /** Of the unfinished file. It may have more. */
+  /** Bytes of the `.part` file that this progress covers. The file itself may be longer. */
   bytes: number
   digest: string
   witness: Witness
@@ -37,7 +37,10 @@ async function formatterOf(format: string): Promise<ExportFormatter> {
   return format === 'json' ? arrayFormatter : ndjsonFormatter
 }
 
-/** The hash to go on with, if the file still begins with what the earlier run wrote. */
+/**
+ * Checks that the `.part` file still begins with what the earlier run wrote. Returns the running hash to continue with,
+ * or `undefined` on a mismatch.
+ */
 async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Promise<Hash | undefined> {
   const hash = createHash('sha256')
   try {
@@ -48,7 +51,10 @@ async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Prom
   return hash.copy().digest('hex') === digest ? hash : undefined
 }
 
-/** The lines of a page without old checkpoints. If no line needs a closer look, `lines` has the page in one piece. */
+/**
+ * Splits a page into lines, dropping the import checkpoints of earlier releases. As a fast path, `lines` holds the
+ * unsplit page if no line needs processing.
+ */
 function recordsOf(
   page: Buffer,
   formatter: ExportFormatter,
@@ -74,7 +80,7 @@ async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes:
   else await truncate(partial, keptBytes)
   const file = await open(partial, 'a', 0o600)
   try {
-    // A chunk is in the file before the next is asked for, which notes the progress.
+    // Each chunk is written before the next is pulled, because pulling a chunk saves the progress.
     const append = async (source: AsyncIterable<Buffer>) => {
       for await (const chunk of source) await file.appendFile(chunk)
     }
@@ -101,13 +107,16 @@ function report(
   )
 }
 
-/** An export of some keys is no copy of the database. */
+/**
+ * After a full export, warns about what the file leaves out, such as indexes and users. A partial export is not meant
+ * as a copy of the database, and gets no warning.
+ */
 async function warnOfOmissions({ config, err }: CommandContext, client: NodeClient): Promise<void> {
   if (!config.has('prefix') && !config.has('limit'))
     warn(err, omissionMessages('export', await fetchSourceContents(client)))
 }
 
-/** It always begins again. */
+/** Exports to an RDB file. Such an export cannot resume, and always starts over. */
 async function exportRdb(context: CommandContext, path: string): Promise<ExitCode> {
   const { config, out, err } = context
   if (config.has('limit')) throw new CliError(exitCode.usage, '--limit is not for an RDB file')
@@ -154,7 +163,7 @@ export const exportFile: Command = async (context) => {
     const { identity, keysEstimate } = await fetchServerInfo(client)
     using failover = await Failover.of(client, config.number('timeout-ms'))
     using link = new FailoverLink(config, failover)
-    // Compressed data cannot be continued.
+    // No progress is saved for gzip, because a compressed stream cannot be resumed.
     if (toFile && !isGzip(path)) saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit])
     const stored = config.boolean('restart') ? undefined : saved?.read()
     const resumedHash =
@@ -171,7 +180,7 @@ export const exportFile: Command = async (context) => {
       if (saved !== undefined) hash.update(chunk)
       return chunk
     }
-    /** The lines of a page, with the members of its collections. */
+    /** Formats the lines of a page, replacing each collection's listing line by lines with its members. */
     async function* expandCollections(lines: readonly Buffer[]): AsyncGenerator<Buffer> {
       let plain: Buffer[] = []
       const flush = () => {

@@ -4,13 +4,16 @@ import type { Failover } from './failover.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
-/** A Redis connection that retries. If its node fails, it connects again, to another one if necessary. */
+/**
+ * A Redis connection with retries, used to import and export collections. If its node fails, it reconnects, to another
+ * node if necessary, and selects the same database again.
+ */
 export class FailoverLink implements Disposable {
   readonly #config: Config
   readonly #failover: Failover
   #link: RedisLink | undefined
   #hasConnected = false
-  /** A stored key of the selected database. */
+  /** The stored key last passed to `select`. It identifies the database to select after a reconnect. */
   #selected: Buffer | undefined
 
   constructor(config: Config, failover: Failover) {
@@ -23,7 +26,7 @@ export class FailoverLink implements Disposable {
     return this.retry((link) => link.select(stored))
   }
 
-  /** Only for reads. */
+  /** Runs a command with retries. Use it only for reads, because the command may run more than once. */
   call(...args: Argument[]): Promise<RedisReply> {
     return this.retry((link) => link.call(...args))
   }
@@ -38,7 +41,8 @@ export class FailoverLink implements Disposable {
       } catch (error) {
         this.#hasConnected ||= link.hasConnected
         if (!(error instanceof RedisError)) this[Symbol.dispose]()
-        // The node answers over HTTP, so its Redis port is not reachable from here. Waiting would not help.
+        // If the node responds over HTTP but its Redis port has never connected, the port is unreachable from here, and
+        // retrying would not help.
         if (!this.#hasConnected && (await link.isNodeUp())) return { error }
         throw error
       }

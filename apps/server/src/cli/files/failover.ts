@@ -5,12 +5,12 @@ import { LeaderClients } from '../leader-clients.js'
 import type { HttpRequest, HttpResponse, NodeClient } from '../node-client.js'
 import { RedisError } from './redis-connection.js'
 
-/** A request is retried for so long after its first failure. */
+/** How long a request is retried after its first failure. */
 const retryTimeoutMs = 60_000
 const pauseMsMax = 2000
-/** A node may still apply a write so long after it has accepted it: its default request timeout, and 5 s for forwarding. */
+/** How long a node may still apply a write after accepting it: its default request timeout, plus 5 s for forwarding. */
 export const settleMs = 10_000
-/** Of a node or of a load balancer. */
+/** HTTP statuses with which a node or a load balancer may report a temporary failure. */
 export const transientStatuses: readonly number[] = [408, 500, 502, 503, 504]
 
 class TransientError extends CliError {}
@@ -20,7 +20,10 @@ const isTransient = (error: unknown): boolean =>
   error instanceof ConnectionError ||
   (error instanceof RedisError && /^(?:TRYAGAIN|UNCERTAIN|CLUSTERDOWN|LOADING)/.test(error.message))
 
-/** Throws if the answer has one of `transientStatuses`. */
+/**
+ * Throws if the response has one of the `transientStatuses`. The error is retryable, except for a 500 other than
+ * `CASKADE_UNCERTAIN`.
+ */
 export function checkResponse(client: NodeClient, response: HttpResponse): HttpResponse {
   if (!transientStatuses.includes(response.status)) return response
   const message = client.refusal(response)
@@ -28,7 +31,11 @@ export function checkResponse(client: NodeClient, response: HttpResponse): HttpR
   throw new (isPermanent ? CliError : TransientError)(exitCode.failed, message)
 }
 
-/** Retries requests while a cluster changes leaders. Nothing replaces a single node, so its failures end the command. */
+/**
+ * Retries the requests of an import or export while a cluster changes leaders. It owns the `LeaderClients`, and
+ * refreshes them after each transient failure. Requests to a standalone node are not retried, because no other node can
+ * take over.
+ */
 export class Failover implements Disposable {
   readonly leaders: LeaderClients
   readonly isCluster: boolean
@@ -38,7 +45,7 @@ export class Failover implements Disposable {
     this.isCluster = isCluster
   }
 
-  /** Assumes a cluster if the user may not ask. */
+  /** Asks the node whether it belongs to a cluster. Assumes a cluster if the node refuses the request. */
   static async of(seed: NodeClient, timeoutMs: number): Promise<Failover> {
     const { status, body } = await seed.ask({
       path: '/api/v1/cluster/slots',
@@ -64,7 +71,7 @@ export class Failover implements Disposable {
     }
   }
 
-  /** With a slot, its leader is asked if that is reachable. */
+  /** Sends a read with retries. Given a slot, it goes to that slot's leader if the leader is reachable. */
   read(request: HttpRequest, slot?: number): Promise<HttpResponse> {
     return this.retry(async () => {
       const client = slot === undefined ? this.leaders.fallback : this.leaders.of(slot)

@@ -5,7 +5,7 @@ import { caskade, startCaskade, startServer } from '../../testing/caskade-proces
 import { temporaryDirectory } from '../../testing/test-node.js'
 
 const count = 20_000
-// Every hundredth line has the key of an earlier one. The later value must win.
+// Every hundredth line repeats an earlier line's key. The later value must win.
 const key = (i: number) => `k/${String(i % 100 === 99 ? i - 99 : i).padStart(6, '0')}`
 const lines = Array.from(
   { length: count },

@@ -1,4 +1,4 @@
-/** Records from the start of the input, and the line of the last one. */
+/** A position in the input: the number of records so far, and the line number of the last one. */
 export interface InputPosition {
   records: number
   line: number
@@ -11,8 +11,8 @@ interface InFlightBatch {
 }
 
 /**
- * Sends several batches at the same time. Records of one key are written in the order of the input: a batch waits for
- * an earlier one with the same key. Every record before `acknowledged` is written.
+ * A sliding window of in-flight import batches, used by `BatchSender`. Writes to the same key keep their input order,
+ * because a batch waits for any earlier batch with that key. Every record up to `acknowledged` is stored.
  */
 export class ImportWindow {
   inFlightMax: number
@@ -32,7 +32,10 @@ export class ImportWindow {
     return this.#acknowledged
   }
 
-  /** One call at a time. Waits for room, and for batches with one of these keys; then calls `send`. Rejects if an earlier batch failed. */
+  /**
+   * Waits for a free slot and for in-flight batches that share one of `keys`, then calls `send`. Rejects if an earlier
+   * batch failed. Calls must not overlap.
+   */
   async add(
     keys: ReadonlySet<string> | readonly string[],
     end: InputPosition,
@@ -54,7 +57,7 @@ export class ImportWindow {
       this.#onSlotFree?.()
       this.#advance()
     })
-    // The next `add` or `finish` reports the failure; unhandled, it would end the process.
+    // Avoid an unhandled rejection, which would end the process. The next `add` or `finish` reports the failure.
     batch.sent.catch(() => {
       this.#failed ??= batch
       this.#onSlotFree?.()

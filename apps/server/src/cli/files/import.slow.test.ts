@@ -11,7 +11,7 @@ const latin1 = (text: string) => Buffer.from(text, 'latin1')
 async function importer(start = testNode) {
   const directory = await temporaryDirectory()
   const server = await nodeWithCommands(start)
-  /** Imports a file. `records` are all that the node has then. */
+  /** Imports a file. The returned `records` are all of the node's records afterwards. */
   const run = async (name: string, content: string | Buffer, ...flags: string[]) => {
     await writeFile(join(directory, name), content)
     const result = await server.caskade('import', join(directory, name), '--no-progress', ...flags)

@@ -26,11 +26,14 @@ import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-fi
 import { RedisError } from './redis-connection.js'
 import { fetchServerInfo, type ServerInfo, siblingPrefixes } from './server-info.js'
 
-/** The node had the records up to `position` before it got the witness. So it has all of them, or lacks the witness. */
+/**
+ * The saved state of an interrupted import. The witness record was written after all records up to `position`, so a
+ * node that still has the witness has those records too.
+ */
 interface ImportProgress {
   position: InputPosition
   witness: Witness
-  /** When this run began, by the clock of the node. */
+  /** Start time of the run that saved this state, by the node's clock. */
   sinceMs: number
 }
 
@@ -67,13 +70,16 @@ function keyFieldsOf(config: Config): string[] | undefined {
   return fields?.map((field) => field.trim())
 }
 
-/** Requests mostly wait, so even one core keeps four of them under way. */
+/**
+ * Returns the maximum number of concurrent requests. The default is at least four even on one core, because requests
+ * mostly wait.
+ */
 function inFlightMaxOf(config: Config, nodes: number): number {
   const jobs = config.optionalNumber('jobs')
   return config.optionalNumber('in-flight') ?? Math.min(64, Math.max(jobs ?? 4, jobsOf(jobs) * nodes))
 }
 
-/** A dry run can do without a node. */
+/** Fetches the node's limits and identity. A dry run falls back to defaults if no node responds. */
 async function serverInfoOf({ config, err }: CommandContext, client: NodeClient): Promise<ServerInfo> {
   try {
     const serverInfo = await fetchServerInfo(client)
@@ -98,7 +104,7 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   const isDryRun = config.boolean('dry-run')
   const skips = config.boolean('skip-bad-lines')
   const format = config.optionalText('format')
-  // On a terminal, the line takes the place of the bar.
+  // On a terminal, erase the progress bar before printing the line.
   const printLine = (message: string) => err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${message}\n`)
   const warn = (message: string) => void printLine(`warning: ${printable(message)}`)
   const keyFields = keyFieldsOf(config)
@@ -106,11 +112,13 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   const serverInfo = await serverInfoOf(context, client)
   const infoAtMs = performance.now()
   const { valueBytesMax = storeValueBytesMax } = serverInfo
-  // Up to 64 MiB an export writes text with escapes, which can make it six times as long.
+  // Allow at least 64 MiB, because exports write text with JSON escapes up to that size. Escapes can make a value six
+  // times as long.
   const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
-  // With the beginning of the data in it, the progress cannot be read without the data.
+  // The progress file's encryption key is derived from `job`. Including the start of the data makes the file unreadable
+  // without the data.
   const job = [
     serverInfo.identity,
     text.stamp,
@@ -162,16 +170,19 @@ async function importRecords(context: CommandContext, text: InputText, client: N
 
   using link = new FailoverLink(config, failover)
   let toSkip = start.records
-  /** The key that the line before has stored a piece of. */
+  /** Key of the collection chunk on the previous line, which a `more` line may continue. */
   let unfinished: Buffer | undefined
   let collections = 0
 
-  /** Pieces are not counted in the progress. An import that is resumed begins with the first line of a collection. */
+  /**
+   * Stores one line of a collection. The saved position does not count collection lines, so a resumed import always
+   * starts a collection at its first line.
+   */
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
     if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a good line of the same key')
     if (toSkip <= 0) {
-      // An earlier line may have the same key.
+      // Finish the pending batches first, because an earlier line may write the same key.
       if (!isDryRun) await sender.finish()
       const refusal = isDryRun ? undefined : await storeCollectionChunk(link, chunk).catch(refusalIn)
       if (refusal !== undefined) return bad(refusal)
@@ -206,11 +217,11 @@ async function importRecords(context: CommandContext, text: InputText, client: N
       if (toSkip <= 0) progress.update(text.read(), text.size, outcome.records)
     }
     await sender.finish()
-    // The import is complete, whatever comes of this.
+    // This cleanup is best effort: the import is complete even if it fails.
     if (!isDryRun && serverInfo.isOrdered) await deleteOldCheckpoints(failover.leaders.fallback).catch(() => {})
     saved?.remove()
   } catch (error) {
-    // What went wrong with an earlier line comes first.
+    // If an in-flight batch fails too, report that error instead, because it concerns an earlier line.
     const firstError = await sender.stop().then(
       () => error,
       (failure: unknown) => failure,
@@ -225,7 +236,7 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   return { ...outcome, records: outcome.records - refused, expired: lost.expired }
 }
 
-/** What the node says of a line. Other errors, such as TRYAGAIN, are not the fault of the line. */
+/** Returns the node's error message if a line's content caused it. Rethrows other errors, such as TRYAGAIN. */
 function refusalIn(error: unknown): string {
   if (error instanceof RedisError && /^(ERR|WRONG\w+|BUSYGROUP|NOGROUP) /.test(error.message)) return error.message
   throw error
@@ -242,7 +253,7 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
   return new CliError(code, `${reason}\n${countOf(stored, 'record')} ${stored === 1 ? 'is' : 'are'} stored; ${advice}`)
 }
 
-/** `text`: an RDB file. Without one, the source is a server. */
+/** Imports Redis data from the RDB file `text`, or from a running server if `text` is absent. */
 async function importRedis(context: CommandContext, text?: InputText): Promise<ExitCode> {
   const client = await NodeClient.from(context.config)
   try {

@@ -5,16 +5,16 @@ import { createGunzip } from 'node:zlib'
 import { appendOnlyAdvice } from '../../rdb/rdb-format.js'
 import { CliError, exitCode } from '../exit-code.js'
 
-/** The text of a file as UTF-8, without a byte order mark. Bytes that are no text are passed on. */
+/** An import file, decompressed and converted to UTF-8 without a byte order mark. Invalid bytes are passed through. */
 export interface InputText {
   name: string
   /** Bytes on disk; 0 for a pipe. */
   size: number
-  /** Changes with the file. `undefined`: a pipe, which cannot be read again. */
+  /** A fingerprint that changes when the file does. `undefined` for a pipe, which cannot be read again. */
   stamp: string | undefined
-  /** The first 64 KiB or more, as latin1. */
+  /** At least the first 64 KiB of the text, as latin1. */
   head: string
-  /** The whole text. */
+  /** The entire text, including `head`. */
   chunks: AsyncIterable<Buffer>
   /** Bytes read from disk so far. */
   read(): number
@@ -42,7 +42,7 @@ async function* joined(head: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerato
 
 async function* gunzipped(chunks: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
   try {
-    // Errors of both streams reach the reader of the second.
+    // `pipeline` delivers errors from both streams to the reader of the gunzip stream, so the callback can ignore them.
     yield* pipeline(chunks, createGunzip({ chunkSize: chunkBytes }), () => {})
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
@@ -51,7 +51,10 @@ async function* gunzipped(chunks: AsyncIterable<Buffer>, name: string): AsyncGen
   }
 }
 
-/** Half of a character begins with this byte. It is not UTF-8, so the readers report its line and column. */
+/**
+ * Marks an incomplete UTF-16 character in the converted text. The byte is invalid in UTF-8, so the readers report its
+ * line and column.
+ */
 const invalidUtf8Byte = 0xff
 
 function utf8Of(text: string): Buffer {
@@ -80,7 +83,10 @@ async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): 
   if (left.length > 0) yield Buffer.of(invalidUtf8Byte)
 }
 
-/** How a file begins, as latin1, and what it is then. */
+/**
+ * Signatures of unsupported file formats, matched against the first bytes as latin1, each with a description and
+ * advice.
+ */
 const unsupportedFormats: readonly (readonly [RegExp, string])[] = [
   [
     /^(?:#TS:\d+\r\n)?\*\d+\r?\n\$\d+\r?\n/,
@@ -102,7 +108,7 @@ async function textOf(source: AsyncIterable<Buffer>, name: string): Promise<Pick
   const start = head.toString('latin1', 0, 64)
   for (const [pattern, what] of unsupportedFormats)
     if (pattern.test(start)) throw new CliError(exitCode.failed, `${name} is ${what}`)
-  // Without a byte order mark, UTF-16 shows by the zero bytes of its first two characters.
+  // Without a byte order mark, UTF-16 is recognised by the zero bytes in its first two characters.
   const isBigEndian = /^(?:\xfe\xff|\0[^\0]\0[^\0])/.test(start)
   if (isBigEndian || /^(?:\xff\xfe|[^\0]\0[^\0]\0)/.test(start))
     ({ head, rest } = await peek(fromUtf16(joined(head, rest), isBigEndian)))
@@ -110,7 +116,7 @@ async function textOf(source: AsyncIterable<Buffer>, name: string): Promise<Pick
   return { head: head.toString('latin1'), chunks: joined(head, rest) }
 }
 
-/** `path`: `-` is standard input. */
+/** Opens an import file, or standard input if `path` is `-`. */
 export async function openText(path: string, input: NodeJS.ReadableStream): Promise<InputText> {
   const name = path === '-' ? 'standard input' : path
   const unreadable = (error: Error) => new CliError(exitCode.usage, `cannot read ${name}: ${error.message}`)

@@ -1,10 +1,10 @@
-// Finds the values in a stream of JSON without parsing them.
+// Splits a JSON stream into records without parsing them.
 import { bytesText } from '../../number-text.js'
 import type { BadLine } from './line-writes.js'
 
 export interface JsonItem {
   bytes: Buffer
-  /** Of its first byte, from 1. */
+  /** One-based line number of the item's first byte. */
   line: number
   column: number
 }
@@ -16,15 +16,16 @@ export interface ItemSplitter {
   finish(): Iterable<JsonItem | BadLine>
 }
 
-/** `head`: the beginning of the text. */
+/** Chooses the splitter and the line end that suit `head`, the beginning of the text. */
 export function itemSplitter(head: string, itemBytesMax: number): ItemSplitter {
   const lineEnd = !head.includes('\n') && /[[{},][ \t]*\r\s*[{"]/.test(head) ? 0x0d : 0x0a
-  // An array, or objects whose first line is a bracket or ends after a member.
+  // Records may span lines if the text is an array, or if its first line is a lone `{` or ends with a comma after a
+  // member.
   const hasBrackets = /^\s*(?:\[|\{[ \t]*[\r\n]|\{[^\r\n]*[^}\s][ \t]*,[ \t]*\r?\n\s*")/.test(head.slice(0, 4096))
   return new (hasBrackets ? BracketSplitter : LineSplitter)(lineEnd, itemBytesMax)
 }
 
-/** The item that goes on in the next chunk. */
+/** Accumulates an item that spans several chunks. */
 class PartialItem {
   #parts: Buffer[] = []
   length = 0
@@ -56,7 +57,7 @@ const tooLong = (bytesMax: number) =>
   `the record is longer than ${bytesText(bytesMax)}, which no value of the node needs (setting value-bytes-max)`
 const isBlank = (byte: number) => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09
 
-/** NDJSON: each line that is not blank is an item. */
+/** Splits NDJSON, in which each non-blank line is an item. */
 class LineSplitter implements ItemSplitter {
   readonly lineEnd: number
   readonly #bytesMax: number
@@ -74,7 +75,7 @@ class LineSplitter implements ItemSplitter {
       let bytes = this.#partial.take(chunk.subarray(from, end))
       from = end + 1
       const line = this.#line++
-      // Files that were joined have a byte order mark at the start of each.
+      // Concatenated files can have a byte order mark at the start of each part.
       if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) bytes = bytes.subarray(3)
       if (!bytes.every(isBlank)) yield { bytes, line, column: 1 }
     }
@@ -87,16 +88,16 @@ class LineSplitter implements ItemSplitter {
   }
 }
 
-/** Objects that may take several lines, in an array or one after another. */
+/** Splits objects that may span lines by matching their brackets. The objects may be in an array or concatenated. */
 class BracketSplitter implements ItemSplitter {
   readonly lineEnd: number
   readonly #bytesMax: number
   readonly #partial = new PartialItem()
   #line = 1
-  /** Of the latest byte, in characters. */
+  /** Column of the last consumed byte, in characters. */
   #column = 0
   #start = { line: 1, column: 1 }
-  /** Open brackets of the item. */
+  /** Number of open brackets in the current item. */
   #depth = 0
   #isInArray = false
   #isInString = false
@@ -128,7 +129,7 @@ class BracketSplitter implements ItemSplitter {
   }
 
   *finish(): Generator<JsonItem | BadLine> {
-    // Parsing the item shows where a bracket or a quote is missing.
+    // Yield the incomplete item too, so that the parser reports where a bracket or quote is missing.
     if (this.#depth > 0) yield { bytes: this.#partial.take(Buffer.alloc(0)), ...this.#start }
     if (this.#depth > 0 || this.#isInArray)
       yield fatal(this.#line, this.#column + 1, 'the file ends before its last bracket is closed: it may be cut')
@@ -148,7 +149,7 @@ class BracketSplitter implements ItemSplitter {
     return true
   }
 
-  /** The offset after the item, or the length of the chunk. */
+  /** Scans the current item. Returns the offset after its end, or the chunk's length if the item continues. */
   #itemEnd(chunk: Buffer, from: number): number {
     for (let at = from; at < chunk.length; at++) {
       const byte = chunk[at]!
@@ -156,7 +157,8 @@ class BracketSplitter implements ItemSplitter {
       if (this.#isEscaped) this.#isEscaped = false
       else if (this.#isInString) {
         this.#isEscaped = byte === 0x5c
-        // No string has a line end. So a missing quote spoils only its own line.
+        // JSON strings cannot span lines, so a line end closes the string. A missing quote then affects only its own
+        // line.
         this.#isInString = byte !== 0x22 && byte !== this.lineEnd
       } else if (byte === 0x22) this.#isInString = true
       else if (byte === 0x7b || byte === 0x5b) this.#depth++
@@ -166,7 +168,7 @@ class BracketSplitter implements ItemSplitter {
   }
 }
 
-/** Valid JSON without the white space between its tokens. */
+/** Removes the whitespace between the tokens of valid JSON. */
 export function withoutBlanks(json: Buffer): Buffer {
   const kept = Buffer.allocUnsafe(json.length)
   let length = 0

@@ -1,4 +1,4 @@
-// Reads records, documents and the items of DynamoDB from JSON.
+// Reads records, documents and DynamoDB items from JSON.
 import { isUtf8 } from 'node:buffer'
 import { operationMembers, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
@@ -26,7 +26,10 @@ import {
   tooLargeError,
 } from './long-records.js'
 
-/** A value that takes several lines loses its white space, so that it does not depend on indents and line ends. */
+/**
+ * Decodes a JSON value. A multi-line value loses its whitespace, so that the stored bytes do not depend on indentation
+ * and line ends.
+ */
 function oneLine(json: Buffer): string {
   return (json.includes(0x0a) || json.includes(0x0d) ? withoutBlanks(json) : json).toString()
 }
@@ -40,10 +43,10 @@ function eachMember(bytes: Buffer, onMember: (name: string, start: number, end: 
   scanner.finish()
 }
 
-/** Far more than a record has. */
+/** Maximum number of members to collect from an object. A valid record has far fewer. */
 const membersMax = 100
 
-/** The members of a record. */
+/** Splits a record's JSON object into its members. */
 export function membersOf(bytes: Buffer): JsonMember[] {
   const members: JsonMember[] = []
   eachMember(bytes, (name, at, end) => {
@@ -53,7 +56,10 @@ export function membersOf(bytes: Buffer): JsonMember[] {
   return members
 }
 
-/** The members of a document with which one of `fields` begins. For messages also the first others, without their JSON. */
+/**
+ * Returns the document's members whose name is a prefix of one of `fields`. The first other members are included
+ * without their JSON, for error messages.
+ */
 function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
   const members = new Map<string, JsonMember>()
   eachMember(bytes, (name, at, end) => {
@@ -77,7 +83,7 @@ const namesOf = (members: readonly JsonMember[]) =>
     .map(({ name }) => JSON.stringify(name.slice(0, 40)))
     .join(', ') + (members.length > 10 ? ', …' : '')
 
-/** A string as it is, and a number as its digits. */
+/** Converts a JSON member to key text: a string as it is, and a number as its digits. */
 function keyText({ name, json, at }: JsonMember): string {
   if (json.startsWith('"')) return JSON.parse(json) as string
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
@@ -86,7 +92,7 @@ function keyText({ name, json, at }: JsonMember): string {
   throw new RecordError(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
 }
 
-/** Of the answers to a read. An import is a new write. */
+/** Members that only read responses have. An import ignores them, because it makes a new write. */
 const responseMembers = new Set(['version', 'timestamp', 'found'])
 
 function siblingsJson(json: string): string {
@@ -115,7 +121,7 @@ function recordMembers(members: readonly JsonMember[]): JsonMember[] {
   })
 }
 
-/** `field`: a name, or names with dots that lead into the document. */
+/** Finds a document's field, given its name or a dotted path to a nested field. */
 function fieldOf(members: readonly JsonMember[], field: string): JsonMember | undefined {
   const found = members.findLast(({ name }) => name === field)
   if (found !== undefined) return found
@@ -148,7 +154,7 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Js
       'this is an export of DynamoDB: name its partition key with --key FIELD, or with a sort key --key FIELD,FIELD. ' +
         `The item has ${namesOf(selectMembers(document))}`,
     )
-  // Places in the document are not places in the file.
+  // Report errors at offset 0, because offsets in the converted document do not match those in the file.
   try {
     return documentMembers(document, fields).map((member) => ({ ...member, at: 0 }))
   } catch (error) {
@@ -156,7 +162,7 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Js
   }
 }
 
-/** Most lines are operations as they stand. */
+/** Fast path for a line that is already a valid operation, as most are. Returns `undefined` for any other line. */
 function parseVerbatim({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: ImportRules): ImportWrite | undefined {
   if (keyPrefix !== '') return undefined
   try {
@@ -169,11 +175,11 @@ function parseVerbatim({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: 
 function firstNotUtf8(bytes: Buffer): number {
   for (let from = 0, to = 0; ; from = to) {
     to += 65_536
-    // A character has up to three bytes after its first.
+    // Do not split a UTF-8 character, which has up to three continuation bytes.
     for (let more = 0; more < 3 && (bytes[to]! & 0xc0) === 0x80; more++) to++
     const part = bytes.subarray(from, to)
     if (isUtf8(part)) continue
-    // Up to there, decoding changes nothing.
+    // Decoding and re-encoding preserves everything before the first invalid byte.
     const again = Buffer.from(part.toString())
     let at = 0
     while (part[at] === again[at]) at++
@@ -182,7 +188,7 @@ function firstNotUtf8(bytes: Buffer): number {
   }
 }
 
-/** Refuses an object that is surely too long, and reads only its beginning. */
+/** Rejects an object that is certain to be too large, after parsing only its beginning. */
 function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): void {
   if (bytes.length <= recordTextBytesMax(valueBytesMax)) return
   const valueMax = bytes.includes('"encoding"')
@@ -199,15 +205,16 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
     })
     scanner.finish()
   } catch (error) {
-    // A missing bracket or line end is the better cause. An error in the last word comes from the cut.
+    // Prefer a syntax error, because a missing bracket or line end explains the length. Ignore an error in the last
+    // token, which the truncated scan caused.
     if (!(error instanceof JsonSyntaxError) || error.offset < end - 'false'.length) throw error
   }
-  // A line of a collection has many values.
+  // A collection's line holds many values, so it may exceed the limit for one value.
   if (keyFields !== undefined || !hasItems(members))
     throw tooLargeError(0, `the object with ${namesOf(members)}`, valueBytesMax)
 }
 
-/** By the text at which JSON ends. */
+/** Hints for common JSON mistakes, matched against the text at the error's position. */
 const hints: readonly (readonly [RegExp, string])[] = [
   [/^(?:\/[/*]|#)/, 'JSON has no comments'],
   [/^```/, 'remove the fence of Markdown'],
@@ -228,7 +235,9 @@ function badLine({ bytes, line, column }: JsonItem, lineEnd: number, at: number,
   return { line: lines, column: String(columns), cause: hint === undefined ? cause : `${cause}: ${hint}` }
 }
 
-/** `isDynamo`: `undefined` if the first item is to show it. */
+/**
+ * Reads the records of a JSON file. If `isDynamo` is `undefined`, the DynamoDB format is detected from the first item.
+ */
 export async function* jsonRecords(
   text: InputText,
   rules: ImportRules,

@@ -1,4 +1,4 @@
-// Each command has a small heap. A file without an end shows that it stops reading.
+// Each command runs with a small heap. An endless input shows whether the command stops reading.
 import { truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../testing/test-node.js'
 interface Input {
   start: string
   repeated: string
-  /** After 60 MiB. Without it, the text goes on. */
+  /** Text that ends the input after 60 MiB. Without it, the input continues to 500 MiB. */
   end?: string
   isPackedUtf16?: boolean
 }
@@ -27,7 +27,7 @@ async function refusalOf(args: string[], { start, repeated, end, isPackedUtf16 }
     yield Buffer.from(end ?? '', encoding)
   }
   const fed = isPackedUtf16 ? pipeline(parts, createGzip({ level: 0 }), child.stdin!) : pipeline(parts, child.stdin!)
-  // The command closes the pipe.
+  // Ignore the write error that occurs when the command closes the pipe.
   await fed.catch(() => {})
   return { ...(await ended), mib }
 }
@@ -71,7 +71,7 @@ test('files of settings, secrets and certificates are read only up to their limi
   expect((await caskade(['config', 'print', '--config', file])).out).toContain('1234')
   await writeFile(file, record.repeat(10_000))
   expect((await caskade(['config', 'print', '--config', file])).err).toMatch(/line 2174: .*at most 50,000 characters/)
-  // More than Node can read at once. The file takes no room on the disk.
+  // A sparse file, larger than Node can read in one call.
   await truncate(file, 3 * 2 ** 30)
   for (const flag of ['--config', '--password-file', '--tls-ca-file']) {
     const { code, err } = await caskade(['get', 'a', '--url', url.replace('http', 'https'), flag, file])

@@ -3,17 +3,21 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HttpResponse, NodeClient } from '../node-client.js'
 import { checkResponse, type Failover, settleMs, transientStatuses } from './failover.js'
 
-/** Their cause is in the lines. */
+/** HTTP statuses with which a node rejects a request because of its lines. */
 const refusalStatuses = [400, 409, 412, 413]
 
-/** Sends lines of NDJSON to the leader of their slot: docs/server/import-and-export.md#when-a-node-fails */
+/**
+ * Sends the NDJSON requests of `BatchSender`. Idempotent requests go to their slot's leader and are retried. Each
+ * attempt carries a deadline, which limits how long a failed attempt can still take effect. See
+ * docs/server/import-and-export.md#when-a-node-fails.
+ */
 export class LeaderWriter {
   readonly #failover: Failover
   /** The node's clock minus the monotonic clock of this process. */
   #clockOffsetMs: number
-  /** The time in which a request must reach its node. It grows on a slow network. */
+  /** Time allowed for a request to reach its node, which sets its deadline. Grows each time a deadline is missed. */
   #transitMs = 5000
-  /** Nodes of 0.3.0 and earlier, which refuse the parameter `replace`. */
+  /** Nodes of release 0.3.0 or earlier, which reject the `replace` parameter. */
   readonly #oldNodes = new WeakSet<NodeClient>()
   #warn: ((message: string) => void) | undefined
 
@@ -24,7 +28,10 @@ export class LeaderWriter {
     this.#clockOffsetMs = nodeClockMs - performance.now()
   }
 
-  /** `replaces`: false if the lines add siblings to their keys. */
+  /**
+   * Sends the lines without retries. If `replaces` is false, they add siblings to their keys instead of replacing the
+   * values.
+   */
   writeOnce(body: Buffer, replaces = true): Promise<HttpResponse> {
     const client = this.#failover.leaders.fallback
     return replaces ? this.#replace(client, body, refusalStatuses) : client.writeLines(body, refusalStatuses)
@@ -48,11 +55,14 @@ export class LeaderWriter {
     return client.writeLines(body, accept, '', headers)
   }
 
-  /** For lines that may be stored twice. Resolves when no failed attempt can overwrite a later write any more. */
+  /**
+   * Sends idempotent lines to the slot's leader, with retries. Resolves only when no failed attempt can still overwrite
+   * a later write.
+   */
   async writeWithRetry(body: Buffer, slot: number): Promise<HttpResponse> {
     const failover = this.#failover
     if (!failover.isCluster) return this.writeOnce(body)
-    /** Of the attempts with an unknown outcome. */
+    /** Deadlines of the attempts whose outcome is unknown. */
     const deadlines: number[] = []
     const final = await failover.retry(async () => {
       const client = failover.leaders.of(slot)
@@ -71,7 +81,8 @@ export class LeaderWriter {
 
   #onDeadlineMissed({ headers }: HttpResponse, transitMs: number, deadlineMs: number): void {
     const nowMs = performance.now()
-    // The node's clock is ahead, for example after this machine was suspended.
+    // If the deadline has not passed locally, the node's clock is ahead of the estimate, for example after this machine
+    // was suspended.
     if (nowMs < deadlineMs && headers.date !== undefined) this.#clockOffsetMs = Date.parse(headers.date) - nowMs
     this.#transitMs = Math.max(this.#transitMs, nowMs < deadlineMs ? transitMs + 1000 : 2 * transitMs)
   }

@@ -1,13 +1,13 @@
 import { copyBytes, slotOfKey } from '@caskade/engine'
 import type { ImportWrite } from './line-writes.js'
 
-/** A write that waits to be sent. It keeps neither its parsed operation nor the chunk of the input in memory. */
+/** A write waiting to be sent. To save memory, it references neither its parsed operation nor its input chunk. */
 export interface PackedLine {
   readonly line: number
-  /** As latin1. */
+  /** The key, as latin1. */
   readonly key: string
   readonly slot: number
-  /** Has its JSON and a line feed from `start` to `end`. */
+  /** A shared buffer that holds the write's JSON and a line feed between `start` and `end`. */
   readonly bytes: Buffer
   readonly start: number
   readonly end: number
@@ -15,7 +15,7 @@ export interface PackedLine {
 
 export interface RequestLimits {
   readonly recordsMax: number
-  /** Unless the request has only one line. */
+  /** Maximum body size. A request with a single line may exceed it. */
   readonly bytesMax: number
 }
 
@@ -38,8 +38,8 @@ export function bodyOf(lines: readonly PackedLine[]): Buffer {
 }
 
 /**
- * Groups lines into requests for one leader each, with the leaders taking turns. A partition is a range of slots, so a
- * request has many lines of few partitions. The lines of a key keep their order.
+ * Groups lines into requests for one leader each, and interleaves the leaders round-robin. Lines are sorted by slot, so
+ * a request has many lines for few partitions. Lines with the same key keep their order.
  */
 export function requestsByLeader(
   lines: readonly PackedLine[],

@@ -1,4 +1,4 @@
-// What every format is turned into: lines for `batch/write`, checked by the code with which the node reads them.
+// Every input format is converted into lines for `batch/write`, which are validated with the node's own parser.
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
 import { checkValueLength, readLine } from '../../http/write-decoder.js'
@@ -8,16 +8,16 @@ import { RequestError } from '../../keyspace/request-error.js'
 
 export interface ImportRules {
   valueBytesMax: number
-  /** The longest text of one record in a file. */
+  /** Maximum size of one record's text in the file. */
   recordBytesMax: number
-  /** The fields that make the key of a document. `undefined`: the file has records with key and value. */
+  /** The fields that form a document's key, or `undefined` if the file has records with `key` and `value`. */
   keyFields: readonly string[] | undefined
   keyPrefix: string
   warn(message: string): void
 }
 
 export interface ImportWrite {
-  /** Where the record begins in the file. */
+  /** Number of the line on which the record begins. */
   line: number
   /** The operation as JSON, without a line end. */
   bytes: Buffer
@@ -26,17 +26,17 @@ export interface ImportWrite {
 
 export interface BadLine {
   line: number
-  /** A number, in CSV also with its name. */
+  /** The column number. For CSV, the column's name follows it. */
   column: string
   cause: string
-  /** The records after it cannot be found. */
+  /** Whether the import must stop, because the following records cannot be located. */
   isFatal?: boolean
 }
 
-/** Yields the records of each piece of a file. */
+/** Yields the records of a file, grouped by input chunk. */
 export type RecordReader<Other = never> = AsyncIterable<Iterable<ImportWrite | BadLine | Other>>
 
-/** What is wrong with a record. `at`: a byte of its JSON, or a cell of its row. */
+/** An invalid record. `at` is a byte offset in its JSON, or a cell index in its CSV row. */
 export class RecordError extends Error {
   readonly at: number
 
@@ -51,7 +51,7 @@ export const notUtf8 = 'the text is not UTF-8: save the file as UTF-8 (in a spre
 export const causeOf = (error: JsonSyntaxError | RequestError): string =>
   `${error.message.replace(/ at byte \d+$/, '')} (${error.code})`
 
-/** A member of an operation, and where the file has it. */
+/** One member of an operation's JSON object. `at` is its position in the input record, as in `RecordError`. */
 export interface JsonMember {
   name: string
   json: string
@@ -63,7 +63,10 @@ export const keyJson = (key: Buffer): string =>
 
 const memberText = ({ name, json }: JsonMember) => `"${name}":${json}`
 
-/** @throws Fault at the member that the node would refuse */
+/**
+ * Builds and validates a write from its members, and applies the key prefix. Throws a `RecordError` at the member that
+ * the node would reject.
+ */
 export function writeOf(line: number, members: readonly JsonMember[], rules: ImportRules): ImportWrite {
   const write = checkedWrite(line, members, rules)
   if (rules.keyPrefix === '') return write
@@ -80,7 +83,8 @@ const memberOfCode: Record<string, string> = {
 
 function checkedWrite(line: number, members: readonly JsonMember[], { valueBytesMax }: ImportRules): ImportWrite {
   try {
-    // Before it is copied. Other JSON than a string is stored as it is.
+    // Check the value's size before copying it. JSON other than a string is stored verbatim, so its size is already
+    // known.
     for (const { name, json } of members)
       if (name === 'value' && json.length > valueBytesMax && !json.startsWith('"'))
         checkValueLength(Buffer.byteLength(json), valueBytesMax)
@@ -103,12 +107,12 @@ function checkedWrite(line: number, members: readonly JsonMember[], { valueBytes
 
 const isoTime = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d(?::?\d\d)?)$/i
 
-/** The JSON of `expiresAt`, from digits or from a time with its zone. */
+/** Returns the JSON for `expiresAt`, given Unix milliseconds or an ISO time with a zone. */
 export function expiryJson(text: string, at: number): string {
   if (/^\d+(?:\.0{1,2})?$/.test(text)) return String(Number(text))
   const day = isoTime.exec(text)?.[1]
   const ms = day === undefined ? Number.NaN : Date.parse(text.replace(/[+-]\d\d$/, '$&:00'))
-  // Date.parse takes February 30 for a day in March. An expiry of 0 would stand for none.
+  // Check the day, because `Date.parse` rolls February 30 over into March. Clamp to 1, because 0 means no expiry.
   if (!Number.isNaN(ms) && new Date(day!).toJSON()?.startsWith(day!)) return String(Math.max(1, ms))
   throw new RecordError(
     at,
@@ -124,7 +128,10 @@ function compactMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
   return `${expiry},"value":"${value.toString('base64')}","encoding":"${encoding}"`
 }
 
-/** The same write in lines that fit into a request: text in base64 instead of escapes, and siblings in groups, the oldest first. */
+/**
+ * Re-encodes an oversized write as lines that each fit in a request. Text uses base64 instead of escapes, and siblings
+ * are split into groups, oldest first.
+ */
 export function splitIntoLines({ operation }: ImportWrite, bytesMax: number): Buffer[] {
   const { type, key, conditions, context, siblings } = operation
   const [condition] = conditions

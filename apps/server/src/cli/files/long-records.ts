@@ -1,20 +1,27 @@
-// Turning a record into a write copies it several times. One that is surely too long is refused before that.
+// Size limits that reject an oversized record early, because converting it to a write copies it several times.
 import { RecordError } from './line-writes.js'
 
-/** For the key and the other members of a record. */
+/** Allowance for a record's key and its other members besides the value. */
 export const recordOverheadBytes: number = 1 << 20
 
 /**
- * No record is longer, apart from blanks and escapes. Base64 or the apostrophes of an export add at most half to a value.
+ * Upper bound on a record's text, not counting whitespace and escapes. Base64 or an export's guard apostrophes enlarge
+ * a value by at most half.
  */
 export const recordTextBytesMax = (valueBytesMax: number): number =>
   Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + recordOverheadBytes
 
-/** The same for a record with siblings. Each of five replicas can accept 4 MiB, and the line repeats the latest value. */
+/**
+ * Upper bound on the text of a record with siblings. Each of five replicas can accept 4 MiB, and the line repeats the
+ * latest value.
+ */
 export const siblingsTextBytesMax = (valueBytesMax: number): number =>
   recordTextBytesMax(Math.max(valueBytesMax, 24 << 20))
 
-/** Where JSON gets longer than `lengthMax`, if it does. Blanks between tokens do not count, and an escape counts as 1. */
+/**
+ * Returns the offset at which JSON exceeds `lengthMax`, or `undefined` if it fits. Whitespace between tokens does not
+ * count, and an escape counts as 1.
+ */
 export function offsetBeyond(json: Buffer | string, lengthMax: number): number | undefined {
   if (json.length <= lengthMax) return undefined
   const codeAt = typeof json === 'string' ? (at: number) => json.charCodeAt(at) : (at: number) => json[at]!

@@ -2,10 +2,13 @@ import { isLongPast, longPastText } from '../../http/past-expiry.js'
 import { countOf } from '../../number-text.js'
 import type { ImportWrite } from './line-writes.js'
 
-/** Keys are compared within runs of so many records: all keys would need memory without a limit. */
+/** Duplicate keys are detected only within runs of this many records, which bounds the memory. */
 const runRecords = 1000
 
-/** Counts the records of an import that will not be there afterwards. */
+/**
+ * Counts imported records that will be missing afterwards, because they have already expired or a duplicate key
+ * overwrites them.
+ */
 export class LostRecords {
   expired = 0
   #firstExpiredLine = 0
@@ -15,7 +18,10 @@ export class LostRecords {
   readonly #lines: Map<string, number> | undefined
   readonly #clockMs: number
 
-  /** `hasUniqueKeys`: a key that comes twice is most likely a wrong `--key`, and no later version of its record. */
+  /**
+   * With `hasUniqueKeys`, duplicate keys are reported, because they suggest a wrong `--key` rather than a newer version
+   * of the record.
+   */
   constructor(clockMs: number, hasUniqueKeys: boolean) {
     this.#clockMs = clockMs
     this.#lines = hasUniqueKeys ? new Map() : undefined

@@ -1,11 +1,11 @@
-// The import of earlier releases kept its progress among the user's keys, and could leave it there.
+// Imports of earlier releases stored their progress as a record among the user's keys, and could leave it behind.
 import type { NodeClient } from '../node-client.js'
 import { linesOf } from '../record-pages.js'
 
 export const oldCheckpointPrefix = 'caskade/import/'
 const pattern = /^\{"key": ("caskade\/import\/[\da-f]{16}"), "value": \{"bytes":\d+,"lines":\d+\}\}\n?$/
 
-/** The key as JSON, if this line of an export is such a record. */
+/** If an export line is an import checkpoint left by an earlier release, returns its key as JSON. */
 export const oldCheckpointKey = (line: Buffer): string | undefined =>
   line.length < 120 && line[16] === 0x2f ? pattern.exec(line.toString('latin1'))?.[1] : undefined
 

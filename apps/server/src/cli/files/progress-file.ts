@@ -1,4 +1,4 @@
-// How far an import or an export has come. It is kept in a file, so that the store has only the user's keys.
+// Saves the progress of an import or export. It is kept in a file, so that the store contains only the user's keys.
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto'
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,36 +11,41 @@ import type { NodeClient } from '../node-client.js'
 
 const digest = (data: string | Buffer) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 
-/** After so long, the records have changed too much to go on. */
+/** Older progress is ignored, because the records may have changed too much to resume. */
 const ageMsMax = 7 * 86_400_000
-/** A larger file is none of ours, which have a cursor and a key. */
+/** Larger files are ignored. A real progress file holds little more than a cursor and a key. */
 const fileBytesMax = 1 << 20
 
-/** A record that the node had. If it has it no more, it is another node, or has lost writes. */
+/**
+ * A record that the node had when the progress was saved. If the record is missing on resume, this is a different node,
+ * or the node has lost writes.
+ */
 export interface Witness {
-  /** Percent-encoded. */
+  /** The record's key, percent-encoded. */
   key: string
   valueDigest: string
 }
 
-/** `undefined`: this record could be gone for other reasons, or cannot be asked for. */
+/**
+ * Returns a witness for a write, or `undefined` if its record could disappear for other reasons or cannot be read back.
+ */
 function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation): Witness | undefined {
   const expiresSoon = (expiresAt !== 0 && expiresAt < Date.now() + 60_000) || (ttlMs !== 0 && ttlMs < 60_000)
   if (type !== 'put' || expiresSoon || siblings !== undefined || key.length > 4096) return undefined
   return { key: percentEncode(key), valueDigest: digest(value) }
 }
 
-/** The same for a line of NDJSON. */
+/** Returns a witness for an NDJSON line, or `undefined` if its record is unsuitable. */
 export function witnessIn(line: Buffer): Witness | undefined {
   try {
     return witnessOf(readLine(new JsonScanner(line), Number.POSITIVE_INFINITY))
   } catch {
-    // A program can store through the engine what HTTP refuses.
+    // The line may not parse, because an embedding program can store records that the HTTP API rejects.
     return undefined
   }
 }
 
-/** `sinceMs`: by the clock of the node, the record was written then or later. */
+/** Checks that the node still has the witness record, written at or after `sinceMs` by the node's clock. */
 export async function hasWitness(client: NodeClient, { key, valueDigest }: Witness, sinceMs = 0): Promise<boolean> {
   const { status, headers, body } = await client.ask({
     path: `/api/v1/kv/${key}`,
@@ -50,14 +55,20 @@ export async function hasWitness(client: NodeClient, { key, valueDigest }: Witne
   return status === 200 && digest(body) === valueDigest && Number(headers['caskade-timestamp'] ?? 0) >= sinceMs
 }
 
-/** Lies hidden beside the data file, or else among the temporary files. Where neither works, the work just begins again. */
+/**
+ * An encrypted file from which an interrupted import or export resumes. It is a hidden file beside the data file, or
+ * failing that in the temporary directory. I/O errors are ignored, so without a usable file the job starts over.
+ */
 export class ProgressFile<State> {
   readonly #paths: readonly string[]
   readonly #key: Buffer
   #file: number | undefined
   #isCreated = false
 
-  /** `job`: all that must be the same for the work to go on. The file names a record, so it is encrypted with a key made of this. */
+  /**
+   * `job` lists everything that must be unchanged for a run to resume. The file contains a record's key, so it is
+   * encrypted with a key derived from `job`.
+   */
   constructor(dataPath: string, job: readonly unknown[]) {
     this.#paths = [
       join(dirname(dataPath), `.${basename(dataPath)}.progress`),
@@ -81,7 +92,9 @@ export class ProgressFile<State> {
     return undefined
   }
 
-  /** One call overwrites the text in place, so that a process that is killed leaves the old or the new one. */
+  /**
+   * Overwrites the state in place with a single write, so that a killed process leaves either the old or the new state.
+   */
   save(state: State): void {
     const nonce = randomBytes(12)
     const cipher = createCipheriv('aes-256-gcm', this.#key, nonce)

@@ -14,13 +14,17 @@ const errorOf = (message: string) => new RedisError(message)
 
 type Commands = readonly (readonly Argument[])[]
 
-/** To a Redis port. It connects when it is first used. After that, several calls may be under way. */
+/**
+ * A pipelining connection to a Redis port, extended by `RedisLink` for a Caskade node and by `RedisSource` for an
+ * import's source. It connects on first use, and never reconnects. Once it is connected, several calls may be in
+ * flight. A timeout closes the connection.
+ */
 export abstract class RedisConnection {
-  /** For messages. */
+  /** Describes the server in error messages. */
   abstract readonly name: string
   readonly #timeoutMs: number
   #client: RespClient | undefined
-  /** The replies to the latest call. */
+  /** Replies to the latest call. Each call chains on this promise, so that replies are read in order. */
   #replies: Promise<RedisReply[]> = Promise.resolve([])
 
   constructor(timeoutMs: number) {
@@ -33,14 +37,17 @@ export abstract class RedisConnection {
 
   protected abstract open(): Promise<RespClient>
 
-  /** Sends what comes before all other commands. */
+  /** Sends the commands that must precede all others, such as AUTH. */
   protected abstract handshake(): Promise<void>
 
   async call(...args: Argument[]): Promise<RedisReply> {
     return (await this.pipeline([args]))[0]!
   }
 
-  /** @throws RedisError for the first error among the replies, also inside that of an EXEC */
+  /**
+   * Sends the commands, and returns their replies. Throws the first `RedisError` among the replies, including those
+   * inside an EXEC reply.
+   */
   async pipeline(commands: Commands): Promise<RedisReply[]> {
     const replies = await this.tryPipeline(commands)
     const error = replies.flat().find((reply) => reply instanceof RedisError)
@@ -48,7 +55,10 @@ export abstract class RedisConnection {
     return replies
   }
 
-  /** With the errors among them. */
+  /**
+   * Sends the commands, and returns their replies. Error replies are returned as `RedisError` values instead of being
+   * thrown.
+   */
   async tryPipeline(commands: Commands): Promise<RedisReply[]> {
     if (this.#client === undefined) {
       this.#client = await this.open()

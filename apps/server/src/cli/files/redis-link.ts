@@ -9,7 +9,7 @@ import { RedisConnection } from './redis-connection.js'
 
 const timerMsMax = 2 ** 31 - 1
 
-/** The Redis port of the node. */
+/** A connection to the Redis port of the node that an HTTP client points to. */
 export class RedisLink extends RedisConnection {
   readonly name = 'the Redis port'
   readonly #config: Config
@@ -24,7 +24,7 @@ export class RedisLink extends RedisConnection {
     this.#http = http
   }
 
-  /** Selects the database of a key of the store, and returns its name there. */
+  /** Selects the database that a stored key belongs to, and returns the key without its database prefix. */
   async select(stored: Buffer): Promise<Uint8Array> {
     const database = Math.max(0, databaseOfKey(stored))
     if (database !== this.#database) await this.call('SELECT', `${database}`)
@@ -32,7 +32,7 @@ export class RedisLink extends RedisConnection {
     return withoutDatabasePrefix(database, stored)
   }
 
-  /** Whether its HTTP port answers. */
+  /** Whether the node's HTTP port responds. */
   isNodeUp(): Promise<boolean> {
     return this.#http.ask({ path: '/livez' }).then(
       () => true,
@@ -51,10 +51,11 @@ export class RedisLink extends RedisConnection {
 
   protected async handshake(): Promise<void> {
     const { user = 'default', password, respPort } = this.#access
-    // HTTP ignores a password that the node does not need. If it was wrong, HTTP has said so before.
+    // Ignore the AUTH reply: a node may need no password, and a wrong password has already failed over HTTP.
     if (password !== undefined) await this.tryPipeline([['AUTH', user, password]])
     if (respPort !== undefined) return
-    // Behind a port of Docker or a tunnel, the node's own number may lead to another node.
+    // Verify that this is the same node. Behind a Docker port mapping or a tunnel, the reported port may lead to
+    // another one.
     const { directory, pid } = await this.#http.json<{ directory: string; pid: number }>('/api/v1/status')
     const info = String(await this.call('INFO'))
     if (!info.includes(`\nprocess_id:${pid}\r`) || !info.includes(`\ndata_directory:${directory}\r`))

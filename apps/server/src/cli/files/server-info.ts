@@ -2,16 +2,17 @@ import type { EvictionSettings } from '@caskade/engine'
 import { evicts, type SourceContents } from '@caskade/engine/internal'
 import type { NodeClient } from '../node-client.js'
 
-/** What import and export need to know of a node. */
+/** The properties of a node that import and export depend on. */
 export interface ServerInfo {
-  /** The same after a restart, also on another port. */
+  /** Identifies the node by host and data directory, so it survives a restart and a change of port. */
   identity: string
   clockMs: number
-  /** `undefined`: a node of an earlier release does not tell. */
+  /** Maximum value size, or `undefined` if the node runs an earlier release that does not report it. */
   valueBytesMax: number | undefined
   keysEstimate: number
-  /** Only then a listing by prefix is cheap. */
+  /** Whether the store keeps keys in order, which makes listing by prefix cheap. */
   isOrdered: boolean
+  /** Whether eviction is enabled. */
   isCache?: boolean
 }
 
@@ -43,9 +44,12 @@ export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
   return buckets.filter(({ rule }) => rule === 'siblings').map(({ prefix }) => Buffer.from(prefix).toString('latin1'))
 }
 
-/** What the database has besides its records, as far as this user may see it. */
+/** Fetches what the database holds besides records, such as indexes and users, as far as this user may see it. */
 export async function fetchSourceContents(client: NodeClient): Promise<SourceContents> {
-  /** An earlier release answers 404, and a store without the feature 409. */
+  /**
+   * Fetches one field of a route. Returns `undefined` on 404 (an earlier release) or 409 (a store without the feature),
+   * and `'unknown'` on other failures.
+   */
   async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
     return client
       .ask({ path: `/api/v1/${route}`, accept: [404, 409] })

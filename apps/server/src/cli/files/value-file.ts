@@ -17,14 +17,17 @@ async function valueBytesMaxOf(config: Config): Promise<number> {
     return (await fetchServerInfo(client)).valueBytesMax ?? storeValueBytesMax
   } catch (error) {
     if (error instanceof ConnectionError) throw error
-    // A user may have the right to write, but not to see the status.
+    // A user may have permission to write but not to read the status, so fall back to the store's own limit.
     return storeValueBytesMax
   } finally {
     client.close()
   }
 }
 
-/** The file of `put --file`. Stops reading when the node would surely refuse it. `path`: `-` is standard input. */
+/**
+ * Reads the file of `put --file`, or standard input if `path` is `-`. Throws as soon as the data exceeds the node's
+ * value limit.
+ */
 export async function readValueFile(path: string, input: NodeJS.ReadableStream, config: Config): Promise<Buffer> {
   const chunks: Buffer[] = []
   let length = 0

@@ -22,9 +22,12 @@ import {
   sizeCommands,
 } from './value-pages.js'
 
-/** The two servers are asked one after the other, and their clocks may differ. */
+/**
+ * Expiry times may differ by this much, because the two servers are queried at different times, and their clocks may
+ * differ.
+ */
 const expiryToleranceMs = 2000
-/** So many values are in memory at once. */
+/** Keys compared per batch, which limits the number of values in memory. */
 const keysPerBatch = 50
 
 type ConnectionPair = readonly [source: RedisConnection, node: RedisConnection]
@@ -43,7 +46,10 @@ function registersIn(value: Buffer): Buffer {
   return registers
 }
 
-/** Equal HyperLogLogs can differ in their packing, and in the count that Redis has cached. */
+/**
+ * Compares two string values. HyperLogLogs are compared by register, because equal ones can differ in encoding and
+ * cached count.
+ */
 function isSameString(a: RedisReply, b: RedisReply): boolean {
   try {
     return isSame(a, b) || (Buffer.isBuffer(a) && Buffer.isBuffer(b) && registersIn(a).equals(registersIn(b)))
@@ -125,7 +131,10 @@ async function collectionDifference(pair: ConnectionPair, key: Buffer, type: str
   return (await haveSamePages(pair, (link) => listPages(link, key))) ? undefined : 'its elements differ'
 }
 
-/** The times at which these keys expire at the node. -2: it lacks the key, or cannot have it. */
+/**
+ * Returns the keys' expiry times at the node, as PEXPIRETIME does. -2 means that the key is missing, or is invalid
+ * there.
+ */
 async function timesAt(node: RedisConnection, keys: readonly Buffer[], isExpiryHeld: boolean): Promise<number[]> {
   const replies = await node.tryPipeline(keys.map((key) => ['PEXPIRETIME', key]))
   return replies.map((time) => {
@@ -136,7 +145,10 @@ async function timesAt(node: RedisConnection, keys: readonly Buffer[], isExpiryH
 
 const isAboutToExpire = (time: number) => time >= 0 && time < Date.now() + expiryToleranceMs
 
-/** For each of these keys of the source. */
+/**
+ * Compares source keys with the node. Returns a description of the difference for each key, or `undefined` where there
+ * is none.
+ */
 async function differencesOf(
   pair: ConnectionPair,
   keys: readonly Buffer[],
@@ -158,7 +170,7 @@ async function differencesOf(
     if (values[i] instanceof RedisError) throw values[i]
     return isSameString(values[i]!, nodeValues[i]!) ? undefined : 'its value differs'
   }
-  // A key may expire between two looks at it.
+  // A key may expire between two reads, so errors and differences are ignored for keys that have expired meanwhile.
   const results = await Promise.allSettled(keys.map(differenceOf))
   return results.map((result, i) => {
     if (result.status === 'fulfilled' && result.value === undefined) return undefined
@@ -168,7 +180,7 @@ async function differencesOf(
   })
 }
 
-/** Those of these keys of the node that no master of the source has. */
+/** Returns the given keys that no master of the source has. */
 async function keysOnlyOnNode(
   sources: readonly RedisSource[],
   database: number,
@@ -177,7 +189,7 @@ async function keysOnlyOnNode(
   let unknown = [...keys]
   for (const source of sources) {
     if (!(await canSelect(source, database))) continue
-    // Each master of a cluster answers with an error for the keys of the others.
+    // Ignore error replies, which a Redis Cluster master sends for the keys of other masters.
     const replies = await source.tryPipeline(unknown.map((key) => ['EXISTS', key]))
     unknown = unknown.filter((_, i) => replies[i] !== 1)
   }

@@ -17,7 +17,7 @@ import type { Master } from './write-applier.js'
 
 const pollMs = 200
 const reportEveryMs = 5000
-/** A cluster may need a minute to copy, rename or trim a large collection. */
+/** Extra timeout for replicated writes. A cluster may need a minute to copy, rename or trim a large collection. */
 const largeCommandMs = 120_000
 const resumeAdvice =
   'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
@@ -26,24 +26,33 @@ interface FollowDeps {
   readonly config: Config
   readonly report: ImportReport
   readonly retrier: Retrier
-  /** `extraMs`: an answer may take so much longer than --timeout-ms. */
+  /** Opens a connection to the node. Its timeout is `--timeout-ms` plus `extraMs`. */
   openNode(extraMs?: number): RedisConnection
-  /** All masters. */
+  /** Opens a connection to each master of the source. */
   openSources(): Promise<RedisSource[]>
 }
 
-/** `caskade import --follow`: docs/guides/move-from-redis.md */
+/**
+ * Runs `caskade import --follow` and `--finish` for `importFrom`. It loads each master's snapshot, and then runs one
+ * `Follower` per master until the user ends the import.
+ *
+ * All resume state is stored in the node under `positionKey`, so a retry or a later run can continue. If any master
+ * needs a full resync, the node is emptied and all masters are reloaded. See docs/guides/move-from-redis.md.
+ */
 export class FollowRun {
   readonly #deps: FollowDeps
   #counts: LoadCounts = { keys: 0, expired: 0, types: {} }
   #applied = 0
-  /** The node has keys of this import, or of an earlier one. */
+  /** Whether the node holds data from this run, or from an earlier unfinished one. */
   #hasBegun = false
   #mustLoad: boolean
-  /** This run has begun to empty the node, so the places may be gone before other keys. */
+  /**
+   * Whether this run is emptying the node. FLUSHALL may delete the position keys before other keys, so a retry must
+   * accept a non-empty node without positions.
+   */
   #isEmptying = false
   #stopped: Promise<void> | undefined
-  /** Ctrl-C was pressed while it followed. */
+  /** Whether the user has pressed Ctrl-C during replication. */
   #isEnding = false
 
   constructor(deps: FollowDeps) {
@@ -64,7 +73,7 @@ export class FollowRun {
     return report.end(this.#counts, this.#applied)
   }
 
-  /** What the node has for each master. */
+  /** Reads the value of each master's position key from the node. */
   async #storedPositions(node: RedisConnection): Promise<string[]> {
     const stored: string[] = []
     for (await node.call('SELECT', '0'); ; ) {
@@ -185,7 +194,10 @@ export class FollowRun {
     return offset
   }
 
-  /** Tells the lag. After a signal it resolves as soon as all writes up to then are applied. */
+  /**
+   * Reports the replication lag. After a stop signal, resolves as soon as all source writes up to that moment are
+   * applied.
+   */
   async #watch(masters: readonly Master[], isDone: () => boolean): Promise<void> {
     const { report, retrier } = this.#deps
     const appliedNow = () => masters.map(({ replica }) => replica.position.offset)
@@ -207,7 +219,10 @@ export class FollowRun {
     }
   }
 
-  /** From its first step on, no run of the import writes to the node again. */
+  /**
+   * Ends the import: restores the real expiry times, and deletes the position keys. Once `endingMarker` is set, no run
+   * applies source writes again.
+   */
   async #finish(): Promise<void> {
     const { report, openNode } = this.#deps
     const node = openNode()

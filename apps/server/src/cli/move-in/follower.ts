@@ -14,26 +14,33 @@ import { type SourceWrite, writeLabel } from './source-writes.js'
 import { type Master, WriteApplier } from './write-applier.js'
 import { type TranslatedCommand, translate } from './write-translation.js'
 
-/** In a cluster a batch is a transaction, which is slow with more keys. */
+/** Target number of commands per batch. A batch is one transaction, which is slow in a cluster if it has more keys. */
 const batchCommands = 100
 const batchBytes = 1 << 20
-/** The rest of a transaction of the source is not waited for after so many bytes: it is divided anyway. */
+/**
+ * Buffer limit for an incomplete source transaction. Beyond it, the import stops waiting for EXEC, because the
+ * transaction would be split anyway.
+ */
 const bufferedBytesMax = 16 << 20
 const nonDataCommands = /^(?:ping|replconf|publish|spublish|script|multi|exec|select|pfcount|pfdebug)$/
 const slotMigrationCommands = /^(?:restore-asking|trimslots|cluster)$/
 
-/** Applies the writes of one master, each once. */
+/**
+ * Applies the replication stream of one master exactly once. `FollowRun` runs one `Follower` per master. It reads
+ * commands from the `Replica`, translates them, and passes them in batches to a `WriteApplier`. A source transaction
+ * stays atomic if it fits the node's limits.
+ */
 export class Follower {
   readonly #master: Master
   readonly #applier: WriteApplier
   readonly #rules: LoadRules
   readonly #isOnlyMaster: boolean
   readonly #table = new CommandTable()
-  /** After the commands that were read. */
+  /** Stream position after the last command read, which may not be applied yet. */
   #position: ReplicationPosition
   #batch: SourceWrite[] = []
   #bytes = 0
-  /** The source has begun a transaction, which stays whole if the node can take it. */
+  /** The source transaction that is open, if any. `from` is the position before its MULTI. */
   #multi: { readonly from: ReplicationPosition; hasWrites: boolean } | undefined
 
   constructor(master: Master, node: RedisConnection, rules: LoadRules, isOnlyMaster: boolean) {
@@ -44,12 +51,12 @@ export class Follower {
     this.#position = master.replica.position
   }
 
-  /** Commands that were applied. */
+  /** Number of commands applied so far. */
   get applied(): number {
     return this.#applier.applied
   }
 
-  /** Until `isDone`, which is asked between two batches. */
+  /** Applies commands until `isDone` returns true. A batch that is being committed is never interrupted. */
   async run(isDone: () => boolean): Promise<void> {
     const { replica } = this.#master
     while (!isDone()) {
@@ -105,7 +112,7 @@ export class Follower {
     this.#bytes += bytes
   }
 
-  /** `undefined`: there is no such command over keys. */
+  /** Returns a command's keys, or `undefined` if Caskade has no such key command. */
   #keysOf({ name, argv }: TranslatedCommand): Buffer[] | undefined {
     const command = this.#table.findText(name)
     const args = argumentsOf(argv)
@@ -132,7 +139,10 @@ export class Follower {
     await this.#applier.flush(name, name === 'flushdb' ? database : 0)
   }
 
-  /** Without `end`, the next run loads everything again. */
+  /**
+   * Applies the batch, and stores `end` as the resume position. If `end` is `undefined`, the next run reloads
+   * everything.
+   */
   async #commit(end: ReplicationPosition | undefined): Promise<void> {
     await this.#applier.apply(this.#batch, end)
     this.#batch = []

@@ -4,13 +4,14 @@ import { scanKeys } from './key-scan.js'
 import { lower } from './source-writes.js'
 
 /*
- * While an import follows its source, a key must not expire here: its renewal may still be on the way. The source sends a DEL when
- * it expires there. So each time of expiry is moved 142,000 years ahead, and back when the import ends.
+ * While an import follows its source, keys must not expire on the node, because a renewal may still be in flight. The
+ * source sends a DEL when a key expires there. Expiry times are therefore held: shifted 142,000 years ahead by
+ * `holdOffsetMs`, and shifted back when the import ends.
  */
 
 export const holdOffsetMs = 2 ** 52
 
-/** While the node follows a source: the time that a key really has, from the answer to PEXPIRETIME. */
+/** Converts a PEXPIRETIME reply to the key's real expiry time, by removing `holdOffsetMs` if the time is shifted. */
 export const realExpiry = (ms: number): number => (ms >= holdOffsetMs ? ms - holdOffsetMs : ms)
 
 const units: Record<string, [ms: number, isRelative: boolean]> = {
@@ -33,12 +34,15 @@ function heldExpiryOf(unit: string, amount: Argument): string {
   return `${holdOffsetMs + Math.max(0, ms * Number(lower(amount)) + (isRelative ? Date.now() : 0))}`
 }
 
-/** A command of the source, with its expiry held. The node refuses a time that is too late then. */
+/**
+ * Rewrites a source command so that its expiry time is shifted by `holdOffsetMs`. The node rejects the command if the
+ * shifted time is out of range.
+ */
 export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
   const name = lower(argv[0])
   const [, key, second, ...rest] = argv as [Argument, Argument, Argument, ...Argument[]]
   const unit = unitOfCommand[name]
-  // The source has checked the conditions.
+  // Conditions such as NX are dropped, because the source has already checked them.
   if (unit !== undefined)
     return name.endsWith('setex')
       ? ['SET', key, rest[0]!, 'PXAT', heldExpiryOf(unit, second)]
@@ -51,10 +55,16 @@ export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
   return at < 0 ? argv : argv.toSpliced(at, 2, 'PXAT', heldExpiryOf(lower(argv[at]), argv[at + 1]!))
 }
 
-/** Clients may be writing already, so each key is looked at and changed in one step. */
+/**
+ * Restores one key's real expiry time. Clients may already be writing, so a script makes the read and the update
+ * atomic.
+ */
 const releaseExpiryScript = `local ms = redis.call('pexpiretime', KEYS[1]) if ms >= ${holdOffsetMs} then redis.call('pexpireat', KEYS[1], string.format('%d', ms - ${holdOffsetMs})) end`
 
-/** Until a pass over the keys finds none: a client may rename one that the pass has not reached. */
+/**
+ * Restores the real expiry times of all keys. Scans until a pass finds no shifted time, because a key that a client
+ * renames can escape a pass.
+ */
 export async function releaseExpiry(node: RedisConnection, onKeys: (count: number) => void): Promise<void> {
   for (let [count, hasFound] = [0, true]; hasFound; ) {
     hasFound = false

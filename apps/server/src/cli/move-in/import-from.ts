@@ -14,12 +14,12 @@ import { RedisSource } from './redis-source.js'
 import { PsyncRefusedError, Replica } from './replica.js'
 import { Retrier } from './retrier.js'
 
-/* `caskade import --from`: docs/guides/move-from-redis.md */
+/* Implements `caskade import --from`. See docs/guides/move-from-redis.md. */
 
-/** Commands of operators and replicas, which programs do not need. */
+/** Administration and replication commands. Applications do not need them, so the compatibility check ignores them. */
 const adminCommands =
   /^(?:psync|sync|replconf|replicaof|slaveof|role|monitor|debug|shutdown|bgrewriteaof|cluster|config|hotkeys|trimslots|latency|memory|module|client\|(?:un)?pause)(?:\||$)/
-/** So many values of a scan are in memory at once. */
+/** DUMP commands per batch, which limits the number of values in memory during a scan. */
 const dumpsPerBatch = 20
 const scanWarning = 'keys are scanned: stop the writers, or their writes may be missed'
 
@@ -65,7 +65,7 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
   await loader.finish()
 }
 
-/** `undefined`: the source gives none. */
+/** Receives a master's snapshot. Returns `undefined` if the source refuses PSYNC. */
 async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFile | undefined> {
   try {
     await replica.begin(undefined)
@@ -81,7 +81,9 @@ async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFi
   }
 }
 
-/** `node`: none for a dry run. */
+/**
+ * Copies all keys of the sources once, from snapshots or else with SCAN and DUMP. `node` is `undefined` for a dry run.
+ */
 async function copyKeys(
   sources: readonly RedisSource[],
   node: RedisConnection | undefined,

@@ -9,7 +9,7 @@ import { ImportReport } from './import-report.js'
 import { KeyLoader, type RdbFile } from './key-loader.js'
 import { Spool } from './spool.js'
 
-/** What comes from a pipe or is compressed goes to a temporary file. */
+/** Opens the input for random access. Piped or compressed input is first copied to a temporary file. */
 async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile & { close(): void }> {
   if (stamp !== undefined) {
     const [descriptor, start] = [openSync(name, 'r'), Buffer.alloc(9)]
@@ -28,7 +28,10 @@ async function fileOf({ name, size, stamp, chunks }: InputText): Promise<RdbFile
   return { name, size: spool.size, read: (into, position) => spool.read(into, position), close: () => spool.close() }
 }
 
-/** The file is read twice, so that nothing is written if it is damaged, or has something that does not fit. */
+/**
+ * Imports an RDB file. A first pass only validates it, so that nothing is written if it is corrupt or has incompatible
+ * keys.
+ */
 export async function importRdb(
   context: CommandContext,
   client: NodeClient,

@@ -7,13 +7,19 @@ import type { LoadCounts, LoadRules } from './key-loader.js'
 
 const warningsMax = 100
 
-/** What an import from Redis tells its user. */
+/**
+ * Prints the progress, warnings and summary of an import from Redis. It also supplies the `LoadRules`, which decide
+ * whether an incompatible key stops the import or is only listed.
+ */
 export class ImportReport {
   readonly isDryRun: boolean
-  /** What does not fit stops nothing. */
+  /**
+   * Whether incompatible keys and commands are only listed, as with `--dry-run` or `--skip`, instead of stopping the
+   * import.
+   */
   readonly continuesOnError: boolean
   readonly rules: LoadRules
-  /** For a file that was read before: what does not fit has been told. */
+  /** Rules for the second pass over a file. They ignore incompatible keys, which the first pass has reported. */
   readonly rulesAfterCheck: LoadRules
   #incompatibleCount = 0
   readonly #warnings = new Set<string>()
@@ -41,20 +47,20 @@ export class ImportReport {
         throw new CliError(exitCode.usage, `--${flag} is not for the data of Redis`)
   }
 
-  /** On a terminal, the line takes the place of the bar. */
+  /** Prints a line to standard error. On a terminal, it erases the progress bar first. */
   print(message: string): void {
     const { err } = this.#context
     err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${printable(message)}\n`)
   }
 
-  /** Shows the progress of the work. */
+  /** Shows a progress indicator while `work` runs. */
   async withProgress<T>(verb: string, work: () => Promise<T>): Promise<T> {
     const { err, config } = this.#context
     this.#progress = await createProgress(verb, err, config.boolean('progress'), () => performance.now())
     return work().finally(() => this.#progress?.stop())
   }
 
-  /** What does not fit will be found again. */
+  /** Prints why the check starts over, and resets the count of incompatible keys, which will be found again. */
   restart(reason: string): void {
     this.print(reason)
     this.#incompatibleCount = 0
@@ -77,7 +83,7 @@ export class ImportReport {
     this.print(`${this.isDryRun ? 'does not fit' : 'left out'}: ${message}`)
   }
 
-  /** `commands`: those that were applied after the snapshot. */
+  /** Prints the summary, and returns the exit code. `commands` is the number of commands applied after the snapshot. */
   end({ keys, expired, types }: LoadCounts, commands?: number): ExitCode {
     const { config, out } = this.#context
     const [seconds, unfit] = [(performance.now() - this.#startMs) / 1000, this.#incompatibleCount]

@@ -14,13 +14,15 @@ import { isPositionKey } from './replication-position.js'
 
 export interface LoadRules {
   readonly valueBytesMax: number
-  /** See `holdOffsetMs`. */
+  /** Whether expiry times are shifted by `holdOffsetMs`, so that no key expires during `--follow`. */
   readonly holdsExpiry: boolean
-  /** Hears of what cannot be kept. It may throw. */
+  /** Called for each key or write that cannot be imported. It may throw to stop the import. */
   onIncompatible(message: string, isDamaged?: boolean): void
-  /** The same for a key that the node refuses, which no check finds before. */
+  /**
+   * Called for a key that the node rejects, which the validation pass cannot predict. It may throw to stop the import.
+   */
   onRefused(message: string): void
-  /** Hears of a key that is kept with a difference. */
+  /** Called for a key that is imported, but differs from the source in some detail. */
   onWarning(message: string): void
   onProgress(done: number, total: number, keys: number): void
 }
@@ -32,17 +34,20 @@ export interface LoadCounts {
 }
 
 export interface RdbFile extends RdbSource {
-  /** For messages. */
+  /** Describes the file in error messages. */
   readonly name: string
 }
 
-/** The file is sound, but cannot be read to its end. */
+/** The RDB file is intact, but contains a type that this release cannot read. */
 export class NewerFileError extends CliError {}
 
 const newerAdvice =
   'The file is not damaged, but newer than this release. "caskade import --from URL --skip", without --follow, copies the other keys from a server that has loaded it'
 
-/** Errors that are about a write. Others, such as that of a full disk, are about the node: --skip leaves out nothing for them. */
+/**
+ * Whether the node rejected the write itself. Other errors, such as a full disk, concern the node, and `--skip` never
+ * skips writes because of them.
+ */
 export const isRefusal = ({ message }: RedisError): boolean =>
   /^(?:ERR|EXECABORT|WRONGBUCKET|NOPERM) /.test(message) && !/CASKADE_(?!TOO_LARGE)|internal error/.test(message)
 
@@ -51,20 +56,26 @@ const labelOf = ({ database, value }: RdbKey) => `the key ${keyLabel(database, v
 const batchCommands = 2000
 const batchBytes = 1 << 20
 
-/** Writes the keys of Redis's files to a node, or only reads them. A key that exists there is replaced. */
+/**
+ * Writes keys from RDB files or DUMP payloads to a node, replacing existing keys. All imports from Redis use it.
+ * Without a node, it only validates and counts the keys.
+ *
+ * Commands are pipelined, with one batch in flight while the next is parsed. A collection that fails partway is deleted
+ * again, unless the failure stops the import.
+ */
 export class KeyLoader {
   readonly counts: LoadCounts = { keys: 0, expired: 0, types: {} }
   readonly #node: RedisConnection | undefined
   readonly #rules: LoadRules
   #database = -1
-  /** Commands so far, also those that are not sent. */
+  /** Number of commands generated so far, including those that are not sent. */
   #read = 0
   #batch: Argument[][] = []
-  /** For each command of the batch. */
+  /** The key that each command in `#batch` belongs to. */
   #keys: RdbKey[] = []
   #bytes = 0
   #sent: Promise<void> = Promise.resolve()
-  /** They may be written in part. */
+  /** Keys that the node rejected. They may be partly written, so `finish` deletes the collections among them. */
   #refused: { database: number; key: Buffer; typeName: TypeName }[] = []
   #lastRefused: RdbKey | undefined
 
@@ -73,7 +84,9 @@ export class KeyLoader {
     this.#rules = rules
   }
 
-  /** Returns the database that the next writes of its master are for. */
+  /**
+   * Loads all keys of the file. Returns the database that is selected in the replication stream after this snapshot.
+   */
   async loadFile(file: RdbFile): Promise<number> {
     const { name, size } = file
     const input = new RdbInput(file)
@@ -133,7 +146,7 @@ export class KeyLoader {
     this.counts.types[typeName] = (this.counts.types[typeName] ?? 0) + change
   }
 
-  /** Yields when the batch is full. */
+  /** Adds one key's commands to the batch. Yields whenever the caller should send the batch. */
   *#write(entry: RdbKey): Generator<undefined, undefined> {
     const { database, expiresAt, value } = entry
     const { key, typeName } = value
@@ -174,9 +187,12 @@ export class KeyLoader {
     for (const arg of command) this.#bytes += arg.length
   }
 
-  /** The next batch is read while the node works on this one. */
+  /**
+   * Sends the batch once the previous one is done. It does not wait for the replies, so the next batch is parsed
+   * meanwhile.
+   */
   async #send(): Promise<void> {
-    // A source must be read meanwhile.
+    // Yield to the event loop even with nothing to send, so that the replication socket is still read.
     if (this.#batch.length === 0) return setImmediate()
     const [batch, keys] = [this.#batch, this.#keys]
     this.#batch = []
@@ -196,7 +212,7 @@ export class KeyLoader {
           this.#refused.push({ database, key: Buffer.from(value.key), typeName: value.typeName })
       }
     })
-    // The next call reports it.
+    // Avoid an unhandled rejection. The next `#send` or `finish` reports the failure.
     this.#sent.catch(() => {})
   }
 

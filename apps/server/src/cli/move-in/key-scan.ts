@@ -6,7 +6,7 @@ import { printable } from '../terminal-text.js'
 
 const shownBytesMax = 200
 
-/** For messages. */
+/** Formats a key for a message: quoted, escaped, shortened, and with its database unless that is 0. */
 export function keyLabel(database: number, key: Argument): string {
   const bytes = Buffer.from(key)
   const start = bytes.subarray(0, shownBytesMax)
@@ -16,7 +16,7 @@ export function keyLabel(database: number, key: Argument): string {
   return `"${printable(text)}${start.length < bytes.length ? '…' : ''}"${database === 0 ? '' : ` in database ${database}`}`
 }
 
-/** The pages of a SCAN, HSCAN, SSCAN or ZSCAN. `start`: its words before the cursor. */
+/** Yields the pages of a SCAN, HSCAN, SSCAN or ZSCAN. `start` holds the arguments before the cursor. */
 export async function* scanPages(
   link: RedisConnection,
   start: readonly Argument[],
@@ -30,7 +30,9 @@ export async function* scanPages(
   } while (cursor !== '0')
 }
 
-/** All keys of a server, a few at a time. Their database is selected meanwhile. */
+/**
+ * Yields all keys of a server, page by page. Each page's database is selected on `link` while the page is processed.
+ */
 export async function* scanKeys(
   link: RedisConnection,
   prefix?: string,
@@ -45,11 +47,14 @@ export async function* scanKeys(
   }
 }
 
-/** A cluster of Redis has only database 0. */
+/** Selects a database, and returns whether it exists. Redis Cluster has only database 0. */
 export const canSelect = async (link: RedisConnection, database: number): Promise<boolean> =>
   !((await link.tryPipeline([['SELECT', `${database}`]]))[0] instanceof RedisError) || database === 0
 
-/** As PEXPIRETIME answers, which Redis has since 7.0: -1 is never, and -2 no such key. */
+/**
+ * Returns the keys' expiry times as PEXPIRETIME does: -1 means no expiry, and -2 a missing key. Falls back to PTTL
+ * before Redis 7.0.
+ */
 export async function expiryTimes(link: RedisConnection, keys: readonly Buffer[]): Promise<number[]> {
   const times = await link.tryPipeline(keys.map((key) => ['PEXPIRETIME', key]))
   if (times.every((time) => typeof time === 'number')) return times

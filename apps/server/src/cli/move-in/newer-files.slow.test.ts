@@ -23,7 +23,7 @@ async function importing(start?: Parameters<typeof nodeWithCommands>[0]) {
   return { load, link: new TestLink(respPort) }
 }
 
-/** Of the type 19, with a node for each entry. */
+/** Encodes a stream as RDB type 19, with one stream node per entry. */
 function stream(ids: bigint[], length: number, lastId: bigint, fields = [Buffer.from('a'), Buffer.from('b')]): string {
   const nodes = ids.map((id) => encodeStreamNode([{ id, fields }]))
   return Buffer.concat([

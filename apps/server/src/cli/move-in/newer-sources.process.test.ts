@@ -21,7 +21,7 @@ async function following(program: string, deployment = 0, ...flags: string[]) {
   return { ...source, node, end }
 }
 
-/** Each line has a key of its own in place of `#`, so that no later write hides a wrong one. */
+/** Splits lines into commands. `#` becomes a separate key for each line, so that no later write hides a wrong one. */
 const commandsOf = (lines: string[]) => lines.flatMap((line, i) => line.replaceAll('#', `key${i}`).split('; '))
 
 const commonWrites = [
@@ -48,18 +48,20 @@ const redisOnlyWrites = [
   ),
 ]
 
-/** A stream with two groups, and a few of the new ways to remove and release its entries. */
+/**
+ * Generates commands that build a stream with two groups, then remove or release its entries with Redis 8's commands.
+ */
 function streamLine(random: SeededRandom): string {
   const id = () => random.pick([`${7 + random.below(6)}`, `${7 + random.below(6)}-1`])
   const [group, mode] = [() => random.pick(['g', 'h']), () => random.pick(['KEEPREF', 'DELREF', 'ACKED', 'ACKED'])]
   const ids = () => `IDS 3 ${id()} ${id()} ${id()}`
   const bound = () => random.pick([`MAXLEN ${random.below(10)}`, `MAXLEN ~ ${random.below(10)}`, `MINID ${id()}`])
-  // Where an exact MAXLEN with ACKED stops depends on how Redis has packed the entries.
+  // Make MAXLEN approximate with ACKED, because where an exact trim stops depends on how Redis has packed the entries.
   const trim = () => `${bound()} ${mode()}`.replace(/MAXLEN (?=\d ACKED)/, 'MAXLEN ~ ')
   const changes = [
     () => `XTRIM # ${trim()}`,
     () => `XADD # ${trim()} 20-* a 1`,
-    // Redis sends nothing if DELREF finds only references, so one entry is always there.
+    // Always include an existing entry, because Redis replicates nothing if DELREF finds only references.
     () => `XADD # 20-* a 1; XDELEX # ${mode()} IDS 3 ${id()} ${id()} 20-0`,
     () => `XACKDEL # ${group()} ${ids()} ${mode()}`,
     () =>
@@ -78,7 +80,10 @@ function streamLine(random: SeededRandom): string {
   ].join('; ')
 }
 
-/** Without the documented differences of streams: the highest deleted id, and the consumer of released entries. */
+/**
+ * Returns a server's content without the documented differences in streams: the highest deleted id, and the consumer of
+ * released entries.
+ */
 async function comparable(port: number): Promise<unknown> {
   const content = (await contentOf(port)) as Record<string, { type: string; value: unknown[] }>
   for (const { type, value } of Object.values(content)) {

@@ -32,9 +32,9 @@ import {
   sizeCommands,
 } from './value-pages.js'
 
-/** A collection with more members is read in parts. */
+/** A collection with more members than this is read page by page instead of with DUMP. */
 const dumpedMembersMax = 1000
-/** So many values are asked for at once. */
+/** Number of values requested per pipeline. */
 const keysPerBatch = 50
 const dumpFooterBytes = 10
 const chunkBytes = 256 << 10
@@ -45,7 +45,9 @@ const idIn = (reply: RedisReply | undefined): StreamId => idOf(`${reply}`)
 
 class KeyChangedError extends Error {}
 
-/** The file has the count before the items, so it must still be right after them. */
+/**
+ * Encodes pages of items, and throws `KeyChangedError` unless they add up to `count`, which the file already contains.
+ */
 async function* counted<Item>(
   count: unknown,
   pages: AsyncIterable<Item[]>,
@@ -67,7 +69,8 @@ async function* groupParts(node: RedisConnection, key: Buffer, group: Record<str
     (group['entries-read'] as number | null) ?? undefined,
     count,
   )
-  // Redis refuses a file in which the consumers have other entries than their group.
+  // Redis rejects a file in which the consumers' pending entries differ from their group's, so compare the sums of
+  // their ids.
   let [groupIdSum, consumerIdSum] = [0n, 0n]
   yield* counted(count, pendingPages(node, key, name), (page) =>
     page.map(([id, , idleMs, deliveries]) => {
@@ -117,7 +120,11 @@ async function* valueParts(
   )
 }
 
-/** The keys of a node as an RDB file. */
+/**
+ * Streams the keys of a node as an RDB file, for `caskade export`. Small values are copied from DUMP payloads, and
+ * large collections are encoded page by page. The export is not a snapshot, and fails if a paged collection changes
+ * size while it is read.
+ */
 export class RdbExport {
   keys = 0
   bytes = 0
@@ -183,7 +190,7 @@ export class RdbExport {
         yield Buffer.concat([encodeKey(key, dumped[0]!, expiresAt), dumped.subarray(1, -dumpFooterBytes)])
         continue
       }
-      // Few members may be too long for one reply too.
+      // DUMP can also fail on a collection with few but large members. Such a collection is read page by page too.
       if (dumped instanceof RedisError && !(dumped.message.startsWith('ERR') && type in sizeCommands)) throw dumped
       yield encodeKey(key, writtenTypes[type], expiresAt)
       try {

@@ -49,7 +49,7 @@ const encodings: Record<string, RedisSettings> = {
 const startWith = (file: string, program?: string) =>
   startSource({ dir: join(file, '..'), dbfilename: 'back.rdb', 'sanitize-dump-payload': 'yes' }, program)
 
-/** More members than one command or one DUMP takes. */
+/** Adds collections with more members than one command or one DUMP handles. */
 async function addLargeCollections(link: TestLink) {
   const numbers = Array.from({ length: 2300 }, (_, i) => `${i + 1}`)
   const pairs = numbers.flatMap((n) => [n, `m${n}`])
@@ -76,7 +76,7 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isInstalled }) =
     'a file of random commands arrives equal, and so does its export: %s',
     async (name) => {
       const { redis, link, save, url } = await startSource(encodings[name], program)
-      // Longer elements get a node of their own.
+      // Elements above this threshold get their own quicklist node.
       if (name === 'plain') await link.run('DEBUG QUICKLIST-PACKED-THRESHOLD 1000')
       await link.tryPipeline(new RandomWrites(name.length + server.length).next(rounds(20_000, 3000)))
       await addLargeCollections(link)
@@ -166,7 +166,7 @@ test.skipIf(!hasRedis)('RESTORE has the replies and the events of Redis', async 
     ])
     const replies = await client.tryPipeline([...commands, ['DUMP', 'k'], ['PUBLISH', 'end', '']])
     const events: string[] = []
-    // Each PING takes the next message as its reply.
+    // Each PING reads the next pub/sub message as its reply.
     while (!events.at(-1)?.includes(',end,')) events.push(`${await listener.call('PING')}`)
     return [replies.map(String), events.filter((event) => event.startsWith('pmessage'))]
   })
@@ -267,7 +267,7 @@ test.skipIf(!hasRedis)('for each part of an append-only file, the message names 
   await link.run('SET a 1')
   const inside = (name: string) => join(redis.directory, 'appendonlydir', name)
   const [base, increments] = [inside('appendonly.aof.1.base.rdb'), inside('appendonly.aof.1.incr.aof')]
-  // Before Redis 7, the commands follow in the same file.
+  // Before Redis 7, an AOF is one file in which the commands follow the RDB preamble.
   const whole = join(redis.directory, 'appendonly.aof')
   writeFileSync(whole, Buffer.concat([redisFixture('redis-6.2.rdb'), increments].map((path) => readFileSync(path))))
   const { caskade, respPort } = await nodeWithCommands()

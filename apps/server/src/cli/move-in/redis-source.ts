@@ -17,7 +17,7 @@ interface Access {
   readonly timeoutMs: number
 }
 
-/** A Redis or Valkey server from which data comes. */
+/** A connection to a Redis or Valkey server that is imported from or compared with. */
 export class RedisSource extends RedisConnection {
   readonly name: string
   readonly #isInCluster: boolean
@@ -34,7 +34,7 @@ export class RedisSource extends RedisConnection {
     this.name = `the source ${host}:${port}`
   }
 
-  /** The server at this URL, or all masters of its cluster. */
+  /** Returns the server at this URL, or all masters if it belongs to a Redis Cluster. */
   static async all(text: string, config: Config): Promise<RedisSource[]> {
     const url = URL.canParse(text) ? new URL(text) : undefined
     if (
@@ -78,7 +78,7 @@ export class RedisSource extends RedisConnection {
     }
   }
 
-  /** Every user may say HELLO. */
+  /** Whether the server runs in cluster mode. If INFO is forbidden, this uses HELLO, which every user may call. */
   async #hasCluster(): Promise<boolean> {
     const { cluster_enabled } = await this.info('cluster')
     if (cluster_enabled !== undefined) return cluster_enabled === '1'
@@ -86,7 +86,10 @@ export class RedisSource extends RedisConnection {
     return Array.isArray(hello) && `${parseInfoMap(hello).mode}` === 'cluster'
   }
 
-  /** A word that changes with the slots of a master. A key that moves to another one could be missed, or deleted after it has arrived. */
+  /**
+   * Returns a fingerprint of the master's slots, with which the import detects resharding. A key that moves between
+   * masters could be missed, or deleted after it has been imported.
+   */
   async slots(): Promise<string> {
     if (!this.#isInCluster) return 'all'
     const line = /^\S+ \S+ myself,.*/m.exec(`${await this.call('CLUSTER', 'NODES')}`)?.[0] ?? ''
@@ -99,7 +102,7 @@ export class RedisSource extends RedisConnection {
     return authCommand({ user: this.#access.user, password: this.#access.credentials().password })
   }
 
-  /** A connection of its own, on which nothing was sent yet. */
+  /** Opens a separate raw connection, without a handshake. */
   socket(): Socket {
     return connectTo({ host: this.#host, port: this.#port, tls: this.#access.credentials().tls })
   }
@@ -122,7 +125,7 @@ export class RedisSource extends RedisConnection {
       )
   }
 
-  /** The fields of a section of INFO. None if it is forbidden. */
+  /** Returns the fields of an INFO section, or an empty object if the user may not run INFO. */
   async info(section: string): Promise<Record<string, string>> {
     const [reply] = await this.tryPipeline([['INFO', section]])
     this.#checkReady(reply!)
@@ -135,7 +138,7 @@ export class RedisSource extends RedisConnection {
   }
 }
 
-/** Of an error that Redis answers for a while. */
+/** Whether a Redis error means that the server is temporarily unavailable. */
 export const isNotReady = (message: string): boolean => /^(?:LOADING|BUSY|NOMASTERLINK|MASTERDOWN) /.test(message)
 
 function decoded(text: string): string {

@@ -6,26 +6,33 @@ import { isNotReady, type RedisSource } from './redis-source.js'
 import type { ReplicationPosition } from './replication-position.js'
 import { Spool } from './spool.js'
 
-/** The source does not allow PSYNC. The message is its answer. */
+/** The source does not allow PSYNC. The message is the source's error reply. */
 export class PsyncRefusedError extends Error {}
 
-/** Without a length, a snapshot ends with the same random bytes that its header has. */
+/** Length of the random marker that ends a snapshot of unknown size. The snapshot's header announces the marker. */
 const eofMarkBytes = 40
-/** A master sends something every ten seconds. */
+/** The connection counts as lost after this time without data. By default, a master pings every ten seconds. */
 const idleTimeoutMs = 60_000
 const none = Buffer.alloc(0)
 
-/** A connection on which a master sends a snapshot and then all its writes. It is always read: a master closes one that falls behind. */
+/**
+ * The replica side of Redis replication (PSYNC) for one master. It receives a snapshot, and then the master's stream of
+ * writes, which `Follower` consumes. The socket is always drained into temporary files, because a master disconnects a
+ * replica that falls behind.
+ */
 export class Replica {
-  /** Where the writes begin, and later how far they are done. The master is told that. */
+  /**
+   * Stream position up to which writes are applied. Set by `begin`, advanced by `WriteApplier`, and acknowledged to the
+   * master every second.
+   */
   position!: ReplicationPosition
-  /** It sends a snapshot first. Otherwise it goes on where it was asked to. */
+  /** Whether the master sends a snapshot first. Otherwise it continues from the requested position. */
   isFullResync = false
   readonly source: RedisSource
   readonly #socket: Socket
   readonly #snapshot = new Spool()
   readonly #writes = new Spool()
-  /** Where bytes go that arrive. */
+  /** Handles incoming bytes. It is replaced at each phase: handshake, snapshot and write stream. */
   #receive = (chunk: Buffer): void => {
     this.#unread = Buffer.concat([this.#unread, chunk])
   }
@@ -61,7 +68,7 @@ export class Replica {
     this.#wake?.()
   }
 
-  /** Until something arrives, or this time is over. */
+  /** Waits until data arrives or `ms` has passed. Throws if the connection has already failed. */
   async wait(ms = idleTimeoutMs): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     let timer: NodeJS.Timeout | undefined
@@ -72,7 +79,7 @@ export class Replica {
     clearTimeout(timer)
   }
 
-  /** While it prepares a snapshot, a master sends empty lines. */
+  /** Reads the next non-empty line. A master sends empty lines while it prepares a snapshot. */
   async #line(): Promise<string> {
     for (;;) {
       const end = this.#unread.indexOf('\n')
@@ -88,7 +95,7 @@ export class Replica {
     return this.#line()
   }
 
-  /** `after`: what is done already. */
+  /** Authenticates and sends PSYNC. `after` is the position to resume from, or `undefined` to request a full resync. */
   async begin(after: ReplicationPosition | undefined): Promise<void> {
     const { auth, name } = this.source
     if (auth !== undefined) await this.#call(...auth)
@@ -104,7 +111,7 @@ export class Replica {
     else throw new PsyncRefusedError(reply.slice(1))
   }
 
-  /** Call it at once after `begin`. */
+  /** Receives the snapshot into a temporary file. Call it immediately after `begin`. */
   async snapshot(onBytes: (done: number, total: number) => void): Promise<RdbFile> {
     const header = await this.#line()
     const mark = header.startsWith('$EOF:') ? Buffer.from(header.slice('$EOF:'.length), 'latin1') : undefined
@@ -143,7 +150,7 @@ export class Replica {
     this.#ackTimer = setInterval(acknowledge, 1000)
   }
 
-  /** The next command with its length in the stream. `undefined`: it has not arrived whole. */
+  /** Returns the next command and its length in the stream, or `undefined` if it has not fully arrived. */
   nextCommand(): { argv: Buffer[]; bytes: number } | undefined {
     for (;;) {
       const command = parseCommand(this.#unread)
@@ -157,7 +164,7 @@ export class Replica {
     }
   }
 
-  /** Ends what waits for it. */
+  /** Closes the connection, and wakes any waiting caller. The snapshot stays readable until `close`. */
   stop(): void {
     clearInterval(this.#ackTimer)
     this.#fail(new ConnectionError('the import has stopped'))

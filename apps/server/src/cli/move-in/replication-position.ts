@@ -1,36 +1,45 @@
 import type { RedisConnection } from '../files/redis-connection.js'
 
-/** A place in the stream of a master's writes. */
+/** A position in a master's replication stream. */
 export interface ReplicationPosition {
   readonly id: string
-  /** Of the last byte that is done. */
+  /** Replication offset of the last processed byte. */
   readonly offset: number
-  /** That its last SELECT has chosen. */
+  /** The database chosen by the last SELECT before this position. */
   readonly database: number
 }
 
-/** In database 0 of the node, for each master from 0 on: how far its writes are applied. It is written together with them. */
+/**
+ * Returns the key, in database 0 of the node, that stores how far a master's writes are applied. It is updated
+ * atomically with those writes. Masters are numbered from 0.
+ */
 export const positionKey = (master: number): string => `caskade:import:${master}`
 
 export const isPositionKey = (database: number, key: Buffer): boolean =>
   database === 0 && key.length < 20 && /^caskade:import:\d+$/.test(key.toString('latin1'))
 
-/** In place of a place: the node is no copy of any moment of the source. */
+/**
+ * Stored instead of a position while the node's data matches no point in the source's stream. The next run reloads
+ * everything.
+ */
 export const incompleteMarker = 'incomplete'
-/** In place of the first place: all writes are applied, and clients may have moved. */
+/**
+ * Stored instead of the first master's position once all writes are applied. Clients may already have switched to the
+ * node.
+ */
 export const endingMarker = 'ending'
 
-/** `slots`: see `RedisSource.slots`. */
+/** Serialises a position. `slots` is the master's slot fingerprint from `RedisSource.slots`. */
 export const positionText = ({ id, offset, database }: ReplicationPosition, slots: string): string =>
   `${id} ${offset} ${database} ${slots}`
 
-/** `undefined`: it is no place from which a master with these slots can go on. */
+/** Parses a stored position. Returns `undefined` if the text is a marker, or if the master's slots have changed. */
 export function parsePosition(text: string, slots: string): ReplicationPosition | undefined {
   const [id, offset, database, oldSlots] = text.split(' ')
   return oldSlots === slots ? { id: id!, offset: Number(offset), database: Number(database) } : undefined
 }
 
-/** Whether an import with --follow has begun, and not ended. */
+/** Whether an import with `--follow` has begun and not yet finished. */
 export const isFollowing = async (node: RedisConnection): Promise<boolean> =>
   (
     await node.pipeline([

@@ -4,7 +4,7 @@ import { RedisError } from '../files/redis-connection.js'
 import { isNotReady } from './redis-source.js'
 
 const retryMs = 1000
-/** So often in a row it begins again without getting any further. */
+/** Maximum number of consecutive retries without progress. */
 const retriesMax = 120
 
 const isTransient = (error: unknown): error is Error =>
@@ -12,9 +12,15 @@ const isTransient = (error: unknown): error is Error =>
   (error instanceof RedisError &&
     (isNotReady(error.message) || /^(?:TRYAGAIN|UNCERTAIN|CLUSTERDOWN)/.test(error.message)))
 
-/** Begins some work again when the node or the source has failed for a while. */
+/**
+ * Retries an import from Redis after transient failures of the node or the source. It closes each attempt's connections
+ * when the attempt ends.
+ */
 export class Retrier {
-  /** Since the last progress. `undefined`: nothing has worked yet, so an address may be wrong. */
+  /**
+   * Failures since the last progress. `undefined` until the first successful connection: earlier failures are not
+   * retried, because an address may be wrong.
+   */
   #failures: number | undefined
   #open: { close(): void }[] = []
   readonly #print: (message: string) => void
@@ -37,13 +43,13 @@ export class Retrier {
     }
   }
 
-  /** It is closed when the attempt ends. */
+  /** Registers a resource to be closed when the current attempt ends. */
   track<T extends { close(): void }>(opened: T): T {
     this.#open.push(opened)
     return opened
   }
 
-  /** The node and the source have answered. */
+  /** Enables retries, once both the node and the source have responded. */
   markConnected(): void {
     this.#failures ??= 0
   }

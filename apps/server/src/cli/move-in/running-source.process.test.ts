@@ -15,7 +15,7 @@ vi.setConfig({ testTimeout: 180_000 })
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 20 })
 const inexact = { isExact: false }
 
-/** Writes until it is stopped. */
+/** Sends random writes until `stop` is called. */
 function startLoad(port: number) {
   const [link, writes] = [new TestLink(port), new RandomWrites(7)]
   let [isStopped, batches] = [false, 0]
@@ -89,7 +89,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await run.waitForOutput('following the source')
     await load.some()
     await run.stop('SIGKILL')
-    // It begins a new history.
+    // Give the source a new replication history, so that the import cannot resume.
     await link.run(
       'DEL gone',
       `REPLICAOF 127.0.0.1 ${await freePort()}`,
@@ -113,12 +113,12 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const replica = await startSource()
     await replica.link.run(`REPLICAOF 127.0.0.1 ${redis.port}`)
     await until(async () => expect(`${await replica.link.call('INFO')}`).toContain('master_link_status:up'))
-    // The stream after the snapshot of a replica has no SELECT.
+    // After a replica's snapshot, the replication stream does not repeat SELECT.
     await link.run('SELECT 3', 'SET first 1', 'WAIT 1 60000')
     const node = await nodeWithCommands()
     const run = follow(replica.url, node.url)
     await run.waitForOutput('in step with the source')
-    // Here the time passes before the node hears of the renewal.
+    // The key's first expiry time passes before the node receives the renewal.
     await link.run(
       'DEBUG SET-ACTIVE-EXPIRE 0',
       'MULTI',
@@ -235,7 +235,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await a.link.run(`CLUSTER MEET 127.0.0.1 ${b.redis.port} ${b.bus}`)
     for (const { link } of masters)
       await until(async () => expect(`${await link.call('CLUSTER', 'INFO')}`).toContain('cluster_state:ok'))
-    // Each master takes those of its slots.
+    // Each master accepts only the keys in its own slots.
     const write = () =>
       Promise.all(
         [a, b].map(({ link }) => link.tryPipeline(Array.from({ length: 100 }, (_, i) => ['RPUSH', `list:${i}`, 'a']))),

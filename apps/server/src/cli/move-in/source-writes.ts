@@ -2,30 +2,35 @@ import type { Argument } from '../../rdb/rdb-format.js'
 import { keyLabel } from './key-scan.js'
 import type { ReplicationPosition } from './replication-position.js'
 
-/* The writes of a source, and how they are divided until a node takes them. */
+/* Writes replicated from a source, and the functions that split them until they fit the node's limits. */
 
 export interface SourceWrite {
-  /** Of its command, in lower case. */
+  /** The command's name, in lower case. */
   readonly name: string
   readonly database: number
   readonly argv: readonly Argument[]
   readonly keys: readonly Argument[]
-  /** Where the import goes on if only the writes before this one are applied. `undefined`: it must load everything again. */
+  /** Position to resume from if only the preceding writes are applied. `undefined` if that requires a full reload. */
   readonly from: ReplicationPosition | undefined
-  /** It is in one transaction of the source with the write before it. */
+  /** Whether this write belongs to the same source transaction as the preceding write. */
   readonly continuesTransaction: boolean
 }
 
-/** One transaction at the node has at most so much, if it can be divided. A cluster takes 12 MiB, and locks each key. */
+/**
+ * Limits above which a transaction is split, if possible. A cluster accepts 12 MiB per transaction, and locks each key.
+ */
 const transactionBytesMax = 8 << 20
 const transactionKeysMax = 1000
 const transactionArgsMax = 200_000
-/** A command with fewer members and bytes is not refused for its size, so its halves would be refused too. */
+/**
+ * A command below both of these limits is not split by member. Its size cannot have caused a rejection, so its halves
+ * would be rejected too.
+ */
 const splitMembersMin = 1000
 const splitBytesMin = 1 << 20
 const namedKeysMax = 3
 
-/** Commands that do the same for each of their items: the index of the first item, and the words of one. */
+/** Commands that can be split by item, with the index of the first item and the number of arguments per item. */
 const itemLayouts = new Map(
   (
     [
@@ -38,7 +43,7 @@ const itemLayouts = new Map(
   ).flatMap(([names, first, step]) => names.split(' ').map((name) => [name, { first, step }] as const)),
 )
 
-/** A name, an option or a number, in lower case. Anything longer gives the empty text. */
+/** Decodes a command name, option or number to lower case. Returns an empty string for a missing or longer argument. */
 export const lower = (arg: Argument | undefined): string =>
   arg === undefined || arg.length > 20 ? '' : Buffer.from(arg).toString().toLowerCase()
 
@@ -53,7 +58,7 @@ export function isLarge(writes: readonly SourceWrite[]): boolean {
   )
 }
 
-/** For messages. */
+/** Formats a write for a message, as its command name and first keys. */
 export function writeLabel({ name, database, argv, keys }: SourceWrite): string {
   const named = keys.length === 0 ? [argv[1] ?? argv[0]!] : keys.slice(0, namedKeysMax)
   const labels = named.map((key, i) => keyLabel(i === named.length - 1 ? database : 0, key))
@@ -62,14 +67,20 @@ export function writeLabel({ name, database, argv, keys }: SourceWrite): string 
 
 export type Halves = readonly [readonly SourceWrite[], readonly SourceWrite[]]
 
-/** Each transaction of the source stays whole. `undefined`: there is only one. */
+/**
+ * Splits the writes in two at a boundary between source transactions. Returns `undefined` if there is only one
+ * transaction.
+ */
 export function splitBetweenTransactions(writes: readonly SourceWrite[]): Halves | undefined {
   const starts = [...writes.keys()].filter((at) => at > 0 && !writes[at]!.continuesTransaction)
   const at = starts[starts.length >> 1]
   return at === undefined ? undefined : [writes.slice(0, at), writes.slice(at)]
 }
 
-/** Between transactions if possible, else between commands, else between the items of a command. */
+/**
+ * Splits the writes in two: between transactions if possible, else between commands, else between one command's items.
+ * Returns `undefined` if they cannot be split.
+ */
 export function splitInHalf(writes: readonly SourceWrite[]): Halves | undefined {
   if (writes.length < 2) return writes[0] && splitBetweenItems(writes[0])
   return splitBetweenTransactions(writes) ?? [writes.slice(0, writes.length >> 1), writes.slice(writes.length >> 1)]
@@ -88,7 +99,8 @@ function splitBetweenItems(write: SourceWrite): Halves | undefined {
     argv: argv.slice(0, first).concat(argv.slice(first + start * step, first + end * step)),
     keys: areKeys ? keys.slice(start, end) : keys,
   })
-  // After a break the whole command comes again. That does no harm, unless it is a push.
+  // After an interruption between the halves, the entire command is replayed. That is harmless except for a push, which
+  // therefore forces a full reload.
   const from = name.includes('push') ? undefined : write.from
   return [[part(0, count >> 1)], [{ ...part(count >> 1, count), from }]]
 }

@@ -7,13 +7,13 @@ const chunkBytes = 256 << 10
 const blockBytes = 16
 
 /**
- * Bytes that wait in a temporary file, first in, first out. The file has no name, so it goes with the process. So does the key with
- * which it is encrypted.
+ * A FIFO byte queue in an encrypted temporary file, which buffers snapshots and replicated writes during an import. The
+ * file is unlinked immediately, and the key exists only in memory, so both disappear with the process.
  */
 export class Spool {
   readonly #descriptor: number
   #key = randomBytes(32)
-  /** Of the file. */
+  /** Size of the file, in bytes. */
   size = 0
   #readOffset = 0
 
@@ -23,7 +23,7 @@ export class Spool {
     rmSync(directory, { recursive: true })
   }
 
-  /** Encrypts or decrypts: with a counter, they are the same. */
+  /** Encrypts or decrypts the bytes at a file position. In CTR mode, both are the same operation. */
   #crypt(bytes: Buffer, position: number): Buffer {
     const counter = Buffer.alloc(blockBytes)
     counter.writeBigUInt64BE(BigInt(Math.floor(position / blockBytes)), 8)
@@ -44,7 +44,10 @@ export class Spool {
     this.size += bytes.length
   }
 
-  /** The next bytes, at least `bytesMin` if so many wait. Empty: none do. */
+  /**
+   * Dequeues the next bytes: at least `bytesMin`, if that many are queued. Returns an empty buffer if the queue is
+   * empty.
+   */
   take(bytesMin = 0): Buffer {
     const bytes = Buffer.allocUnsafe(Math.min(Math.max(bytesMin, chunkBytes), this.size - this.#readOffset))
     const read = this.read(bytes, this.#readOffset)
@@ -52,7 +55,7 @@ export class Spool {
     if (this.#readOffset === this.size && read > 0) {
       ftruncateSync(this.#descriptor)
       this.size = this.#readOffset = 0
-      // No position is used twice with one key.
+      // Use a new key after truncation, because CTR mode must not encrypt the same position twice with one key.
       this.#key = randomBytes(32)
     }
     return bytes.subarray(0, read)

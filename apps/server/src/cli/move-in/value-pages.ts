@@ -4,7 +4,7 @@ import { streamNodeEntries } from '../../rdb/rdb-writer.js'
 import type { RedisConnection, RedisReply } from '../files/redis-connection.js'
 import { scanPages } from './key-scan.js'
 
-/* Reads large collections in parts, with commands that Redis and Caskade both have. */
+/* Reads large collections page by page, with commands that both Redis and Caskade support. */
 
 export const sizeCommands = { list: 'LLEN', set: 'SCARD', zset: 'ZCARD', hash: 'HLEN', stream: 'XLEN' } as const
 const membersPerPage = streamNodeEntries
@@ -19,7 +19,7 @@ export async function* listPages(link: RedisConnection, key: Buffer): AsyncGener
   }
 }
 
-/** Of a hash or a sorted set, the names and values come in turn. */
+/** Yields pages of a collection's members. For a hash or sorted set, names alternate with values or scores. */
 export const memberPages = (
   link: RedisConnection,
   key: Buffer,
@@ -35,7 +35,7 @@ async function* idPages<Item extends [Buffer, ...unknown[]]>(
     const items = (await link.call(...argsOf(first, `${membersPerPage}`))) as unknown as Item[]
     if (items.length > 0) yield items
     if (items.length < membersPerPage) return
-    // Redis 5 has no exclusive ranges.
+    // Compute the next id, because Redis 5 has no exclusive ranges.
     const [ms, sequence] = `${items.at(-1)![0]}`.split('-').map(BigInt) as [bigint, bigint]
     if (ms === sequenceMax && sequence === sequenceMax) return
     first = sequence === sequenceMax ? `${ms + 1n}-0` : `${ms}-${sequence + 1n}`
@@ -55,7 +55,7 @@ export const pendingPages = (
 ): AsyncGenerator<Pending[], undefined> =>
   idPages(link, (first, count) => ['XPENDING', key, group, first, '+', count, ...consumer])
 
-/** A reply of XINFO. */
+/** Converts a flat reply of alternating names and values, as from XINFO, into an object. */
 export const parseInfoMap = (reply: RedisReply): Record<string, RedisReply> =>
   Object.fromEntries((reply as RedisReply[]).flatMap((name, i, all) => (i % 2 === 0 ? [[`${name}`, all[i + 1]!]] : [])))
 

@@ -19,18 +19,22 @@ import {
 export interface Master {
   readonly number: number
   readonly replica: Replica
-  /** See `RedisSource.slots`. */
+  /** The master's slot fingerprint, from `RedisSource.slots`. */
   readonly slots: string
-  /** What the node has under its `positionKey`. */
+  /** The value that the node is expected to hold under this master's `positionKey`. */
   stored: string
 }
 
-/** The length of a word in RESP, and two ends of lines. */
+/** RESP framing overhead per argument: its length prefix and two line ends. */
 const frameBytes = 15
 
-/** Gives writes to the node, each in one transaction with the place after it. */
+/**
+ * Applies a `Follower`'s batches to the node. Each transaction also stores the stream position after its writes, so a
+ * resumed import applies each write exactly once. A batch that is too large, or that the node rejects, is split and
+ * retried.
+ */
 export class WriteApplier {
-  /** Commands that the node has run. */
+  /** Number of commands that the node has executed. */
   applied = 0
   readonly #master: Master
   readonly #node: RedisConnection
@@ -42,7 +46,10 @@ export class WriteApplier {
     this.#rules = rules
   }
 
-  /** A refused transaction has no effect. It is divided until it fits, or until one write is left to be named. */
+  /**
+   * Applies the writes, and stores `end` as the position. A rejected transaction has no effect, so it is halved until
+   * it succeeds, or until a single write is left to report.
+   */
   async apply(writes: readonly SourceWrite[], end: ReplicationPosition | undefined): Promise<void> {
     const smaller = isLarge(writes) ? splitInHalf(writes) : undefined
     if (smaller !== undefined) return this.#applyHalves(smaller, end)
@@ -55,13 +62,16 @@ export class WriteApplier {
       const halves = splitInHalf(writes)
       return halves ? this.#applyHalves(halves, end) : this.#skip(first, `the node answers ${error.message}`, end)
     }
-    // Several large commands together may never meet the node's deadline.
+    // Split on TRYAGAIN, because several large commands together may never finish within the node's deadline.
     const shorter = error.message.startsWith('TRYAGAIN') ? splitBetweenTransactions(writes) : undefined
     if (shorter !== undefined) return this.#applyHalves(shorter, end)
     throw new RedisError(`${error.message} (at ${writeLabel(first)})`)
   }
 
-  /** It cannot be part of a transaction. So after a break in the middle of it, everything is loaded again. */
+  /**
+   * Runs FLUSHALL or FLUSHDB, which cannot be part of a transaction. The position is marked incomplete, so an
+   * interruption forces a full reload.
+   */
   async flush(name: string, database: number): Promise<void> {
     await this.#node.pipeline([['SELECT', `${database}`], [name]])
     await this.#markIncomplete()
@@ -94,8 +104,8 @@ export class WriteApplier {
   }
 
   /**
-   * Returns the error if the whole transaction has failed. The place is watched, so a transaction of an earlier connection that is
-   * still under way cannot be applied beside this one.
+   * Runs the writes and the position update in one transaction. Returns the error if the entire transaction failed. The
+   * position key is watched, so an in-flight transaction from an earlier connection cannot commit as well as this one.
    */
   async #commit(writes: readonly SourceWrite[], end: ReplicationPosition | undefined): Promise<RedisError | undefined> {
     const [node, master] = [this.#node, this.#master]
@@ -124,7 +134,7 @@ export class WriteApplier {
           this.#rules.onIncompatible(`${writeLabel(write)}: the node answers ${result.message}`)
       }
     } catch (error) {
-      // The next run must not go on behind a write that is missing.
+      // Force a full reload, because the stored position is past a write that failed.
       await this.#markIncomplete()
       throw error
     }

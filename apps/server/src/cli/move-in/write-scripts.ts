@@ -1,6 +1,9 @@
-/* Lua for those writes of Redis 8 whose effect depends on the data. See write-translation.ts. */
+/* Lua scripts that emulate the Redis 8 writes whose effect depends on the data. See write-translation.ts. */
 
-/** The last ARGV[1] keys hold results on the way, and are gone afterwards. `last` is the index of the key before them. */
+/**
+ * Wraps a script whose last ARGV[1] keys are scratch keys for intermediate results, and deletes them afterwards. `last`
+ * is the index of the last real key.
+ */
 const withScratchKeys = (body: string): string => `
 local call, last = redis.call, #KEYS - ARGV[1]
 for i = last + 1, #KEYS do
@@ -10,7 +13,10 @@ local isDone, failure = pcall(function() ${body} end)
 for i = last + 1, #KEYS do call('del', KEYS[i]) end
 if not isDone then error(failure) end`
 
-/** KEYS: the destination and the sources. ARGV[2]: the operator. */
+/**
+ * Emulates BITOP with DIFF, DIFF1, ANDOR or ONE. KEYS: the destination, the sources and the scratch keys. ARGV[2]: the
+ * operator.
+ */
 export const bitopScript: string = withScratchKeys(`
 local operator, first, any, twice, both = ARGV[2], KEYS[2], unpack(KEYS, last + 1)
 if operator == 'one' then
@@ -26,7 +32,10 @@ call('bitop', 'and', both, first, any)
 if operator == 'andor' then return call('bitop', 'or', KEYS[1], both) end
 call('bitop', 'xor', KEYS[1], both, operator == 'diff' and first or any)`)
 
-/** AGGREGATE COUNT is the sum over plain sets, whose members have the score 1. KEYS as above. From ARGV[2]: the command, and its weights. */
+/**
+ * Emulates AGGREGATE COUNT as a sum over plain sets, whose members have the score 1. KEYS: the destination, the sources
+ * and the scratch keys. From ARGV[2]: the command and its weights.
+ */
 export const countScript: string = withScratchKeys(`
 local sorted, words = KEYS[last + 1], {ARGV[2], KEYS[1], last - 1}
 for i = 2, last do
@@ -38,7 +47,10 @@ end
 for i = 3, #ARGV do table.insert(words, ARGV[i]) end
 call(unpack(words))`)
 
-/** ARGV[1] says what becomes of an entry that a group needs: with 'acked' it stays, and with 'delref' the group forgets it. */
+/**
+ * Shared start of the stream scripts. ARGV[1] is the mode for entries that a consumer group still needs: 'acked' keeps
+ * them, and 'delref' removes the group's reference.
+ */
 const withGroups = `
 local call, key, mode, groups = redis.call, KEYS[1], ARGV[1], {}
 local function sortable(id)
@@ -61,7 +73,7 @@ local function letsGo(id)
   return true
 end`
 
-/** XDELEX and XACKDEL. From ARGV[2]: the command, the group of XACKDEL, and the ids. */
+/** Emulates XDELEX and XACKDEL. From ARGV[2]: the command, XACKDEL's group, and the ids. */
 export const deleteScript: string = `${withGroups}
 for i = 4, #ARGV do
   local id = ARGV[i]
@@ -69,7 +81,10 @@ for i = 4, #ARGV do
   if isChosen and not isUnread(id) and letsGo(id) then call('xdel', key, id) end
 end`
 
-/** XADD and XTRIM. From ARGV[2]: 'maxlen' or 'minid', its value, and the entry of XADD. Pages that no group needs go unread. */
+/**
+ * Emulates XADD and XTRIM with ACKED or DELREF. From ARGV[2]: 'maxlen' or 'minid', its value, and XADD's entry. Stream
+ * pages that no group needs are trimmed without being read.
+ */
 export const trimScript: string = `${withGroups}
 if #ARGV > 3 then call('xadd', key, unpack(ARGV, 4)) end
 local length, lengthMax, firstKept = call('xlen', key), 0, nil
@@ -90,7 +105,7 @@ while length > lengthMax and from ~= '(' .. highest do
   from = '(' .. id
 end`
 
-/** XNACK. ARGV: the group; the new count of deliveries, or 'fail' or 'silent'; whether it is forced; the ids. */
+/** Emulates XNACK. ARGV: the group; the new delivery count, or 'fail' or 'silent'; whether FORCE was given; the ids. */
 export const releaseScript = `
 local call, key, group = redis.call, KEYS[1], ARGV[1]
 for i = 4, #ARGV do

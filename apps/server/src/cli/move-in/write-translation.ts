@@ -3,28 +3,30 @@ import { lower } from './source-writes.js'
 import { bitopScript, countScript, deleteScript, releaseScript, trimScript } from './write-scripts.js'
 
 /*
- * Turns what a master sends into commands that a node has: docs/server/import-and-export.md#writes-of-redis-8-and-valkey-9.
- * A master sends only writes whose conditions held, so these are dropped. An unknown option never is: its command stays as it came,
- * and is refused by name.
+ * Translates replicated commands into commands that Caskade supports. See
+ * docs/server/import-and-export.md#writes-of-redis-8-and-valkey-9.
+ *
+ * A master replicates only writes whose conditions held, so conditions are dropped. An unknown option is never dropped:
+ * it stays in the command, which is then rejected and reported.
  */
 
 export interface TranslatedCommand {
-  /** Of its command. For a script, of the command that it stands for. */
+  /** The command's name. For a script, the name of the command that it emulates. */
   readonly name: string
   readonly argv: readonly Argument[]
-  /** Of a script. */
+  /** The keys of the emulated command. Set only for a script. */
   readonly keys?: Buffer[]
 }
 
 interface Translation {
-  /** After a break between two of them, all are applied again. That must do no harm. */
+  /** The commands to run. After an interruption between two steps, all are replayed, so they must be idempotent. */
   readonly steps: readonly TranslatedCommand[]
-  /** Why it cannot be applied. */
+  /** The reason why the command cannot be applied, if any. */
   readonly problem?: string
   readonly warning?: string | undefined
 }
 
-/** `undefined`: it stays as it is. */
+/** Translates one command, or returns `undefined` to leave it unchanged. */
 type Rule = (argv: Buffer[], name: string) => Translation | undefined
 
 const command = (name: string, args: readonly Argument[]): Translation => ({
@@ -43,13 +45,16 @@ function script(
   return { steps: [{ name, keys, argv: ['EVAL', source, `${all.length}`, ...all, ...counts, ...args] }] }
 }
 
-/** As the start and the end of a range, an id without its second part would mean many. */
+/** Completes a stream id that has no sequence number. As both ends of a range, such an id would match many entries. */
 const fullId = (id: Buffer): Argument => (id.includes('-') ? id : `${id}-0`)
 
-/** For each option, how many words follow it. A function gets the first of them. */
+/** Maps each option to its number of arguments, or to a function that computes that number from the first argument. */
 type Syntax = Readonly<Record<string, number | ((next: string) => number)>>
 
-/** The options from `start` on, each with all its words, and the words from the first on that is no option. */
+/**
+ * Parses the options from index `start`. `options` maps each name to the option and its arguments, and `rest` begins at
+ * the first argument that is not an option.
+ */
 function parseOptions(argv: Buffer[], start: number, syntax: Syntax) {
   const options = new Map<string, Buffer[]>()
   let at = start
@@ -112,12 +117,15 @@ const combineSorted: Rule = (argv, name) => {
 
 const ackedTrim = 'Redis does not send all that decides a trim with ACKED, so acknowledged entries may differ'
 
-/** A master sends the exact bound to which it has trimmed, and leaves the LIMIT of the inexact form in the command. */
+/**
+ * Translates XADD and XTRIM. LIMIT is dropped: a master replicates the exact bound to which it trimmed, but leaves the
+ * approximate form's LIMIT in the command.
+ */
 const addOrTrim: Rule = (argv, name) => {
   const { options, pick, rest } = parseOptions(argv, 2, trimOptions)
   const [key, bound, mode] = [argv[1]!, pick(bounds), lower(pick(references)[0])]
   const warning = pick(producers).length > 0 ? keyWarning.producers : undefined
-  // It sends a repeated entry too, which it has not added, and so has given no id.
+  // A master also replicates a duplicate entry that it did not add. Its id is still `*`, and it is skipped.
   if (warning !== undefined && lower(rest[0]) === '*') return { steps: [], warning }
   const entry = [...(options.get('nomkstream') ?? []), ...rest]
   if (bound.length === 0 || (mode !== 'acked' && mode !== 'delref'))
@@ -158,7 +166,10 @@ const xnack: Rule = (argv, name) => {
   return { ...script(name, releaseScript, [argv[1]!], args), warning: keyWarning.released }
 }
 
-/** A master sends it for one id, and always with the same options. */
+/**
+ * Translates XCLAIM by clamping its RETRYCOUNT to `counterMax`. A master always replicates it for one id and with the
+ * same options, so the argument positions are fixed.
+ */
 const xclaim: Rule = (argv, name) =>
   lower(argv[8]) === 'retrycount'
     ? command(name, [...argv.slice(1, 9), counterText(Number(lower(argv[9]))), ...argv.slice(10)])
@@ -169,7 +180,7 @@ const producerCommand: Rule = () => ({ steps: [], warning: keyWarning.producers 
 const rules = new Map(
   Object.entries<Rule>({
     set,
-    // Unlike MSETNX, MSET can be divided.
+    // MSETNX becomes MSET, which can be split.
     msetnx: (argv) => command('mset', argv.slice(1)),
     msetex,
     delex: (argv) => command('del', [argv[1]!]),
@@ -191,6 +202,6 @@ const rules = new Map(
   }),
 )
 
-/** `name`: the first word, in lower case. */
+/** Translates a replicated command. `name` is its name in lower case. */
 export const translate = (name: string, argv: Buffer[]): Translation =>
   rules.get(name)?.(argv, name) ?? { steps: [{ name, argv }] }

@@ -15,13 +15,17 @@ interface Change {
   readonly last: boolean
 }
 
-/** The second reader goes back by at most so many changes, and reads at most a tenth of them. */
+/**
+ * Recent changes are kept for the second reader, up to twice this many. It rereads at most a tenth of this number at a
+ * time.
+ */
 const retainedMax = 5000
 const violationsMax = 10
 
 /**
- * One reader applies the change stream to a copy of the records, and changes its node all the time. Another reads parts of
- * the stream again, from random cursors. History must be on.
+ * Verifies the change stream, which requires history to be on. One reader applies the stream to a local copy of the
+ * records, and keeps switching nodes. A second reader rereads parts of the stream from random cursors, and must get the
+ * same changes.
  */
 export class ChangeStreamLoad implements Load {
   readonly keys = []
@@ -29,12 +33,15 @@ export class ChangeStreamLoad implements Load {
   readonly #http: HttpConnections
   readonly #prefix: string
   readonly #materialized = new Map<string, Change>()
-  /** The newest changes, as they came. */
+  /** The most recent changes, as raw lines. */
   #lines: string[] = []
   #cursor = 'snapshot'
   #sum = 0
   #count = 0
-  /** After a reset, readers may have seen what is lost. */
+  /**
+   * Number of resets and clears seen. After one, readers may legitimately differ, because some saw writes that were
+   * then lost.
+   */
   #resets = 0
   readonly #violations: string[] = []
   readonly #differences: string[] = []
@@ -48,7 +55,10 @@ export class ChangeStreamLoad implements Load {
     this.#readers = Promise.all([this.#follow(), this.#repeat()])
   }
 
-  /** From a random node, until `onLine` returns false, or the connection ends. False: the node has refused for good. */
+  /**
+   * Reads the stream from a random node until `onLine` returns false or the connection ends. Returns false if the
+   * history does not retain the cursor (410).
+   */
   async #read(since: string, onLine: (line: string) => boolean): Promise<boolean> {
     const { random, target } = this.#context
     const controller = new AbortController()
@@ -60,7 +70,7 @@ export class ChangeStreamLoad implements Load {
         signal: controller.signal,
         accept: [410, 500, 503],
         onLine: (line) => {
-          // It may be an error, or the part of a line.
+          // End the read at an error line or an incomplete line.
           if (!controller.signal.aborted && !(/,"last":(true|false)\}$/.test(line) && onLine(line))) end()
         },
       })
@@ -91,7 +101,7 @@ export class ChangeStreamLoad implements Load {
     }
   }
 
-  /** False: it must begin again. */
+  /** Applies one change to the local copy. Returns false if the reader must restart from a snapshot. */
   #apply(line: string): boolean {
     const change: Change = JSON.parse(line)
     const { type, key, value, version, cursor, last } = change
@@ -135,7 +145,7 @@ export class ChangeStreamLoad implements Load {
     }
   }
 
-  /** The readers go on until `check` or `close`. */
+  /** Does nothing, because the readers continue until `check` or `close`. */
   async stop(): Promise<void> {}
 
   async close(): Promise<void> {
@@ -143,7 +153,7 @@ export class ChangeStreamLoad implements Load {
     await this.#readers
   }
 
-  /** How the copy differs from the records. */
+  /** Describes how the local copy differs from the cluster's records, or returns `undefined` if they match. */
   async #difference(): Promise<string | undefined> {
     const { random, target, prefix } = this.#context
     const records: Change[] = []
@@ -157,7 +167,8 @@ export class ChangeStreamLoad implements Load {
       records.push(...page.items)
       cursor = page.cursor
     } while (cursor !== undefined)
-    // What a leader has written by a clock that was far ahead comes only when the other clocks have got there.
+    // Skip records dated far in the future. A write from a leader with a fast clock reaches the stream only when the
+    // other clocks catch up.
     const due = records.filter(({ timestamp = 0 }) => timestamp < Date.now() + recoveryMsMax / 2)
     const wrong = due.find(({ key, value }) => this.#materialized.get(key)?.value !== value)
     if (wrong !== undefined)

@@ -4,20 +4,23 @@ import { ObservedKeys } from './observed-keys.js'
 
 const clients = 6
 /**
- * A key gets so many commands. Then another one takes its place: that keeps the check short. A command without a result
- * makes it longer, and so counts as several.
+ * A key is replaced by a new one after this many commands, which keeps the linearizability check fast. A failed write
+ * slows the check more, so it adds `weightOfFailure`.
  */
 const commandsPerKey = 100
 const weightOfFailure = 10
 
-/** Commands, by kind of key. */
+/** The command mix for each kind of key. */
 const kinds = {
   register: ['get', 'get', 'set', 'setIfAbsent', 'delete'],
   counter: ['get', 'increment', 'increment'],
   list: ['get', 'append', 'append', 'append'],
 } as const
 
-/** Clients that use the same few keys at the same time, with small pipelines through all nodes. */
+/**
+ * A workload in which several clients contend for a few keys, sending small pipelines through all nodes. Each key's
+ * history must be linearizable.
+ */
 export class HotKeyLoad implements Load {
   readonly observed: ObservedKeys
   readonly #context: LoadContext
@@ -29,7 +32,7 @@ export class HotKeyLoad implements Load {
   constructor(context: LoadContext, send: SendCommands) {
     this.#context = context
     this.observed = new ObservedKeys(send)
-    // A third only reads: in a fault, those that write soon wait for their deadlines.
+    // A third of the clients only read, because during a fault the writers soon block until their deadlines.
     this.#running = Array.from({ length: clients }, (_, client) => this.#run(client % 3 === 0))
   }
 
@@ -50,7 +53,7 @@ export class HotKeyLoad implements Load {
   async #run(onlyReads: boolean): Promise<void> {
     const { random, pace, target } = this.#context
     while (!this.#isStopped) {
-      // What a client sends right after an answer finds copies that are only a little behind.
+      // Sometimes send again immediately after a response, to catch replicas that lag only slightly.
       do {
         const commands = Array.from({ length: random.pick([1, 1, 4, 8]) }, () => this.#choose(onlyReads))
         const { failed } = await this.observed.send(commands, target.nodes())

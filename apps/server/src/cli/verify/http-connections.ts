@@ -4,7 +4,7 @@ import { urlAt } from '../node-address.js'
 import { type HttpRequest, type HttpResponse, NodeClient } from '../node-client.js'
 import { type LoadContext, responseTimeoutMs, type TargetNode } from './load.js'
 
-/** The statuses with which a node may answer a correct request. */
+/** Error statuses that a node may return for a valid request. */
 const accept = [404, 409, 500, 503, 507]
 
 /** Connections to the HTTP ports of all nodes. */
@@ -16,7 +16,10 @@ export class HttpConnections {
     this.#context = context
   }
 
-  /** `uncertain`: no answer came. Throws for a status that a correct request cannot have. */
+  /**
+   * Sends a request. Returns `uncertain` if no response arrives, and throws for a status that a valid request must
+   * never get.
+   */
   async request(node: TargetNode, request: HttpRequest): Promise<HttpResponse | 'uncertain'> {
     const { target, late } = this.#context
     const sentAtMs = performance.now()

@@ -1,4 +1,6 @@
-/* `@caskade/server/verify`: the clients and checks of `caskade verify`, for programs that cause the faults themselves. */
+/*
+ * `@caskade/server/verify`: the workloads and checks of `caskade verify`, for programs that inject faults themselves.
+ */
 export { NodeClient } from '../node-client.js'
 export type { LateRequest, Target, TargetNode } from './load.js'
 export { succeedsWithin } from './load.js'

@@ -8,16 +8,16 @@ export interface SentCommand {
   readonly command: Exclude<KeyCommand, { kind: 'compareAndSet' }>
 }
 
-/** `wrongReply`: the command cannot have it. */
+/** A command's outcome. `wrongReply` holds a reply that is impossible for the command. */
 export type CommandResponse = Failure | { readonly result: CommandResult } | { readonly wrongReply: string }
 
-/** Sends commands through one of the nodes, and tells through which. */
+/** Sends commands through one of the nodes, and returns that node's number with the responses. */
 export type SendCommands = (
   commands: readonly SentCommand[],
   nodes: readonly TargetNode[],
 ) => Promise<{ node: number | undefined; responses: CommandResponse[] }>
 
-/** As a pipeline of Redis commands. */
+/** Sends the commands as one Redis pipeline. */
 export const sendOverResp =
   (connections: RespConnections): SendCommands =>
   async (commands, nodes) => {

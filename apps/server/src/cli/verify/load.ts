@@ -13,63 +13,63 @@ export interface TargetNode {
 
 /** The cluster that is verified. */
 export interface Target {
-  /** Those that clients may try at present: at least one. */
+  /** Returns the nodes that clients may currently try. There is always at least one. */
   nodes(): readonly TargetNode[]
   readonly partitions: number
   readonly user?: string | undefined
   readonly password?: string | undefined
-  /** Present: the addresses of the nodes are those with TLS. */
+  /** If set, the node addresses are TLS ports. */
   readonly tls?: Pems | undefined
-  /** In place of `password` and `tls`, for each new connection. */
+  /** If set, supplies the current `password` and `tls` for each new connection. */
   readonly credentials?: (() => Credentials) | undefined
-  /** The setting `request-timeout-ms` of the nodes. */
+  /** The nodes' `request-timeout-ms` setting. */
   readonly requestTimeoutMs: number
-  /** Their setting `repair-interval-seconds`. Absent: the default. */
+  /** The nodes' `repair-interval-seconds` setting, if it differs from the default. */
   readonly repairIntervalSeconds?: number
 }
 
-/** A request that got neither a result nor an error by its deadline. All times are those of `performance.now()`. */
+/** A request that got neither a result nor an error by its deadline. Times are from `performance.now()`. */
 export interface LateRequest {
   readonly node: number
   readonly sentAtMs: number
-  /** Its commands, or its method and path. */
+  /** Describes the request: its Redis commands, or its HTTP method and path. */
   readonly request: string
 }
 
-/** What all clients of a verification share. */
+/** The state shared by all workloads of a verification. */
 export interface LoadContext {
   readonly target: Target
-  /** All keys outside of multi-master buckets begin with it. */
+  /** Prefix of all keys outside the multi-master buckets. */
   readonly prefix: string
   readonly random: Random
   readonly pace: Pace
   readonly late: LateRequest[]
 }
 
-/** A promise of the cluster, and what contradicts it. */
+/** The result of checking one guarantee. `promise` states the guarantee, and `violations` lists the counterexamples. */
 export interface Check {
   readonly promise: string
-  /** How many answers were checked. */
+  /** Number of responses checked. */
   readonly operations: number
   readonly violations: readonly string[]
 }
 
-/** Clients of one kind. They begin when they are made. */
+/** One workload of a verification. Its clients start when it is constructed. */
 export interface Load {
   readonly keys: readonly string[]
-  /** Resolves when no request is under way. */
+  /** Stops the clients, and resolves when no request is in flight. */
   stop(): Promise<void>
-  /** Call it after `stop`, when the faults have ended. Reads all keys once more. */
+  /** Reads all keys once more, and checks the recorded history. Call it after `stop`, once the faults have ended. */
   check(): Promise<Check>
 }
 
-/** How long a client waits for an answer: until the deadline of the node, and a second for the way. */
+/** A client's response timeout: the node's request timeout, plus a second for the network. */
 export const responseTimeoutMs = ({ requestTimeoutMs }: Target): number => requestTimeoutMs + 1000
 
 /** After the faults have ended, everything must work again within this time. */
 export const recoveryMsMax = 30_000
 
-/** Repeats `attempt` until it returns true. False: the time is over. */
+/** Repeats `attempt` until it returns true. Returns false if `ms` passes first. */
 export async function succeedsWithin(ms: number, attempt: () => Promise<boolean>, pauseMs = 200): Promise<boolean> {
   const endsAt = performance.now() + ms
   while (!(await attempt())) {

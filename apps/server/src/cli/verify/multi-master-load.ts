@@ -13,22 +13,25 @@ import {
 import { type BucketKey, fullKey, MultiMasterSession } from './multi-master-session.js'
 
 const clients = 4
-/** A key gets about so many operations. Then another one takes its place: that keeps the check short. */
+/** A key is replaced by a new one after about this many operations, which keeps the check fast. */
 const operationsPerKey = 40
 const keysPerBucket = 2
 const kinds = ['get', 'get', 'get', 'get', 'put', 'put', 'put', 'put', 'delete'] as const
 const levels = ['quorum', 'quorum', 'quorum', 'session', 'eventual', 'one', 'all'] as const
 /**
- * If a node is killed just after it has acknowledged a write, an owner may lack that write until the next repair. One that
- * has begun before the faults ended does not count.
+ * How long replicas may take to converge. If a node is killed just after acknowledging a write, a replica may miss that
+ * write until the first anti-entropy pass that starts after the faults.
  */
 const convergenceMsMax = ({ repairIntervalSeconds = 600 }: Target) => 1000 * repairIntervalSeconds + 2 * recoveryMsMax
 
-/** Clients that use the same few keys of multi-master buckets, at all levels and through all nodes. */
+/**
+ * A workload in which several clients contend for a few keys of multi-master buckets, at all consistency levels and
+ * through all nodes. It checks each level's guarantees, and that the replicas converge.
+ */
 export class MultiMasterLoad implements Load {
-  /** What the checkers must know of the faults: see `History`. */
+  /** Describes the injected faults to the checkers. The fields are those of `History`. */
   readonly faults = { clockErrorMaxMs: 0, damagedNodes: 0, lostDisks: 0, wasAnyOut: false }
-  /** How long `check` has waited until all owners had the same records. */
+  /** How long `check` waited for all replicas to converge, or `undefined` if they have not. */
   convergedAfterMs: number | undefined
   readonly #context: LoadContext
   readonly #connections: HttpConnections
@@ -72,7 +75,7 @@ export class MultiMasterLoad implements Load {
   }
 
   async check(): Promise<Check> {
-    // First, because the final reads would repair what differs.
+    // Compare the replicas first, because the final reads would trigger read repair.
     const copies = await this.#divergentReplicas()
     const finalReads = await this.#readAll()
     const operations = this.#operations.sort((a, b) => a.id - b.id)
@@ -109,7 +112,7 @@ export class MultiMasterLoad implements Load {
     }
   }
 
-  /** Waits until all owners have the same records. Returns those of the keys for which that does not happen. */
+  /** Waits for all replicas to converge. Returns the replica states of the keys that still differ at the timeout. */
   async #divergentReplicas(): Promise<ReplicaCopy[]> {
     const beganAt = performance.now()
     const differing: ReplicaCopy[] = []
@@ -137,7 +140,7 @@ export class MultiMasterLoad implements Load {
     })
     if (response === 'uncertain' || response.status !== 200) return [unreadable(coordinator.number)]
     const { copies }: Explanation = JSON.parse(response.body.toString())
-    // The version of a record is a hash of its history.
+    // A record's version is a hash of its version vector, so equal records have seen the same writes.
     return copies.map(({ node, state, record }) =>
       state === 'alive' ? { node, key, record: JSON.stringify(record) } : unreadable(node),
     )

@@ -6,7 +6,7 @@ import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 import { MultiMasterSession } from './multi-master-session.js'
 
-/** Reads a context with this stamp, and writes with it at a node that refuses it. */
+/** Reads a context with this stamp, then writes with that context to a node that rejects it. */
 async function refusedWrite(stampMs: number) {
   const context = Buffer.alloc(15)
   context[0] = 0xc2

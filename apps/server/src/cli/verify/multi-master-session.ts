@@ -5,7 +5,7 @@ import type { HttpRequest, HttpResponse } from '../node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 
-/** The name of the bucket is the prefix of its keys, without the `/` at its end. */
+/** A key within a bucket. The bucket's name is its key prefix without the trailing `/`. */
 export interface BucketKey {
   readonly bucket: Bucket
   readonly key: string
@@ -13,12 +13,12 @@ export interface BucketKey {
 
 export const fullKey = ({ bucket, key }: BucketKey): string => `${bucket.name}/${key}`
 
-/** What a session knows of a key. */
+/** A session's state for one key. */
 interface KeyState {
-  /** That of the last answer, and the values that it covers. */
+  /** Causal context of the last response. `values` are the values that it covers. */
   context: string | undefined
   values: readonly string[]
-  /** Those that a `session` read must cover. */
+  /** The contexts that a read at the `session` level must cover. */
   sessionContexts: string[]
 }
 
@@ -30,12 +30,18 @@ interface Body {
   readonly error?: { readonly code: string }
 }
 
-/** A node may refuse a context whose stamp is 5 seconds ahead of its clock: docs/cluster/multi-master-formats.md. */
+/**
+ * A context stamped further ahead than this may be rejected: a node's limit is 5 seconds ahead of its own clock. See
+ * docs/cluster/multi-master-formats.md.
+ */
 const contextAheadMsMax = 4000
 
 const methods = { get: 'GET', put: 'PUT', delete: 'DELETE' } as const
 
-/** A client of multi-master buckets. It keeps contexts as an application would, and notes what it observes. */
+/**
+ * One client of multi-master buckets. It keeps causal contexts as an application would, and records each operation's
+ * outcome.
+ */
 export class MultiMasterSession {
   readonly #number: number
   readonly #connections: HttpConnections
@@ -56,7 +62,7 @@ export class MultiMasterSession {
   ): Promise<Operation> {
     const state = this.#keyStates.get(fullKey(key)) ?? { context: undefined, values: [], sessionContexts: [] }
     this.#keyStates.set(fullKey(key), state)
-    // Without a context, the client would not know which values it deletes.
+    // Read instead of deleting without a context, because the client would not know which values it deleted.
     const kind = requestedKind === 'delete' && state.context === undefined ? 'get' : requestedKind
     const id = this.#nextId()
     const operation: Operation = {
@@ -88,7 +94,7 @@ export class MultiMasterSession {
 function requestOf(operation: Operation, state: KeyState): HttpRequest {
   const { kind, level, value } = operation
   const context = kind !== 'get' ? state.context : level === 'session' ? state.sessionContexts.join() : undefined
-  // Also a node that is cut off from all others takes such a write.
+  // With w=1, even a node that is cut off from all others accepts the write.
   const quorumQuery = level === 'eventual' && kind !== 'get' ? '&w=1' : ''
   const isAhead =
     kind !== 'get' &&

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { CommandResponse } from './key-commands.js'
 import { ObservedKeys } from './observed-keys.js'
 
-/** Increments a counter once for each answer. */
+/** Increments a counter once per given response, and returns the violations found. */
 async function violationsOf(...responses: (number | CommandResponse)[]) {
   const observed = new ObservedKeys(async () => {
     const response = responses.shift()!

@@ -3,21 +3,25 @@ import type { CommandResponse, SendCommands, SentCommand } from './key-commands.
 import { type Check, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
 
 interface ObservedKey {
-  /** In the order of their ends. */
+  /** The key's operations, in order of completion. */
   operations: KeyOperation[]
   inFlight: number
-  /** A violation was found, so nothing more is kept. */
+  /** Once a violation is found, no more operations are recorded for the key. */
   hasViolation: boolean
 }
 
-/** After so many more operations, those of a counter are checked and forgotten. */
+/** A counter's history is checked and condensed at multiples of this many operations. */
 const operationsPerCheck = 32
 const readsPerPipeline = 500
 const violationsMax = 20
 
-/** Sends commands for keys of a strong bucket, and checks that their results are those of a single copy of each key. */
+/**
+ * Sends commands for keys of a strong bucket, records each key's history, and checks that it is linearizable.
+ * `PartitionLoad` and `HotKeyLoad` use it. A refused command is not recorded, and an uncertain write may take effect at
+ * any later time.
+ */
 export class ObservedKeys {
-  /** Keys that could not be checked, because too many orders of their commands are possible. */
+  /** Keys that could not be checked, because their commands have too many possible orders. */
   readonly undecided = new Set<string>()
   readonly #send: SendCommands
   readonly #keys = new Map<string, ObservedKey>()
@@ -32,7 +36,9 @@ export class ObservedKeys {
     return [...this.#keys.keys()]
   }
 
-  /** Returns the node that was used, when it answered, and the commands that have no result. */
+  /**
+   * Sends and records commands. Returns the node used, the time of the response, and the commands that got no result.
+   */
   async send<Sent extends SentCommand>(commands: readonly Sent[], nodes: readonly TargetNode[]) {
     for (const { key } of commands) this.#observed(key).inFlight++
     const invokedAt = performance.now()
@@ -45,7 +51,7 @@ export class ObservedKeys {
     return { node, answeredAt, failed }
   }
 
-  /** Reads all keys through each node, and checks everything. */
+  /** Reads all keys through each node, then checks every key's history. */
   async check(nodes: readonly TargetNode[]): Promise<Omit<Check, 'promise'>> {
     await Promise.all(nodes.map((node) => this.#readAll(node)))
     for (const [key, observed] of this.#keys) this.#check(key, observed)
@@ -57,7 +63,7 @@ export class ObservedKeys {
     return this.#keys.get(key)!
   }
 
-  /** Returns whether the command has a result. */
+  /** Records a command's outcome, and returns whether it has a result. */
   #record(sent: KeyOperation, response: CommandResponse, answeredAt: number): boolean {
     const { client, key, command, invokedAt } = sent
     const observed = this.#observed(key)
@@ -116,8 +122,9 @@ export class ObservedKeys {
 }
 
 /**
- * Fewer operations after which the same results are possible: one increment to the present value, and the uncertain
- * increments by 1 that have not happened yet. `undefined`: it is no counter, or its present value is not known.
+ * Condenses a counter's history to an equivalent one: a single increment to the current value, plus the uncertain
+ * increments by 1 that have not taken effect yet. Returns `undefined` if the key is not a counter, or if its current
+ * value is unknown.
  */
 function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
   const last = operations.at(-1)!

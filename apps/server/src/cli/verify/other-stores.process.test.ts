@@ -13,7 +13,7 @@ import { Pace } from './pace.js'
 import { verdictText } from './verdict-text.js'
 import { Verification } from './verification.js'
 
-// The checkers must agree with what is known of other stores.
+// Runs the checkers against other stores, whose guarantees are known.
 
 const longTimeout = { timeout: 100_000 }
 
@@ -22,7 +22,7 @@ function targetOf(ports: readonly number[]): Target {
   return { nodes: () => nodes, partitions: 8, requestTimeoutMs: 30_000 }
 }
 
-/** Returns a port that leads to this one, and from which everything comes back 50 ms later. */
+/** Starts a proxy to this port that delays all responses by 50 ms, and returns the proxy's port. */
 async function farAway(port: number): Promise<number> {
   const server = createServer((near) => {
     const far = near.pipe(connect(port, '127.0.0.1'))
@@ -49,14 +49,14 @@ test.skipIf(redisMajor() === 0)(
       return verdictText(await verification.check().finally(() => verification.close()))
     }
     expect(await verdictOf(primary.port)).toContain('Passed')
-    // A write, and a read that does not see it.
+    // The counterexample is a write, followed by a read that does not see it.
     expect(await verdictOf(primary.port, replica.port)).toMatch(
       /these results:\n( {10}.*\n){0,2}.*client of node 1: get /,
     )
   },
 )
 
-/** A write reads the key, and replaces it if nobody has changed it since. */
+/** Runs a command against etcd. A write reads the key, and then does a compare-and-swap on its revision. */
 async function runInEtcd({ url }: EtcdProcess, sent: SentCommand): Promise<CommandResponse> {
   const call = async <Body>(name: string, body: object) => {
     const options = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(1000) }

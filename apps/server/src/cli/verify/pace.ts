@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** Lets clients go at fixed intervals, all at once. So their requests overlap, although there are few. */
+/** Releases all waiting clients together at a fixed interval, so that their requests overlap despite the low rate. */
 export class Pace {
   readonly #timer: NodeJS.Timeout
   readonly #waiting: (() => void)[] = []
@@ -15,7 +15,7 @@ export class Pace {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** For this time clients do not wait, so that a fault meets requests that are under way. */
+  /** Suspends pacing for `ms`, so that a fault hits requests in flight. */
   hurry(ms: number): void {
     this.#hurriesUntilMs = performance.now() + ms
     this.#release()

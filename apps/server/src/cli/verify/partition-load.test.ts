@@ -15,7 +15,7 @@ test('a partition is writable at its first new write through the given nodes, ev
     new Promise((resolve) =>
       pipelines.push((node, response) => resolve({ node, responses: commands.map(() => response) })),
     )
-  // Each second it sends a pipeline with one write, to partitions 0 and 1 in turn.
+  // The load sends one pipeline per second with one write, alternating between partitions 0 and 1.
   const load = new PartitionLoad({ target, prefix: '', random: new Random(1) } as LoadContext, send, 20_000)
   const respondToNext = async (node: number): Promise<void> => {
     vi.advanceTimersByTime(1000)

@@ -6,13 +6,16 @@ import type { SendCommands, SentCommand } from './key-commands.js'
 import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
 import { ObservedKeys } from './observed-keys.js'
 
-/** How requests were answered that are sent at a fixed rate. */
+/** Failure counts and latencies of the requests that are sent at a fixed rate. */
 export interface Availability {
   readonly requests: number
-  /** Those without a result at the first attempt, and also at the second one through another node. */
+  /**
+   * Requests that got no result at the first attempt. `failedTwice` counts those that also failed a retry through
+   * another node.
+   */
   readonly failedOnce: number
   readonly failedTwice: number
-  /** Until the last answer of a pipeline, with the second attempt. */
+  /** Latency until a pipeline's last response, including any retry. */
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number
@@ -22,27 +25,27 @@ interface PartitionCommand extends SentCommand {
   readonly partition: number
 }
 
-/** Gets each acknowledged write that was sent after the listener was added, with the node that was asked. */
+/** Called for each acknowledged write that was sent after the listener was added, with the node that it was sent to. */
 type WriteListener = (written: PartitionCommand, node: number | undefined) => void
 
 const newTally = () => ({ requests: 0, failedOnce: 0, failedTwice: 0, latenciesUs: createHistogram() })
 
-/** So many pipelines together write once in each partition. */
+/** Number of pipelines over which one pass, with one write per partition, is spread. */
 const pipelinesPerPass = 20
-/** The pause before the second attempt, as in ioredis. At once, it could meet the same failure. */
+/** Delay before the retry, as in ioredis. An immediate retry could hit the same failure. */
 const retryMs = 50
 
 /**
- * Increments a counter in each partition, again and again: each result shows whether all earlier writes are still there.
- * Requests do not wait for earlier ones, so a slow cluster gets as many as a fast one.
+ * A workload that repeatedly increments one counter per partition. Each result shows whether all earlier writes have
+ * survived. The load is open-loop: requests do not wait for earlier ones, so a slow cluster gets as many as a fast one.
  */
 export class PartitionLoad implements Load {
   readonly observed: ObservedKeys
-  /** By partition. */
+  /** The counter keys, indexed by partition. */
   readonly keys: readonly string[]
   readonly longestWithoutWriteMs: number[]
   readonly #writtenAtMs: number[]
-  /** Requests are counted under the name that this has when they begin. */
+  /** Name of the current phase. A request's statistics count towards the phase in which it began. */
   phase = 'all'
   readonly #tallies = new Map<string, ReturnType<typeof newTally>>()
   readonly #context: LoadContext
@@ -52,7 +55,7 @@ export class PartitionLoad implements Load {
   readonly #listeners = new Set<WriteListener>()
   #next = 0
 
-  /** Each partition gets a write in each `passMs`. */
+  /** Each partition gets one write every `passMs`. */
   constructor(context: LoadContext, send: SendCommands, passMs: number) {
     this.#context = context
     this.observed = new ObservedKeys(send)
@@ -63,7 +66,7 @@ export class PartitionLoad implements Load {
     this.#timer = setInterval(() => this.#track(this.#sendNext()), passMs / pipelinesPerPass)
   }
 
-  /** By phase. */
+  /** Availability statistics for each phase. */
   get availability(): Record<string, Availability> {
     const phases = [...this.#tallies].map(([phase, { latenciesUs, ...counts }]) => {
       const ms = (percent: number) => Math.round(latenciesUs.percentile(percent) / 100) / 10
@@ -73,8 +76,9 @@ export class PartitionLoad implements Load {
   }
 
   /**
-   * Writes in all partitions through these nodes. Returns after how many milliseconds each had a result, or it gave up.
-   * The regular writes count too: a busy node runs a long pipeline a few commands at a time, although all partitions work.
+   * Writes to all partitions through the given nodes. Returns the milliseconds until every partition had acknowledged a
+   * write, or until the timeout. The regular writes count too, because a busy node runs the long probe pipeline slowly
+   * even when all partitions work.
    */
   async untilWritable(nodes: readonly TargetNode[]): Promise<number> {
     const beganAt = performance.now()
@@ -103,7 +107,7 @@ export class PartitionLoad implements Load {
   }
 
   async check(): Promise<Check> {
-    // `untilWritable` may have been called after `stop`.
+    // Wait again, because `untilWritable` may have sent requests after `stop`.
     await Promise.all(this.#inFlight)
     const promise =
       'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is made'

@@ -7,7 +7,7 @@ export interface Connection {
   readonly client: RespClient
 }
 
-/** `refused`: the command has not run, and never will. `uncertain`: nobody knows. */
+/** `refused`: the command has not run, and never will. `uncertain`: it may or may not run. */
 export type Failure = 'refused' | 'uncertain'
 
 export function failureOf(reply: string): Failure | undefined {
@@ -18,7 +18,7 @@ export function failureOf(reply: string): Failure | undefined {
 const idlePerNodeMax = 8
 const connectMsMax = 2000
 
-/** Connections to the Redis ports of all nodes. Each has one user at a time. */
+/** A pool of connections to the Redis ports of all nodes. Each connection is used by one caller at a time. */
 export class RespConnections {
   readonly #context: LoadContext
   readonly #idle = new Map<number, Connection[]>()
@@ -27,7 +27,7 @@ export class RespConnections {
     this.#context = context
   }
 
-  /** A connection to any of these nodes. `undefined`: none accepts one. */
+  /** Returns a connection to a random one of these nodes, or `undefined` if none is reachable. */
   async acquire(nodes = this.#context.target.nodes()): Promise<Connection | undefined> {
     const left = [...nodes]
     while (left.length > 0) {
@@ -44,7 +44,7 @@ export class RespConnections {
     else connection.client.close()
   }
 
-  /** Sends one pipeline. There are fewer replies if the connection ends, or the deadline passes. */
+  /** Sends one pipeline. Returns fewer replies than commands if the connection closes or times out. */
   async send({ node, client }: Connection, commands: readonly (readonly string[])[]): Promise<string[]> {
     const { late, target } = this.#context
     const sentAtMs = performance.now()

@@ -5,7 +5,7 @@ import { ListClients, type ListCluster, type ListCommand, patienceMs } from '@ca
 import type { Check, Load, LoadContext } from './load.js'
 import { type Connection, failureOf, type RespConnections } from './resp-connections.js'
 
-/** A group of clients gets so many answers. Then another one takes its place, with new lists: that keeps the check short. */
+/** After this many responses, a client group is replaced by a new one with new lists, which keeps the check fast. */
 const responsesPerGroup = 300
 const partitions = 4
 
@@ -17,7 +17,10 @@ interface TransactionResult {
 const unavailable: TransactionResult = { outcome: 'unavailable', values: [] }
 const uncertain: TransactionResult = { outcome: 'uncertain', values: [] }
 
-/** Redis clients whose transactions use lists and accounts in several partitions, through all nodes. */
+/**
+ * A workload of Redis transactions over lists and accounts in several partitions, sent through all nodes. The
+ * transactions must be strictly serializable.
+ */
 export class TransactionLoad implements Load {
   readonly #context: LoadContext
   readonly #connections: RespConnections
@@ -32,7 +35,7 @@ export class TransactionLoad implements Load {
     this.#startGroup()
   }
 
-  /** All lists and accounts, as the nodes know them. */
+  /** The full keys of all lists and accounts. */
   get keys(): readonly string[] {
     return this.#keys
   }
@@ -40,11 +43,11 @@ export class TransactionLoad implements Load {
   #startGroup(): void {
     const { prefix, random, pace } = this.#context
     const number = this.#groups.length
-    // The first character names the partition. Keys with the same text in braces are in the same one.
+    // The first character of a `ListClients` key names its partition, so it becomes the hash tag.
     const keyOf = (key: string) => `${prefix}{${key.charCodeAt(0)}}group${number}:${key.slice(1)}`
     const cluster: ListCluster = {
       random,
-      // Redis commands have none.
+      // These Redis commands carry no idempotency tokens.
       hasTokens: false,
       get nowMs() {
         return performance.now()
@@ -66,17 +69,17 @@ export class TransactionLoad implements Load {
   async #execute(command: ListCommand, timeoutMs: number): Promise<TransactionResult> {
     const connection = await this.#connections.acquire()
     if (connection === undefined) return unavailable
-    // Some clients leave in the middle of a transaction.
+    // A short timeout simulates a client that disconnects in the middle of a transaction.
     const timer = timeoutMs < patienceMs ? setTimeout(() => connection.client.close(), timeoutMs) : undefined
     const result = await this.#run(connection, command)
     clearTimeout(timer)
-    // It may still watch keys.
+    // Discard the connection after a failure, because it may still be watching keys.
     if (result.outcome !== 'ok') connection.client.close()
     this.#connections.release(connection)
     return result
   }
 
-  /** Reads the values between MULTI and EXEC, or before them with WATCH, or with MGET alone. */
+  /** Runs one transaction. It reads its keys inside MULTI, before MULTI under WATCH, or with a plain MGET. */
   async #run(connection: Connection, { keys, appends, money }: ListCommand): Promise<TransactionResult> {
     const { random } = this.#context
     const send = (commands: string[][]) => this.#connections.send(connection, commands)
@@ -100,7 +103,7 @@ export class TransactionLoad implements Load {
     return uncertain
   }
 
-  /** Whether one transaction can read all keys now: none is locked. */
+  /** Whether one transaction can read all keys, which shows that none is locked. */
   async canReadAll(): Promise<boolean> {
     return (await this.#execute({ keys: this.#keys, appends: [] }, patienceMs)).outcome === 'ok'
   }

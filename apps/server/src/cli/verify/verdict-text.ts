@@ -2,7 +2,7 @@ import { countOf, countText, latencyText } from '../../number-text.js'
 import type { Check } from './load.js'
 import type { Verdict } from './verification.js'
 
-/** `unproven`: nothing was wrong, but for some promise there was no answer to check. */
+/** Summarises a verdict. `unproven` means that there was no violation, but some guarantee had no responses to check. */
 export function outcomeOf({ checks }: Verdict): 'passed' | 'failed' | 'unproven' {
   if (checks.some(({ violations }) => violations.length > 0)) return 'failed'
   return checks.every(({ operations }) => operations > 0) ? 'passed' : 'unproven'

@@ -20,21 +20,27 @@ import { RespConnections } from './resp-connections.js'
 import { TransactionLoad } from './transaction-load.js'
 
 export interface VerificationOptions {
-  /** For the choices of the clients. It is also in their keys: verifications of one cluster need different ones. */
+  /**
+   * Seeds the clients' random choices. It is also part of their keys, so verifications of the same cluster need
+   * different seeds.
+   */
   readonly seed: number
-  /** Multiplies the requests per second: otherwise one for each partition, and about 200 more. */
+  /** Multiplies the request rate. The default of 1 gives one request per partition per second, plus about 200 more. */
   readonly speed?: number
 }
 
 export interface Verdict {
-  /** The shortest violation of each is first. */
+  /** One result per guarantee, each with its shortest violation first. */
   readonly checks: readonly Check[]
-  /** Keys that could not be checked, because too many orders of their commands are possible. */
+  /** Number of keys that could not be checked, because their commands have too many possible orders. */
   readonly undecided: number
   readonly late: readonly LateRequest[]
-  /** By phase. */
+  /** Availability statistics for each phase. */
   readonly availability: Readonly<Record<string, Availability>>
-  /** Of the longest time between two acknowledged writes of each partition: the median, and the worst partition. */
+  /**
+   * The longest gap between two acknowledged writes, measured per partition: the median over all partitions, and the
+   * worst partition.
+   */
   readonly longestWithoutWrite: { readonly medianMs: number; readonly maxMs: number; readonly partition: number }
 }
 
@@ -42,9 +48,13 @@ const paceMs = 250
 const passMs = 1000
 const deletesPerPipeline = 500
 
-/** Clients use a cluster through all its nodes, from now until `stop`. Then `check` compares their answers with its promises. */
+/**
+ * One verification run, used by `caskade verify` and the chaos tests. It owns the workloads and their connections,
+ * which send requests through all nodes from construction until `stop`. `check` then tests the recorded histories
+ * against the guarantees. All keys and buckets begin with `prefix`, so the cluster may be in use.
+ */
 export class Verification {
-  /** Of all keys and buckets. */
+  /** Prefix of all keys and buckets of this run. */
   readonly prefix: string
   readonly context: LoadContext
   readonly partitions: PartitionLoad
@@ -54,7 +64,7 @@ export class Verification {
   readonly #loads: Load[]
   readonly #resp: RespConnections
   readonly #http: HttpConnections
-  /** Their prefixes. */
+  /** Prefixes of the buckets created so far. */
   readonly #buckets: string[] = []
   #changeStream: ChangeStreamLoad | undefined
   #stopped: Promise<unknown> | undefined
@@ -74,14 +84,17 @@ export class Verification {
   }
 
   /**
-   * Creates a bucket for the strong keys, which are otherwise in the default bucket. Do not call it for a node that is
-   * alone: creating a bucket turns that node into a cluster.
+   * Creates a bucket for the strong keys, which are otherwise in the default bucket. Do not call it for a standalone
+   * node, because creating a bucket turns that node into a cluster.
    */
   async addStrongBucket(): Promise<void> {
     await this.#addBucket(this.context.prefix, { kind: 'strong' })
   }
 
-  /** Creates a multi-master bucket for each rule, and starts their clients. The cluster needs `n` replicas, and as many nodes. */
+  /**
+   * Creates a multi-master bucket for each conflict rule, and starts their clients. The cluster needs `n` replicas, and
+   * as many nodes.
+   */
   async addMultiMaster(n = 3): Promise<void> {
     const majority = (n >> 1) + 1
     const rules = ['siblings', 'lww'] as const
@@ -92,7 +105,10 @@ export class Verification {
     this.#loads.push(this.multiMaster)
   }
 
-  /** Starts readers of the change stream, if history is on. `switchesOn`: only for a cluster that exists to be tested. */
+  /**
+   * Starts the change stream readers if history is on. `switchesOn` enables history first, which is meant only for test
+   * clusters.
+   */
   async addChangeStream({ switchesOn = false } = {}): Promise<void> {
     const { random, target } = this.context
     const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{}' } as const
@@ -111,17 +127,17 @@ export class Verification {
     if (switchesOn && this.#changeStream === undefined) throw new Error('history could not be switched on')
   }
 
-  /** Resolves when no request is under way. */
+  /** Stops all workloads, and resolves when no request is in flight. */
   async stop(): Promise<void> {
     this.#stopped ??= Promise.all(this.#loads.map((load) => load.stop()))
     this.context.pace.stop()
     await this.#stopped
   }
 
-  /** Call it when the faults have ended. */
+  /** Stops the workloads, and checks their histories. Call it once the faults have ended. */
   async check(): Promise<Verdict> {
     await this.stop()
-    // The checkers stop the event loop, so later requests may only seem late.
+    // Copy the late requests first. The checkers block the event loop, which can make later requests appear late.
     const late = [...this.context.late]
     const checks = await Promise.all(this.#loads.map((load) => load.check()))
     const { availability, observed, longestWithoutWriteMs } = this.partitions
@@ -140,10 +156,10 @@ export class Verification {
     }
   }
 
-  /** Deletes all keys and buckets of the clients. False: some are left. */
+  /** Deletes all keys and buckets of this run. Returns false if some remain. */
   async deleteAll(): Promise<boolean> {
     await this.stop()
-    // Clients that have left in the middle of a transaction may still write. This waits for their locks.
+    // A client that disconnected during a transaction may still write, so wait until its locks are released.
     await this.transactions.canReadAll()
     const all = this.#loads.flatMap(({ keys }) => keys).map((key) => ({ key, command: { kind: 'delete' } }) as const)
     while (all.length > 0) {

@@ -8,7 +8,7 @@ import { type NodeAccess, nodeAccess, urlAt } from '../node-address.js'
 import { NodeClient } from '../node-client.js'
 import { responseTimeoutMs, type Target, type TargetNode } from './load.js'
 
-/** A running cluster, as its nodes describe it. */
+/** The `Target` of `caskade verify`: a running cluster whose membership and health are polled from its nodes. */
 export class WatchedCluster implements Target {
   readonly user: string | undefined
   readonly credentials: NodeAccess['credentials']
@@ -17,7 +17,7 @@ export class WatchedCluster implements Target {
   readonly requestTimeoutMs: number
   readonly repairIntervalSeconds: number
   partitions = 0
-  /** All nodes are alive, and each partition has a leader and all its copies. */
+  /** Whether all nodes are alive, and each partition has a leader and all its replicas. */
   isHealthy = false
   readonly #access: NodeAccess
   readonly #nodes = new Map<number, TargetNode>()
@@ -43,12 +43,14 @@ export class WatchedCluster implements Target {
     return cluster
   }
 
-  /** Also those that others consider dead: a node that is cut off from them must not give wrong answers either. */
+  /**
+   * Returns all nodes, including those reported dead, because an isolated node must not return wrong results either.
+   */
   nodes(): readonly TargetNode[] {
     return [...this.#nodes.values()]
   }
 
-  /** Asks one node after another, until one answers. Returns `isHealthy`. */
+  /** Fetches the cluster's state from the first node that responds. Returns `isHealthy`. */
   async refresh(): Promise<boolean> {
     this.isHealthy = false
     for (const node of this.nodes()) {
@@ -62,7 +64,7 @@ export class WatchedCluster implements Target {
     return this.isHealthy
   }
 
-  /** How many copies each partition should have. */
+  /** Returns how many replicas each partition should have. */
   async replicaCount(): Promise<number> {
     return (await this.#get<ClusterReport>(this.#access.url, '/api/v1/cluster')).copiesWanted
   }
