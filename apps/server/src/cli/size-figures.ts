@@ -1,6 +1,7 @@
 /**
  * Benchmark results on which `caskade size` is based. The first group measures one node of a ten-node cluster on a
- * dedicated core, and is written by `npm run -s bench -- capacity --save`.
+ * dedicated core.
+ * Written by `npm run -s bench -- capacity --save`.
  */
 export const measured = {
   /** Main-thread CPU time per operation, summed over all nodes, with 70 % reads and requests sent to the leaders. */
@@ -18,8 +19,8 @@ export const measured = {
    */
   below10MsPerSecond: 19858,
   /**
-   * CPU time per record, on all nodes together or in the CLI process. Written by `npm run -s bench -- bulk --keys
-   * 10000000 --save`.
+   * CPU time per record, on all nodes together or in the CLI process.
+   * Written by `npm run -s bench -- bulk --keys 10000000 --save`.
    */
   backupNodesUs: 6.12,
   backupCommandUs: 2.81,
@@ -27,15 +28,15 @@ export const measured = {
   restoreCommandUs: 3.05,
   copyUs: 28.36,
   /**
-   * CPU time per operation in a multi-master bucket, relative to a strong one. Written by `npm run -s bench -- cluster
-   * --buckets --save`.
+   * CPU time per operation in a multi-master bucket, relative to a strong one.
+   * Written by `npm run -s bench -- cluster --buckets --save`.
    */
   bucketPipeline1Times: 2.29,
   bucketPipeline16Times: 3.38,
   bucketPipeline64Times: 4.23,
   /**
-   * CPU time when requests go to any of three nodes, relative to sending them to the leaders. Written by
-   * `npm run -s bench -- cluster --save`.
+   * CPU time when requests go to any of three nodes, relative to sending them to the leaders.
+   * Written by `npm run -s bench -- cluster --save`.
    */
   anyNodePipeline1Times: 1.42,
   anyNodePipeline16Times: 1.88,
@@ -49,8 +50,8 @@ export const measured = {
   bucketHttpSingleTimes: 1.45,
   bucketHttpBatchTimes: 0.96,
   /**
-   * CPU time per record for bulk work on a multi-master bucket. Written by `npm run -s bench -- bulk --multi-master
-   * --keys 10000000 --save`.
+   * CPU time per record for bulk work on a multi-master bucket.
+   * Written by `npm run -s bench -- bulk --multi-master --keys 10000000 --save`.
    */
   bucketBackupNodesUs: 13.3,
   bucketBackupCommandUs: 6.11,

@@ -34,7 +34,7 @@ const followerShare = 0.18
 const measuredForwardedShare = 2 / 3
 /** Keys in each measured HTTP batch. */
 const measuredBatch = 100
-/** Overhead per record beyond its key and value: on disk, and on the network. */
+/** Overhead per record beyond its key and value: `storedBytes` on disk, and `sentBytes` on the network. */
 const storedBytes = 20
 const sentBytes = 60
 /** Additional network overhead of HTTP: the headers of a request and its response, and the JSON around each key. */
@@ -187,8 +187,8 @@ export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number
   cpuUsPerOp(...loadAt(workload, machines, cores))
 
 /**
- * Returns the disk space for the writes that a neighbour of an absent machine keeps for their shared copysets. It is
- * doubled, because a backlog leaves as much space free as it uses.
+ * Returns the disk space for the writes that a neighbour of an absent machine keeps for their shared copysets. The size
+ * is doubled, because a backlog grows only while as much disk space remains free as it uses.
  */
 function backlogDiskBytesOf(
   { opsPerSecond, recordBytes, replicas, kind, backlog }: Workload,

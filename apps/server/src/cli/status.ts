@@ -131,7 +131,7 @@ function clusterText(report: ClusterReport): string {
 
 interface StatusOutput {
   ready: boolean
-  /** The status as tables. `json` is the same for scripts, and `line` is a one-line summary. */
+  /** The status as human-readable tables. `json` is the form for scripts, and `line` is a one-line summary. */
   text: string
   json: string
   line: string

@@ -77,7 +77,10 @@ function checkItems(bytes: Buffer, { at, json }: JsonMember, parse: (item: unkno
   })
 }
 
-/** Parses one line of a collection. Returns `undefined` if the line does not describe a collection. */
+/**
+ * Parses one line of a collection. Returns `undefined` if the line does not describe a collection, and throws a
+ * `RecordError` if it is invalid.
+ */
 export function collectionChunkOf(
   line: number,
   bytes: Buffer,

@@ -69,8 +69,8 @@ export class WriteApplier {
   }
 
   /**
-   * Runs FLUSHALL or FLUSHDB, which cannot be part of a transaction. The position is marked incomplete, so an
-   * interruption forces a full reload.
+   * Runs FLUSHALL or FLUSHDB, which cannot be part of a transaction. The flush may delete the position key, so the key
+   * is set to `incompleteMarker` afterwards.
    */
   async flush(name: string, database: number): Promise<void> {
     await this.#node.pipeline([['SELECT', `${database}`], [name]])
