@@ -196,7 +196,7 @@ test('so many bytes of the journal are kept for owners that are behind, also if 
   await replica.run(5)
   expect(replica.sent.find(({ kind }) => kind === 'append' || kind === 'snapshotChunk')).toMatchObject({
     kind: 'append',
-    before: 1,
+    prevIndex: 1,
   })
 })
 
