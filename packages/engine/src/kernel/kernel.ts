@@ -3,7 +3,7 @@ import { endianness } from 'node:os'
 import { areAddressesScarce } from '../io/address-limit.js'
 import { kernelBase64 } from './kernel-code.js'
 
-/** Node's types do not have it. */
+/** Declared here because Node's type definitions do not include `WebAssembly`. */
 declare const WebAssembly: {
   Module: new (bytes: Uint8Array) => object
   Instance: new (module: object, imports: { host: KernelHost }) => { exports: KernelCode }
@@ -12,12 +12,12 @@ declare const WebAssembly: {
 
 type Bit = 0 | 1
 
-/** What packages/engine/kernel exports. Each function is described there. */
+/** The exports of the WebAssembly module. Each function is documented in its source, in packages/engine/kernel. */
 export interface KernelCode {
   readonly memory: { readonly buffer: ArrayBuffer }
   allocate(bytes: number): number
   reset(): void
-  /** The result is signed. */
+  /** Returns the CRC-32 as a signed 32-bit integer. */
   crc32(at: number, length: number, seed: number): number
   isWellFormed(block: number, length: number): Bit
   decompress(
@@ -55,28 +55,50 @@ export interface KernelCode {
   addBatchRecords(start: number, length: number): number
 }
 
-/** What the kernel calls. Those that return a number tell how many bytes the table still has room for. */
+/**
+ * The JavaScript callbacks that the kernel imports. Pointer arguments are addresses in the kernel's memory. Callbacks
+ * that return a number return how many more bytes fit into the current output table.
+ */
 export interface KernelHost {
-  /** Answers with `setBlocks`, and before that with `setTable` if they are of another table. False: the run has ended. */
+  /**
+   * Supplies the next blocks of an input run by calling `setBlocks`, preceded by `setTable` if they belong to a new
+   * table. Returns false at the end of the run.
+   */
   readBlocks(run: number): boolean
-  /** Throws: the record whose key is at `at` is damaged. */
+  /** Throws a corruption error for the record whose key is at address `at`. */
   refuse(run: number, at: number, fault: number): never
-  /** Answers with `setCut`. */
+  /** Starts an output table with the given first key, and passes the table's split key to `setCut`. */
   beginTable(key: number, keyBytes: number): number
-  /** Answers with `setDictionary`. `values` has the address and the length of each. */
+  /**
+   * Chooses the table's compression dictionary and passes it to `setDictionary`. `values` points to the address and
+   * length of each sampled value.
+   */
   chooseDictionary(values: number, count: number, isFull: Bit): number
-  /** Two doubles for each record that expires: the time, and the hash of its key. */
+  /**
+   * Reports records that have an expiry. `expiries` points to two doubles per record: the expiry time and the key hash.
+   */
   noteExpiries(expiries: number, count: number): void
-  /** The next block lacks its value. That would be at `at` if it had been copied with its key. */
+  /**
+   * Announces that the next block omits its large value, which the host must append. `at` is the address that the value
+   * would have if it had been copied with its key.
+   */
   noteLongValue(run: number, at: number, size: number): void
   writeBlock(at: number, length: number, separator: number, separatorBytes: number, continues: Bit): number
-  /** `next`: the first key of the next table, or 0. */
+  /**
+   * Finishes the current output table. `next` is the address of the next table's first key, or 0 for the last table.
+   */
   endTable(counts: number, lastKey: number, lastKeyBytes: number, next: number, nextBytes: number): void
 }
 
-/** An instance of the WebAssembly kernel: docs/engine/kernel.md. */
+/**
+ * An instance of the WebAssembly kernel, which runs the per-record loops of flushes, compactions, ingests and log
+ * replay, and decompresses large values. See docs/engine/kernel.md.
+ *
+ * Each thread caches one instance. Callers borrow it through `withKernel`, which frees all earlier allocations.
+ */
 export class Kernel {
   readonly code: KernelCode
+  /** Receives the kernel's callbacks during the current job. */
   host: KernelHost | undefined
   #bytes: Uint8Array = new Uint8Array(0)
   #view: DataView = new DataView(this.#bytes.buffer)
@@ -95,13 +117,16 @@ export class Kernel {
     this.code = new WebAssembly.Instance(module, { host }).exports
   }
 
-  /** All of its memory. Ask again after a call that may allocate: when the memory grows, the array becomes empty. */
+  /**
+   * The kernel's entire memory. Read this property again after any call that may allocate, because growing the memory
+   * detaches the array.
+   */
   get bytes(): Uint8Array {
     if (this.#bytes.length === 0) this.#refreshViews()
     return this.#bytes
   }
 
-  /** As `bytes`. */
+  /** A `DataView` of the kernel's entire memory. Like `bytes`, it is detached when the memory grows. */
   get view(): DataView {
     if (this.#bytes.length === 0) this.#refreshViews()
     return this.#view
@@ -112,7 +137,10 @@ export class Kernel {
     this.#view = new DataView(this.code.memory.buffer)
   }
 
-  /** Copies an array into the kernel. Returns its address and its length, or zeros if there is none. */
+  /**
+   * Copies an array into newly allocated kernel memory. Returns its address and element count, or `[0, 0]` for
+   * `undefined`.
+   */
   copyIn(array: Uint8Array | Float64Array | undefined): [at: number, length: number] {
     if (array === undefined) return [0, 0]
     const at = this.code.allocate(array.byteLength)
@@ -125,7 +153,7 @@ export class Kernel {
   }
 }
 
-/** Memory of a kernel that is used again, and replaced when it is too small. */
+/** A reusable buffer in the kernel's memory, which is reallocated when it is too small. */
 export class KernelBuffer {
   readonly #kernel: Kernel
   #at = 0
@@ -135,7 +163,7 @@ export class KernelBuffer {
     this.#kernel = kernel
   }
 
-  /** Returns the address of so many bytes. */
+  /** Returns the address of at least `length` bytes. A reallocation does not preserve the contents. */
   reserve(length: number): number {
     if (length > this.#length) {
       this.#length = Math.max(length, 2 * this.#length)
@@ -145,7 +173,7 @@ export class KernelBuffer {
   }
 }
 
-/** The memory of an instance never shrinks, so one with more than this is not kept for the next job. */
+/** Maximum memory size of an instance that is cached for the next job. WebAssembly memory never shrinks. */
 const cachedBytesMax = 128 << 20
 
 let compiled: object | undefined
@@ -159,20 +187,22 @@ function start(): Kernel | undefined {
     compiled ??= new WebAssembly.Module(Buffer.from(kernelBase64, 'base64'))
     return new Kernel(compiled)
   } catch {
-    // With `node --jitless`, say, or on a processor without SIMD.
+    // WebAssembly is unavailable, for example with `node --jitless` or on a CPU without SIMD.
     cannotStart = true
     return undefined
   }
 }
 
-/** Lets the garbage collector free the memory of this thread's kernel. Its compiled code stays. */
+/**
+ * Drops this thread's cached kernel, so that the garbage collector can free its memory. The compiled module is kept.
+ */
 export function dropKernel(): void {
   cachedKernel = undefined
 }
 
 /**
- * Lends the kernel of this thread to `work`. `undefined`: it cannot start, or has trapped, as it does when it is out of
- * memory. Then the caller does the work in JavaScript.
+ * Runs `work` with this thread's kernel. Returns `undefined` if the kernel cannot start or traps, for example when it
+ * runs out of memory. The caller must then fall back to JavaScript.
  */
 export function withKernel<T>(work: (kernel: Kernel) => T): T | undefined {
   const kernel = cachedKernel ?? start()

@@ -12,7 +12,7 @@ import { TablePrefetch } from './table-prefetch.js'
 type Model = Map<string, { value: string; expiresAt: number }>
 
 const keyCount = 900
-/** Three groups with different prefixes, so that indexes have several layers. */
+/** Keys form three groups with different prefixes, so that the block indexes have several layers. */
 const nameOf = (i: number) => `${['a', 'b'.repeat(20), 'c:'][Math.floor(i / 300)] ?? 'd'}${String(i).padStart(4, '0')}`
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 const seeds = Array.from({ length: rounds(20, 2) }, (_, i) => i + 1)

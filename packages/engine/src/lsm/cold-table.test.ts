@@ -14,7 +14,7 @@ const warmKeys = keysOf('warm')
 const coldKeys = keysOf('cold')
 const load = (store: Store, key: Buffer) => store.loader!.load(key, 0, key.length)
 
-/** A mapped table, and a newer one that is too large to be mapped. */
+/** Opens a store with a mapped table and a newer table that is too large to be mapped. */
 async function mixedStore(mappedBytes = 100_000) {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-cold-table-'))
   const store = await openStore(directory, { mmap: 'on', mappedBytes, blockBytes: 64, compression: 'none' })
@@ -41,7 +41,7 @@ test('beside an unmapped table, the keys of a mapped one are searched once and n
     prefetchAt(store, warmKeys, i)
     expect([load(store, key), store.getSync(key)]).toEqual([undefined, key])
   }
-  // The excess comes from samples and from false positives of the filter.
+  // The margins allow for sampled residency checks and Bloom filter false positives.
   expect(mincore.mock.calls.length).toBeLessThan(0.06 * warmKeys.length)
   expect(searches.mock.calls.length).toBeLessThan(1.15 * warmKeys.length)
   expect(await store.getMany(warmKeys)).toEqual(warmKeys)

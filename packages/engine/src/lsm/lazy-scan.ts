@@ -1,17 +1,18 @@
 import type { Scan } from '../store.js'
 
-/** What a scan keeps until it ends. */
+/** The resources that a scan holds until it ends. */
 interface ScanResources {
   release: () => void
 }
 
 type OpenScan<T> = Iterator<T, undefined> & ScanResources & Required<Pick<Scan, 'prepareStep' | 'passedKey'>>
 
-/** Releases the resources of scans that the garbage collector found before they had ended. */
+/** Releases the resources of scans that are garbage-collected before they have ended. */
 const abandoned = new FinalizationRegistry<ScanResources>((resources) => resources.release())
 /**
- * Open scans that are not in `abandoned` yet. Most end before the next microtask, and are never registered. V8 keeps a
- * registered object until its next full collection, so every minor one would copy the cursors of all ended scans.
+ * Open scans that are not yet registered with `abandoned`. Most scans end before the next microtask and are never
+ * registered. That matters because V8 keeps a registered object until the next full garbage collection, so every minor
+ * collection would copy the cursors of all ended scans.
  */
 const unregistered = new Map<object, ScanResources>()
 let isRegistrationQueued = false
@@ -20,7 +21,7 @@ function registerSoon(scan: object, resources: ScanResources): void {
   unregistered.set(scan, resources)
   if (isRegistrationQueued) return
   isRegistrationQueued = true
-  // Test runners fake `queueMicrotask`.
+  // Use a promise, because test runners replace `queueMicrotask` with a fake.
   void Promise.resolve().then(registerOpenScans)
 }
 
@@ -31,8 +32,8 @@ function registerOpenScans(): void {
 }
 
 /**
- * A scan that opens memtables and tables only at its first step. Until then it only keeps its snapshot sequence, which
- * keeps no file open. If the caller drops the scan before its end, the garbage collector releases what it keeps.
+ * A scan that retains memtables and tables only from its first step. Until then it holds just a snapshot sequence,
+ * which keeps no file open. If the caller abandons the scan, its resources are released when it is garbage-collected.
  */
 export class LazyScan<T> implements Iterator<T, undefined> {
   readonly #open: () => OpenScan<T>
@@ -42,8 +43,8 @@ export class LazyScan<T> implements Iterator<T, undefined> {
   #ended = false
 
   /**
-   * `open` begins the scan. `release` of its result may be called more than once. `prepareOpen` does a part of the work
-   * of `open`, and returns whether none was left. `releaseSequence` removes the scan's snapshot sequence.
+   * `open` starts the underlying scan, whose `release` must tolerate repeated calls. `prepareOpen` does a small part of
+   * the work of `open`, and returns true if none was left. `releaseSequence` releases the scan's snapshot sequence.
    */
   constructor(open: () => OpenScan<T>, prepareOpen: () => boolean, releaseSequence: () => void) {
     this.#open = open
@@ -52,11 +53,12 @@ export class LazyScan<T> implements Iterator<T, undefined> {
     registerSoon(this, this.#resources)
   }
 
-  /** Opens the memtables and tables now. */
+  /** Opens the underlying scan immediately, which retains the memtables and tables. */
   begin(): void {
     const scan = this.#open()
     this.#resources.release()
-    // V8 would create an arrow function in the old generation here, and it would keep the scan until a full collection.
+    // Use `bind`: V8 would allocate an arrow function here in the old generation, where it would keep the scan alive
+    // until a full collection.
     this.#resources.release = scan.release.bind(scan)
     this.#scan = scan
   }

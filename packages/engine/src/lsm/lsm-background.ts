@@ -29,23 +29,23 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   storage: Storage
   tables: TableOptions
   policy: () => PolicyOptions
-  /** Flushed segments are kept for `changes`, up to so many bytes. */
+  /** Maximum total size of the flushed segments that are retained for `changes`. */
   changesBytes: number
-  /** Size at which compaction begins a new table. */
+  /** Size at which a compaction starts a new output table. */
   tableBytes: number
-  /** What to do if a compaction finds damage: see `OpenOptions`. */
+  /** What to do when a compaction finds a corrupt table. See `OpenOptions.damagedTables`. */
   damagedTables: 'stop' | 'set-aside'
-  /** Whether writers wait for space: then small compactions that give some back go first. */
+  /** Whether the disk is so full that puts are rejected. Small compactions that free space then take priority. */
   isSpaceShort: () => boolean
-  /** Updates `isSpaceShort`. */
+  /** Measures free disk space and updates `isSpaceShort`. */
   checkSpace: () => void
-  /** Whether the open waits for the flush of the replayed memtables. */
+  /** Whether the open must wait until the replayed memtables are flushed. */
   owesFlushes: boolean
-  /** See `OpenOptions`. */
+  /** See `OpenOptions.beforeFlush`. */
   beforeFlush?: (() => Promise<void>) | undefined
 }
 
-/** The new tables of a compaction, while they are opened step by step. */
+/** A finished compaction whose output tables are being opened in steps, before they are installed. */
 interface PendingInstall {
   step: () => void
   abandon: () => void
@@ -54,7 +54,14 @@ interface PendingInstall {
 type ManualCompactionOptions = Pick<CompactOptions, 'signal' | 'onProgress'> & Pick<CompactJob, 'rebuildsDictionaries'>
 type JobOptions = Pick<CompactJob, 'aborted' | 'rebuildsDictionaries'>
 
-/** Decides when to flush and compact, has workers do it, and installs the results in the tree. */
+/**
+ * Schedules the flushes and compactions of an LSM store, runs them as jobs in worker threads, and installs their
+ * results in the `VersionSet`. It also tracks the quarantined (corrupt) tables. `LsmStore` owns it, and `Reclaimer` and
+ * `LsmHealing` request compactions and salvages from it.
+ *
+ * At most one flush and one compaction run at a time, and memtables are flushed oldest first. A job's output is
+ * discarded if its inputs were dropped while it ran.
+ */
 export class LsmBackground extends BackgroundWork {
   readonly #log: MemtableLog
   readonly #snapshots: SnapshotSequences
@@ -65,26 +72,30 @@ export class LsmBackground extends BackgroundWork {
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
   #installing: PendingInstall | undefined
-  /** Number of steps of `compactRanges` that wait for the compactor. */
+  /** Number of manual compaction steps that are waiting for the compactor. */
   #manualStepsWaiting = 0
   /**
-   * Tables in which a compaction found damage. They are not compacted before another range has been deleted, which may
-   * cover the damage.
+   * Tables in which a compaction has found corruption. They are excluded from compactions until they are healed, or
+   * until a newer range tombstone is flushed, which may cover the corrupt blocks.
    */
   readonly #quarantined = new Set<number>()
+  /** Sequence of the newest range tombstone in the tables when a table was last quarantined. */
   #quarantinedAtSequence = 0
-  /** Writes up to this sequence may leave the log: a call of `beforeFlush` covers them. */
+  /** Writes up to this sequence may be flushed, because a completed `beforeFlush` call covers them. */
   #flushableSequence: number
   #beforeFlushCall: Promise<void> | undefined
-  /** How many compactions found the disk full. */
+  /** Number of compactions that have failed because the disk was full. */
   #diskFullCount = 0
-  /** The inputs of the largest of them. 0: the disk has had room for that since. */
+  /** Input size of the largest compaction that failed on a full disk. Reset to 0 once twice that much space is free. */
   #diskFullInputBytes = 0
-  /** A flush has met damage, and waits for `flushReadable`. */
+  /** Whether flushing is suspended until `flushReadable`, because a flush has found a corrupt segment. */
   #isFlushBlocked = false
-  /** Memtables up to this one are flushed without their damaged frames. */
+  /** Memtables with a file number up to this value are flushed without their corrupt frames. */
   #salvagedThrough = 0
-  /** Hears of damage. See `StoreHealing.onDamage`. */
+  /**
+   * Called when a flush or compaction finds corruption. Returns whether a handler takes care of it. See
+   * `StoreHealing.onDamage`.
+   */
   reportDamage: (error: Error, isInLog?: boolean) => boolean = () => false
   readonly counters = {
     flushes: 0,
@@ -115,7 +126,7 @@ export class LsmBackground extends BackgroundWork {
     this.#flushableSequence = options.beforeFlush === undefined || options.readOnly !== undefined ? Infinity : 0
   }
 
-  /** Starts whatever is due. Call after anything that may have made something due. */
+  /** Starts any flush or compaction that is due. Call this after every change that may make one due. */
   schedule(): void {
     if (this.#options.isSpaceShort()) this.#versionSet.closeSome(Infinity)
     if (this.isHalted) return
@@ -153,17 +164,20 @@ export class LsmBackground extends BackgroundWork {
     while (this.awaitsOwed && (awaitsCompaction() || awaitsFlush())) await this.progress()
   }
 
-  /** Regular compactions take turns with the steps of `compactRanges`, unless level 0 is far behind. */
+  /**
+   * Whether regular compactions must wait for a manual compaction step. The two kinds alternate unless level 0 is far
+   * behind.
+   */
   get #yieldsToManual(): boolean {
     return this.#manualStepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
   }
 
-  /** Whether the writes up to `sequence` may leave the log. */
+  /** Whether `beforeFlush` has covered the writes up to `sequence`, so that they may be flushed. */
   mayFlush(sequence: number): boolean {
     return sequence <= this.#flushableSequence
   }
 
-  /** Resolves when the writes up to `sequence` may leave the log. */
+  /** Resolves when the writes up to `sequence` may be flushed, calling `beforeFlush` if needed. */
   async whenFlushable(sequence: number): Promise<void> {
     while (!this.mayFlush(sequence)) {
       this.#beforeFlushCall ??= this.#runBeforeFlush()
@@ -183,11 +197,11 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** Afterwards the writes made before the call may leave the log. */
+  /** Calls `beforeFlush`. Once the call has resolved, all writes made before it may be flushed. */
   async callBeforeFlush(): Promise<void> {
     const { beforeFlush } = this.#options
     if (beforeFlush === undefined) return
-    // Requested in the middle of an atomic batch: wait until it is whole.
+    // This may be called in the middle of an atomic batch, so wait until the batch has ended.
     await null
     if (this.failure !== undefined) throw this.failure
     const { sequence } = this.#log
@@ -200,9 +214,12 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * While space is short, level 0 goes down table by table: that needs the least space. If even that is too much, all of
-   * level 0 is tried, whose newer tables may delete what the older ones have: then the outputs are small. The two take
-   * turns, since neither succeeds always. And runs are merged sooner, which frees overwritten records.
+   * The compaction policy, adjusted for free disk space.
+   *
+   * While space is short, level 0 is compacted one table at a time, which needs the least space. If even that fills the
+   * disk, all of level 0 is tried, because its newer tables may delete the older tables' records and leave a small
+   * output. The two strategies alternate, since neither always succeeds. Runs are also merged sooner, which frees
+   * overwritten records.
    */
   get #policy(): PolicyOptions {
     const policy = {
@@ -222,7 +239,7 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** The disk space that one job may take. The rest is for writers and flushes. */
+  /** The disk space that one job may use. The remaining free space is left for writers and flushes. */
   get #outputBytesMax(): number {
     const { storage, directory } = this.#options
     return storage.space(directory).free / 3
@@ -232,7 +249,7 @@ export class LsmBackground extends BackgroundWork {
     return this.#compactor.busy || this.#installing !== undefined
   }
 
-  /** Drops tables whose records have all expired, or all lie in deleted ranges, without reading them. */
+  /** Drops tables that are fully expired or fully covered by range tombstones, without reading them. */
   #dropObsolete(now: number): void {
     const levels = this.#levels
     const expired = chooseExpired(levels, now)
@@ -253,21 +270,23 @@ export class LsmBackground extends BackgroundWork {
     this.#pumpCompactor()
   }
 
-  /** A caller that never yields to the event loop runs the next step itself. */
+  /**
+   * Advances the running compaction or the installation of its output, for callers that never yield to the event loop.
+   */
   #pumpCompactor(): void {
     if (this.#installing === undefined) this.#compactor.pump()
     else this.#installing.step()
   }
 
-  /** Blocks the thread until the flusher answers, or the time is over. */
+  /** Blocks the thread until the flusher responds or the timeout expires. */
   wait(timeoutMs: number): void {
     this.#pumpCompactor()
     this.#flusher.wait(timeoutMs)
   }
 
   /**
-   * Resolves when every memtable that is sealed now is in a table. Rejects if the store fails first, or the disk is
-   * full.
+   * Resolves when all currently sealed memtables are flushed. Rejects if the store fails first, a segment is corrupt or
+   * the disk is full.
    */
   async flushed(): Promise<void> {
     const sealed = this.#log.sealed
@@ -277,7 +296,7 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** As `flushed`, but blocks the thread. */
+  /** Blocks the thread until all sealed memtables are flushed. */
   flushNow(): void {
     while (this.#log.sealed.length > 0) {
       this.schedule()
@@ -286,7 +305,7 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** The compaction whose output is not in the tree yet. */
+  /** The compaction whose output is not yet installed, if any. */
   get runningCompaction(): RunningCompaction | undefined {
     return this.#running
   }
@@ -295,13 +314,13 @@ export class LsmBackground extends BackgroundWork {
     return independentRanges(this.#levels, this.#options.policy())
   }
 
-  /** Whether a compaction of the range would have to read a table that is set aside. */
+  /** Whether a compaction of the range would have to read a quarantined table. */
   hasDamageIn(range: KeyInterval): boolean {
     const damaged = [...this.#quarantined].flatMap((number) => this.#versionSet.table(number)?.meta ?? [])
     return damaged.some((table) => table.level === 0 || overlap(spanOf(table), spanOfRange(range)))
   }
 
-  /** Rewrites the tables of the ranges, which are in key order, into the last level. */
+  /** Rewrites the tables that overlap `ranges` into the last level. `ranges` must be in key order. */
   async compactRanges(ranges: readonly KeyInterval[], options: ManualCompactionOptions): Promise<void> {
     await this.flushed()
     const steps = new ManualCompaction(ranges, this.#versionSet.version.largestSequence)
@@ -312,7 +331,10 @@ export class LsmBackground extends BackgroundWork {
     } while (await this.#compactNext(choose, options))
   }
 
-  /** Runs a compaction as soon as no other one runs. Returns whether there was one to run. */
+  /**
+   * Waits until the compactor is idle, then runs the compaction that `choose` returns. Returns false if there was none,
+   * or if the signal was aborted before it started.
+   */
   async #compactNext(
     choose: () => CompactionChoice | undefined,
     { signal, rebuildsDictionaries = false }: ManualCompactionOptions,
@@ -341,8 +363,11 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Returns the keys of a table's damaged blocks. A table with the other blocks takes its place. That waits
-   * for no compaction: of two jobs with the same input, the later one is discarded. The caller pins the file.
+   * Replaces a corrupt table with a copy of its intact blocks, and returns the key ranges of the corrupt blocks. The
+   * caller must pin the file.
+   *
+   * A salvage does not wait for a running compaction. If both jobs read the same table, the one that finishes last is
+   * discarded.
    */
   async salvage(number: number): Promise<SalvageResult['lost']> {
     const { directory, tables } = this.#options
@@ -371,13 +396,13 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** Call it when the damage has been removed: no table is set aside any more. */
+  /** Releases all tables from quarantine. Call this once the corruption has been removed. */
   onHealed(): void {
     this.#quarantined.clear()
     this.changed()
   }
 
-  /** As `flushed`, but records in damaged frames are left out. */
+  /** Flushes all sealed memtables like `flushed`, but omits the records in corrupt frames. */
   flushReadable(): Promise<void> {
     this.#salvagedThrough = this.#log.sealed.at(-1)?.number ?? 0
     this.#isFlushBlocked = false
@@ -408,12 +433,12 @@ export class LsmBackground extends BackgroundWork {
       bytes: memtable.end,
       cells: memtable.cells,
       rangeTombstones: memtable.rangeTombstones.fragments,
-      // A snapshot that sees all of the memtable, or nothing of it, needs no older records.
+      // Omit snapshots that see all or none of the memtable, because they need no older versions from it.
       snapshots: this.#snapshots.distinct.filter(
         (sequence) => sequence >= smallestSequence && sequence < largestSequence,
       ),
       output: this.#outputFile(),
-      // Read often and rewritten soon: compression would cost more than it saves.
+      // Level 0 tables are read often and rewritten soon, so compression would cost more than it saves.
       tables: { ...tables, compression: 'none' },
       retainsSegment: this.#options.changesBytes > 0,
       ...(memtable.number <= this.#salvagedThrough && { salvageSalt: memtable.salt }),
@@ -421,7 +446,7 @@ export class LsmBackground extends BackgroundWork {
     this.#releasePages(memtable)
     this.#flusher.run(job, (error, written = []) => {
       try {
-        // `clear` may have dropped the memtable meanwhile. Then nobody needs its table, and an error does not matter.
+        // `clear` may have dropped the memtable meanwhile. In that case, discard the table and ignore any error.
         if (!this.#log.sealed.includes(memtable)) this.#discard(written)
         else if (
           error?.code === 'CASKADE_CORRUPTION' &&
@@ -429,7 +454,8 @@ export class LsmBackground extends BackgroundWork {
           this.reportDamage(error, true)
         )
           this.#isFlushBlocked = memtable.number > this.#salvagedThrough
-        // A job with `retainsSegment` syncs the segment, and a failed sync must not be repeated.
+        // `onJobError` may retry the job. A job with `retainsSegment` is excluded, because it fsyncs the segment and a
+        // failed fsync must not be retried.
         else if (error !== undefined && !job.retainsSegment) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
@@ -457,20 +483,26 @@ export class LsmBackground extends BackgroundWork {
     })
   }
 
-  /** Releases the memtable's pages step by step while it is flushed. To unmap them all at once would block writers. */
+  /**
+   * Releases the memtable's mapped pages in steps during its flush. Unmapping them all in one call would block writers.
+   */
   #releasePages(memtable: Memtable): void {
     setImmediate(() => {
       if (this.#log.sealed.includes(memtable) && memtable.file.releasePages(memtable.end)) this.#releasePages(memtable)
     }).unref()
   }
 
-  /** Decides whether a flushed segment is kept for `changes`, and which older ones are removed. */
+  /**
+   * Returns the edit that retains a flushed segment for `changes`, if it fits, and drops older retained segments beyond
+   * `changesBytes`.
+   */
   #retentionEdit({ number, salt, end, file, smallestSequence, largestSequence }: Memtable): VersionEdit {
     const { changesBytes } = this.#options
-    // One without records would look like a gap in the changes. A write larger than the segment leaves such a one.
+    // Never retain an empty segment, which would look like a gap in the changes. A write that is larger than the active
+    // segment can leave that segment empty.
     if (largestSequence === 0) return {}
     const retained = [...this.#versionSet.retainedSegments]
-    // A segment of an earlier process is open for reading only, and does not tell how much of it is allocated.
+    // A segment from an earlier process is open read-only and does not report its allocated size, so use a lower bound.
     const bytes = Math.max(file.allocated, end, firstAllocation(file.capacity))
     const segment = { number, salt, end, bytes, smallestSequence, largestSequence }
     const dropKept = new Set(chooseSegmentsToDrop([...retained, segment], changesBytes))
@@ -529,7 +561,7 @@ export class LsmBackground extends BackgroundWork {
     const span = inputs.map(spanOf).reduce(union)
     const bytes = inputs.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
     const { splitKeys = [] } = choice
-    // A merge within level 0 writes one table, and as a flush does.
+    // An intra-level-0 compaction writes a single uncompressed table, like a flush.
     const isInLevel0 = choice.outputLevel === 0
     const outputCount = isInLevel0 ? 1 : Math.ceil(bytes / tableBytes) + splitKeys.length + 2
     const job: CompactJob = {
@@ -571,7 +603,8 @@ export class LsmBackground extends BackgroundWork {
       if (isDiskFull(error)) {
         this.#diskFullCount++
         this.#diskFullInputBytes = Math.max(this.#diskFullInputBytes, bytes)
-        // A short-lived process gets no later attempt, so its open also tries the two ways of `#policy` that need less space.
+        // A short-lived process gets no later retry, so its open immediately tries the two low-space strategies of
+        // `#policy`.
         if (this.awaitsOwed && this.#diskFullCount <= 2 && bytes > this.#outputBytesMax) {
           this.#options.checkSpace()
           return end(error)
@@ -582,7 +615,10 @@ export class LsmBackground extends BackgroundWork {
     })
   }
 
-  /** Opens the new tables in steps. Until all are open, reads use the inputs, and no other compaction begins. */
+  /**
+   * Opens a compaction's output tables over several event loop turns, then installs them. Until then, reads use the
+   * inputs and no other compaction starts.
+   */
   #installInSteps(
     outputLevel: number,
     { obsolete }: Subcompaction,
@@ -637,18 +673,19 @@ export class LsmBackground extends BackgroundWork {
   }
 
   #quarantine({ inputs }: CompactionChoice, error: CaskadeError): void {
-    // The sound inputs must stay free, or level 0 could have no level to go to.
+    // Quarantine only the corrupt input if it is known. Quarantining intact inputs too could leave level 0 with no
+    // level to compact into.
     const file = error instanceof CorruptionError ? error.file : undefined
     const damagedInputs = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of damagedInputs.length > 0 ? damagedInputs : inputs) this.#quarantined.add(number)
-    // Plain reads trust the mapped blocks that were checked before.
+    // Force reverification, because plain reads skip the checksums of mapped blocks that were verified earlier.
     for (const { meta, reader } of this.#versionSet.version.tables())
       if (this.#quarantined.has(meta.number)) reader.distrust()
     this.#quarantinedAtSequence = this.#versionSet.version.rangeTombstones.largestSequence
     this.#options.onEvent({ level: 'error', name: 'tables-set-aside', details: { reason: error.message } })
   }
 
-  /** Removes new tables that did not get into the tree. */
+  /** Deletes a job's output tables unless they were installed. */
   #discard(written: readonly WrittenTable[]): void {
     try {
       for (const { number } of written)

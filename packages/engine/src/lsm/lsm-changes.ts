@@ -7,8 +7,8 @@ import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 
 /**
- * Reads the changes of an LSM store from its active memtable, its sealed ones, and flushed segments that were kept for
- * this.
+ * Returns the change feed of an LSM store, which reads the active memtable, the sealed memtables and the flushed
+ * segments retained for `changes`.
  */
 export function lsmChanges(storage: Storage, directory: string, state: ManifestState, log: MemtableLog): LogChanges {
   return new LogChanges(log, state.leap, function* () {
@@ -27,7 +27,10 @@ export function lsmChanges(storage: Storage, directory: string, state: ManifestS
   })
 }
 
-/** Returns which of the kept segments (oldest first) to remove, so that the others take at most `bytesMax`. */
+/**
+ * Returns the oldest retained segments to delete so that the rest total at most `bytesMax`. `retained` is ordered
+ * oldest first.
+ */
 export function chooseSegmentsToDrop(
   retained: readonly { number: number; bytes: number }[],
   bytesMax: number,

@@ -15,18 +15,18 @@ export interface FlushJob extends Job<WrittenTable[]> {
   type: 'flush'
   segment: string
   segmentNumber: number
-  /** Records end here. */
+  /** Offset at which the segment's records end. */
   end: number
-  /** The cells of the memtable's index, in shared memory: they have the newest record of each key. */
+  /** The memtable's hash index, in shared memory. Its cells point to the newest record of each key. */
   cells: Uint32Array
   rangeTombstones: readonly RangeFragment[]
-  /** Snapshot sequences, ascending. Records that are visible there are kept. */
+  /** Ascending sequences of the open snapshots. Records visible to these snapshots are kept. */
   snapshots: readonly number[]
   output: OutputFile
   tables: TableOptions
-  /** The segment is kept for `changes`, so it has to be synced. */
+  /** Whether the segment is retained for `changes`, in which case the job must fsync it. */
   retainsSegment: boolean
-  /** The salt of the segment, if records in damaged frames are to be left out. Otherwise they are an error. */
+  /** The segment's checksum salt. If set, the flush omits records in corrupt frames instead of failing. */
   salvageSalt?: number
 }
 
@@ -34,44 +34,56 @@ export interface FlushJob extends Job<WrittenTable[]> {
 export interface CompactJob extends Job<WrittenTable[]> {
   type: 'compact'
   inputs: InputTable[]
-  /** Only keys in `[from, to)` are merged; absent: no bound. */
+  /** Only keys in `[from, to)` are merged. An absent bound means unbounded. */
   from?: Uint8Array | undefined
   to?: Uint8Array | undefined
-  /** Files for the new tables, more than it needs. */
+  /** Names and numbers reserved for the output tables. There are more than the job normally needs. */
   outputs: OutputFile[]
   tableBytes: number
-  /** Ascending. No new table covers keys both before such a key and from it on. */
+  /** Ascending keys at which the output is split. A split key and the keys below it never share an output table. */
   splitKeys?: readonly Uint8Array[]
-  /** Nothing older exists below the inputs: tombstones and expired records are dropped. */
+  /** Whether no older records lie below the inputs, so that tombstones and expired records can be dropped. */
   isBottommost: boolean
-  /** Snapshot sequences, ascending. Records that are visible there are kept. */
+  /** Ascending sequences of the open snapshots. Records visible to these snapshots are kept. */
   snapshots: readonly number[]
-  /** Deleted ranges, with those of other tables. A damaged block is skipped if they delete all of its records. */
+  /**
+   * The range tombstones of all tables, not only the inputs, within the job's key range. A corrupt block is skipped if
+   * they cover all its records.
+   */
   overlappingRangeTombstones: readonly RangeFragment[]
   now: number
   tables: TableOptions
-  /** No dictionary of the inputs is taken over: it may have pieces of deleted values. */
+  /**
+   * Whether to build new compression dictionaries instead of reusing those of the inputs, which may contain fragments
+   * of deleted values.
+   */
   rebuildsDictionaries?: boolean
-  /** See `WrittenTable.index`. */
+  /** Whether to return each output table's in-memory block index. See `WrittenTable.index`. */
   buildsIndexes?: boolean
-  /** In shared memory: not 0 when the result is no longer wanted. */
+  /** Abort flag in shared memory. A nonzero value cancels the job. */
   aborted?: Int32Array
 }
 
-/** Reads every byte of the files against its checksums. */
+/** Verifies the checksums of entire table and segment files. */
 export interface VerifyJob extends Job<VerifyReport> {
   type: 'verify'
   tables: OutputFile[]
-  /** Flushed segments that are kept for `changes`; their records are in tables too, and counted there. */
+  /**
+   * Segments to verify. Their records are not counted in the report, because the records of a retained segment are also
+   * in tables.
+   */
   segments: SegmentExtent[]
 }
 
-/** Loads a table into the mapping of the store's thread. It answers whether reads may trust all blocks. */
+/**
+ * Prefaults a table into the mapping of the store's thread. The result is whether reads may treat all its blocks as
+ * verified.
+ */
 export interface WarmupJob extends Job<boolean>, OutputFile {
   type: 'warmup'
   digest: number
   pages: MappedPages | undefined
-  /** False: this process has written and checked the table. */
+  /** Whether to verify the blocks too. False if this process has written and verified the table. */
   verifies: boolean
 }
 
@@ -89,23 +101,28 @@ export interface SampledRecord {
   readonly expiresAt: number
   /** Stored size of the record itself. */
   readonly recordBytes: number
-  /** The part of the table's size that the sample represents. */
+  /** Number of table bytes that this sample represents. */
   readonly bytes: number
 }
 
-/** Writes what is readable of a damaged table as a new one. */
+/** Copies the readable records of a corrupt table to a new table. */
 export interface SalvageJob extends Job<SalvageResult> {
   type: 'salvage'
   input: InputTable
-  /** Absent: the table is not open, and `SalvageResult.lost` stays empty. */
+  /**
+   * The table's in-memory metadata. Absent if the table is not open, in which case `SalvageResult.lost` stays empty.
+   */
   outline?: TableOutline
   output: OutputFile
   tables: TableOptions
 }
 
-/** What an open table has in memory, verified when it was opened. With it, a salvage needs only the file's data blocks. */
+/**
+ * The metadata that an open table keeps in memory, verified when the table was opened. Given this metadata, a salvage
+ * needs only the file's data blocks.
+ */
 export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'largestKey'> {
-  /** The section. */
+  /** The encoded index section. */
   index: Uint8Array
   dictionary: Uint8Array
   baseStamp: number
@@ -113,9 +130,9 @@ export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'larges
 }
 
 export interface SalvageResult {
-  /** None if nothing is readable. */
+  /** The replacement table, or an empty array if nothing was readable. */
   written: WrittenTable[]
-  /** One for each damaged block. */
+  /** The key range of each corrupt block. */
   lost: LostRange[]
 }
 
@@ -134,18 +151,22 @@ export interface OutputFile {
 }
 
 export interface InputTable extends OutputFile {
-  /** Added to every sequence in the file. */
+  /** Offset that is added to every sequence stored in the file. */
   sequenceShift: number
 }
 
 export interface WrittenTable extends TableSummary, TableExpiry {
   number: number
-  /** How many of the records only snapshots see; absent: none. */
+  /** Number of records that are visible only to snapshots. Absent means 0. */
   olderVersions?: number
   derivedKeys?: number
-  /** Its blocks were read back and checked. */
+  /** Whether the table's blocks were read back and verified. */
   checked: boolean
-  /** If the job was asked for it, and has read the table back. */
+  /**
+   * The in-memory block index, which saves the store's thread from building it. Present only if the job had
+   * `buildsIndexes` and has read the table back.
+   */
   index?: BuiltIndex
+  /** Whether the WebAssembly kernel wrote the table. */
   byKernel?: boolean
 }

@@ -17,7 +17,7 @@ function mappingMethods() {
   return Object.getPrototypeOf(mapping) as typeof mapping
 }
 
-/** Each record has a block of its own, which this process has not read. */
+/** Opens a store in which each record has its own block, and no block has been read by this process. */
 async function coldStore(options: OpenOptions, change = (_table: string) => {}) {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-loader-'))
   const filled = await openStore(directory, { blockBytes: 64 })
@@ -37,7 +37,7 @@ test('keys in memory can be read while the disk works on others, and no read blo
   const loads = [10, 11, 12, 13].map((i) => load(store, i))
   expect(loads.every((each) => each instanceof Promise)).toBe(true)
   expect(load(store, 10)).toBe(loads[0])
-  // The other threads of libuv stay free for syncs.
+  // Only two reads are in flight, which leaves the other libuv threads free for fsyncs.
   expect(disk.waitingReads).toBe(2)
   for (const i of [1, 2]) expect([load(store, i), store.getSync(keyOf(i))]).toEqual([undefined, contentOf(i)])
   disk.release()
@@ -49,7 +49,7 @@ test('keys in memory can be read while the disk works on others, and no read blo
 
 test('a block in the page cache needs no wait', async () => {
   const store = await coldStore({ mappedBytes: 0 })
-  // Without the kernel's help, the first read is made at once too.
+  // Even without `RWF_NOWAIT`, the first read is made synchronously.
   expect(load(store, 5)).toBeUndefined()
   using disk = new SlowDisk()
   expect([store.getSync(keyOf(5)), disk.blockingReads]).toEqual([contentOf(5), 0])

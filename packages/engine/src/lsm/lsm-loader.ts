@@ -8,10 +8,16 @@ import { BlockLoads } from './table/block-loads.js'
 import { newBlockRef } from './table/block-memory.js'
 import type { VersionSet } from './version-set.js'
 
-/** Blocks that `sampleEvictions` samples. */
+/** Number of blocks that each call of `sampleEvictions` checks. */
 const sampledBlocks = 32
 
-/** See `RecordLoader`. */
+/**
+ * The `RecordLoader` of an LSM store. Before a synchronous read, the server calls `load`, which returns a promise if a
+ * block that the key needs must come from disk.
+ *
+ * Normally only cold tables are checked, meaning those that are unmapped or not yet read. `ResidencyPolicy` decides
+ * when warm tables are checked too. Storage errors are ignored, and left for the read to report.
+ */
 export class LsmLoader implements RecordLoader {
   readonly #log: MemtableLog
   readonly #versionSet: VersionSet
@@ -41,13 +47,17 @@ export class LsmLoader implements RecordLoader {
     return this.#versionSet.version.anyCold || this.#residency.isEvicting
   }
 
-  /** Call it each second. Loads alone miss evictions: they skip a warm store, and a prefetch faults its blocks in before them. */
+  /**
+   * Checks a sample of blocks for eviction from the page cache. Call this once per second. `load` alone would miss
+   * evictions, because it skips a warm store, and a prefetch faults its blocks in before `load` runs.
+   */
   sampleEvictions(): void {
     if (!this.#isUsed || !this.#versionSet.isLarge) return
     const { version } = this.#versionSet
     const count = version.tablesByLevel.reduce((sum, { length }) => sum + length, 0)
     for (let i = 0; i < sampledBlocks; i++) {
-      // Multiples of an irrational number spread evenly. The fraction of `position` chooses the block.
+      // Multiples of an irrational number are evenly distributed. The integer part of `position` selects the table, and
+      // its fraction the block.
       const position = ((++this.#samples * Math.SQRT2) % 1) * count
       const { blocks, index } = version.tableAt(Math.floor(position))!.reader.contents
       if (index.blocks > 0 && blocks.isEvicted(Math.floor((position % 1) * index.blocks)))
@@ -66,13 +76,16 @@ export class LsmLoader implements RecordLoader {
     try {
       return checksWarm || version.mayBeCold(source, start, end) ? this.#load(source, start, end) : undefined
     } catch (error) {
-      // The read reports it.
+      // Ignore the error: the read that follows will report it.
       if (error instanceof CaskadeError) return undefined
       throw error
     }
   }
 
-  /** Searches as a read does, up to the first block that has to come from the disk. Returns the load of that block. */
+  /**
+   * Searches like a point read, up to the first block that must come from disk. Returns a promise for loading that
+   * block, or `undefined` if there is none.
+   */
   #load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     const hash = hashKey(source, start, end)
     if (this.#log.find(hash, source, start, end, Infinity, this.#foundRecord)) return undefined

@@ -34,7 +34,7 @@ function rangeOf(store: Store, query: IndexQuery): QueryStepRange {
   return { gte, lt, after: undefined, reverse: query.reverse ?? false, limit: query.limit ?? 10, bytesMax: 1 << 20 }
 }
 
-/** Each row has the key of an entry, and the key and value of its record. */
+/** Runs one query step. Each result row holds an index entry's key, followed by the key and value of its record. */
 function step(store: Store, range: QueryStepRange) {
   const rows: string[][] = []
   const end = queryStep(store, range, {

@@ -14,13 +14,16 @@ import type { VersionSet } from './version-set.js'
 const entriesMax = 1000
 const entryBytesMax = 128 << 10
 /**
- * A step passes so many entries, and so many more for each that it finds. If more are deleted, a scan does better: it pauses, and
- * remembers empty ranges.
+ * A query step visits at most `scannedMax` entries, plus `scannedPerEntry` for each match. With more deleted entries, a
+ * regular scan is better, because it yields to the event loop and remembers empty ranges.
  */
 const scannedMax = 128
 const scannedPerEntry = 6
 
-/** See `queryStep`. It first collects the keys of the entries, and then reads their records together. */
+/**
+ * Implements `queryStep`, the fast path of index queries, for an LSM store. It first collects the keys of the matching
+ * index entries, then reads their records in prefetched batches.
+ */
 export class LsmQueryStep {
   readonly #log: MemtableLog
   readonly #versionSet: VersionSet
@@ -53,7 +56,7 @@ export class LsmQueryStep {
       merge.add(this.#versionSet.version.cachedCursors())
       if (!this.#collect(merge, limit, sink)) return undefined
     } catch (error) {
-      // A scan finds out whether the damage matters for this range.
+      // Fall back to a scan, which determines whether the corruption affects this range.
       if (error instanceof CorruptionError) return undefined
       throw error
     }
@@ -64,7 +67,7 @@ export class LsmQueryStep {
     return this.#count >= limit || this.#starts[this.#count]! >= entryBytesMax
   }
 
-  /** False: it has passed too many entries. */
+  /** Copies the keys of the matching index entries into `#keys`. Returns false if it had to skip too many entries. */
   #collect(merge: RangeMerge, limit: number, sink: QueryStepSink): boolean {
     const keys = this.#keys
     const { prefixLength } = merge

@@ -34,21 +34,30 @@ import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
 import type { Version } from './version/version.js'
 import type { VersionSet } from './version-set.js'
 
-/** One call loads at most so many blocks at the same time. */
+/** Maximum number of blocks that one `getLater` call loads concurrently. */
 const fetchesMax = 256
-/** Tables are prefetched while at least one of this many announced keys is then read from them. */
+/**
+ * Prefetch credit earned by each table read. Each prefetched key costs 1, so table prefetching continues while at least
+ * one in three prefetched keys is then read from the tables.
+ */
 const creditPerRead = 3
 const creditMax = 256
-/** The hit score rises while the tables have more than three of four keys. */
+/**
+ * Amount by which a table miss lowers the hit score. A hit adds 1, so the score rises while over three quarters of
+ * table lookups find their key.
+ */
 const missPenalty = 3
 const hitScoreMax = 32
 
 /**
- * The reads of an LSM store: first from the memtables, then from the version. With a snapshot, they skip records that
- * are newer than its sequence.
+ * The read path of an LSM store: point reads, prefetching, scans and snapshots. `LsmStore` delegates its read methods
+ * to this class, which also owns the open snapshots.
+ *
+ * A read searches the memtables first, then the tables of the current version, and hides deleted and expired records.
+ * With a snapshot, it skips records that are newer than the snapshot's sequence.
  */
 export class LsmReads {
-  /** See `StoreCatalog.change`. */
+  /** Whether scans skip the `derivedKeys` range, unless they lie entirely within it. See `StoreCatalog.change`. */
   hidesDerived = false
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly skipped: SkippedKeys
@@ -63,11 +72,14 @@ export class LsmReads {
   readonly #borrowed = newBorrowed()
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
-  /** Reads of tables raise it, and announced keys lower it. A caller may serve those from a cache of its own. */
+  /**
+   * Tables are prefetched only while this credit is positive. Table reads raise it and prefetched keys lower it, so
+   * prefetching stops if the caller serves those keys from its own cache.
+   */
   #prefetchCredit = creditMax
   #hitScore = 0
 
-  /** `onRelease` is called when a snapshot sequence was removed: there may be something to compact now. */
+  /** `onRelease` is called when a snapshot sequence has been released, which may make a compaction possible. */
   constructor(
     log: MemtableLog,
     versionSet: VersionSet,
@@ -85,7 +97,10 @@ export class LsmReads {
     this.#snapshots = new OpenSnapshots((release) => release())
   }
 
-  /** Adds a snapshot sequence, and returns its release. One that sees all of every table holds back no compaction. */
+  /**
+   * Pins a snapshot sequence, and returns a function that releases it. `onRelease` is skipped if the sequence sees
+   * every table record, because it then held back no compaction.
+   */
   #pinSequence(sequence: number): () => void {
     const remove = this.#sequences.add(sequence)
     return () => {
@@ -98,12 +113,15 @@ export class LsmReads {
     return this.#find(source, start, end, Infinity)?.fillBorrowed(this.#borrowed)
   }
 
-  /** For estimates: without a snapshot, a compaction may have dropped the record that the key had at this sequence. */
+  /**
+   * Returns the key's record as of `sequence`. Use it only for estimates: without a snapshot, a compaction may have
+   * dropped that version.
+   */
   recordAt(key: Uint8Array, sequence: number): RecordFields | undefined {
     return this.#find(key, 0, key.length, sequence)
   }
 
-  /** As `Store.prefetch`, for up to 64 keys. */
+  /** Implements `Store.prefetch`, for up to 64 keys. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     const keys = this.#prefetched
     const { hashes, numbers } = keys
@@ -122,7 +140,10 @@ export class LsmReads {
     this.#tablePrefetch.run(this.#versionSet.version, keys, source, bounds, this.#skipsOldestFilter)
   }
 
-  /** While most keys exist, the filter of the oldest candidate table is only one more cache miss. */
+  /**
+   * Whether lookups skip the Bloom filter of the oldest candidate table. While most keys exist, that filter only adds a
+   * CPU cache miss.
+   */
   get #skipsOldestFilter(): boolean {
     return 2 * this.#hitScore > hitScoreMax && !this.residency.isEvicting
   }
@@ -144,7 +165,10 @@ export class LsmReads {
     return this.#value(key, this.#sequenceMax(options))
   }
 
-  /** A plain read, unless it is part of an atomic batch, which may write the value. */
+  /**
+   * Returns a copy of the key's value. This is a plain read, which skips checksum reverification, except in an atomic
+   * batch, which may write the value back.
+   */
   #value(key: Uint8Array, sequenceMax: number): Uint8Array | undefined {
     const before = reads.arePlain
     reads.arePlain = !this.#log.inAtomic
@@ -161,16 +185,18 @@ export class LsmReads {
   }
 
   /**
-   * Reads keys of which some may have to come from the disk. Requests all their blocks at once, so that the disk reads
-   * them in parallel and this thread does not wait. `undefined`: there is nothing to wait for. The values are those at
-   * the time of the call.
+   * Reads keys asynchronously if some may need a disk read. All blocks are requested concurrently, so that the disk
+   * reads them in parallel and this thread does not block. The values are as of the time of the call.
+   *
+   * Returns `undefined` if there is nothing to wait for, in which case the caller reads synchronously.
    */
   getLater(
     keys: readonly Uint8Array[],
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> | undefined {
     const { version } = this.#versionSet
-    // For one key of a mapped table, prefetching its block takes as long as the page fault.
+    // A single key is loaded ahead only if some table is unmapped. For a mapped table, prefetching one block takes as
+    // long as the page fault.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
     if (!isDue || this.#log.inAtomic) return undefined
     for (const key of keys) checkKey(key)
@@ -211,7 +237,10 @@ export class LsmReads {
     await Promise.allSettled(pending)
   }
 
-  /** The record of a key, which is valid until the next read. `undefined`: there is none, or it is deleted or expired. */
+  /**
+   * Returns the key's record, which is valid until the next read, or `undefined` if the key is absent, deleted or
+   * expired.
+   */
   #find(source: Uint8Array, start: number, end: number, sequenceMax: number): RecordView | undefined {
     checkKeyLength(end - start)
     const hash = hashKey(source, start, end)
@@ -226,14 +255,14 @@ export class LsmReads {
     this.#hitScore = isHit ? Math.min(hitScoreMax, this.#hitScore + 1) : Math.max(0, this.#hitScore - missPenalty)
   }
 
-  /** False if the record is deleted or has expired. */
+  /** Whether a record is live: not a tombstone, not expired and not covered by a range tombstone. */
   isVisible(found: RecordFields, inMemory: boolean, sequenceMax: number): boolean {
     if (found.kind !== kindPut || (found.expiresAt !== 0 && this.#clock.hasExpired(found.expiresAt))) return false
     const { keyBytes, keyStart, keyEnd, sequence } = found
     const { rangeTombstones } = this.#log
     if (!rangeTombstones.isEmpty && rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence)
       return false
-    // Deleted ranges in tables are older than all records in memory.
+    // Range tombstones in tables cannot cover a memtable record, because they are always older.
     const older = this.#versionSet.version.rangeTombstones
     return inMemory || older.isEmpty || older.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) <= sequence
   }
@@ -263,8 +292,8 @@ export class LsmReads {
   }
 
   /**
-   * The block that should have the key is damaged. Perhaps it never had the key (a false positive of the filter), or
-   * the key was deleted since. A scan finds out.
+   * Retries a lookup that has hit a corrupt block, using a scan. The scan can skip that block if the key was never in
+   * it (a Bloom filter false positive) or has since been deleted.
    */
   #findPastDamage(key: Uint8Array, sequenceMax: number): boolean {
     const scan = this.#openScan({ lower: key, upper: successor(key) }, { limit: 1 }, sequenceMax, (record) =>
@@ -321,7 +350,7 @@ export class LsmReads {
     const scan = new LazyScan(open, prepare, this.#sequences.add(sequenceMax))
     if (options.sortsAhead !== false && space !== hiddenSpace.index && this.#log.active.mayHaveSpace(space))
       this.#log.recordScan()
-    // Within an atomic batch the scan has to begin now: records of the batch may still be removed.
+    // In an atomic batch, open the scan immediately, because the batch's records may still be rolled back.
     if (this.#log.inAtomic) scan.begin()
     return scan
   }
@@ -337,7 +366,8 @@ export class LsmReads {
     const view = new ReadView(this.#log, this.#versionSet.version)
     const cursors = view.cursors(range, sequenceMax, view.damageGuard(range, sequenceMax, onDamage))
     const { emptyRanges, hasOpenRecords } = this.#log
-    // Records of an open batch may still be removed, and a skipped block may have had visible records.
+    // Record empty ranges only if the scan's view is reliable: an open batch may still be rolled back, and a skipped
+    // corrupt block may have held visible records.
     const isCertain = !hasOpenRecords && onDamage === undefined
     const isNewest = () => isCertain && this.#log.sequence === sequenceMax
     let unwritten: UnwrittenKeys | undefined
@@ -372,7 +402,7 @@ export class LsmReads {
 
   prepareScan(): boolean {
     for (let steps = 0; steps < 4; steps++) if (this.#log.sortSome(Infinity)) return true
-    // Otherwise a bulk load could add records faster than these calls sort them.
+    // Make the writer sort too, or a bulk load could add records faster than these calls sort them.
     this.#log.sortDuring()
     return false
   }

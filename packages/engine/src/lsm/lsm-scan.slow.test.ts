@@ -59,7 +59,7 @@ test('scans that have ended do not survive a minor collection', async () => {
     for (let i = 0; i < 2; i++) collect({ type: 'minor' })
     return oldBytes() - before
   })
-  // The median: compiling adds to one round, and a full collection may take from another.
+  // Use the median, because JIT compilation inflates one round and a full garbage collection may shrink another.
   expect(growth.sort((a, b) => a - b)[2]! / scans).toBeLessThan(300)
 })
 

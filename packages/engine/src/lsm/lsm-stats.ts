@@ -9,7 +9,10 @@ import type { VersionSet } from './version-set.js'
 const sum = (numbers: readonly number[]) => numbers.reduce((total, number) => total + number, 0)
 const ratio = (a: number, b: number) => (b === 0 ? 1 : a / b)
 
-/** The statistics of a store. Write amplification, stalls, cache and counters are counted since it was opened. */
+/**
+ * Collects the statistics of an LSM store. Write amplification, stalls, cache hits and job counters cover the time
+ * since the store was opened.
+ */
 export function lsmStats(
   log: MemtableLog,
   versionSet: VersionSet,
@@ -32,15 +35,16 @@ export function lsmStats(
     'lsm.kept.bytes': retainedBytes,
     'lsm.unmappedBytes': sum(levels.map(({ unmappedBytes }) => unmappedBytes)),
     'lsm.debtBytes': debtOfSizes(metasByLevel, levelBytes, policy),
-    // Bytes written to files for each byte written to the store.
+    // Bytes written to files per byte written to the store.
     'lsm.amplification.write': ratio(
       log.bytesWritten + counters.bytesFlushed + counters.bytesCompacted,
       log.bytesWritten,
     ),
-    // What a read of an absent key has to look at: memtables, tables of level 0, and one table in each further level.
+    // Sources that a read of an absent key must check: the memtables, the level 0 tables, and one table per deeper
+    // level.
     'lsm.amplification.read':
       memtables.length + tablesByLevel[0]!.length + levelBytes.slice(1).filter((bytes) => bytes > 0).length,
-    // Bytes of all tables for each byte in the deepest level, which holds no key twice.
+    // Total table bytes per byte in the deepest non-empty level, which approximates the size without duplicate keys.
     'lsm.amplification.space': ratio(tableBytes, levelBytes.findLast((bytes) => bytes > 0) ?? 0),
     'lsm.cache.bytes': versionSet.cache.stats.bytes,
     'lsm.cache.hits': versionSet.cache.stats.hits,

@@ -104,9 +104,9 @@ export interface LsmOptions extends LogStoreOptions {
   damagedTables: 'stop' | 'set-aside'
   wakeLater: WakeLater
   addFeatures: AddFeatures
-  /** Scans remember where they met so many deleted keys in a row. */
+  /** Minimum number of consecutive dead keys that a scan remembers as an empty range. */
   emptyKeysMin: number
-  /** Less garbage than this causes no flush or compaction. */
+  /** Minimum amount of garbage that triggers a flush and compaction to reclaim it. */
   garbageBytesMin: number
   sequenceMax?: number
   repairs?: boolean
@@ -136,15 +136,22 @@ export const lsmDefaults = {
   readOnly: false,
 } as const satisfies Partial<LsmOptions>
 
-/**
- * Writers check how far background work is behind once in so many bytes. They do it often, so that pauses are short.
- */
+/** Maximum number of bytes written between two checks of the write throttle. Frequent checks keep each pause short. */
 const throttleBytesMax = 256 << 10
-/** `clear` leaves a smaller memtable as it is: replacing it would take longer than its records are worth. */
+/**
+ * `clear` does not reclaim space if all data is in an active memtable below this size. Replacing the memtable would
+ * take too long for the space that it frees.
+ */
 const smallClearBytes = 1 << 20
 const noBytes = new Uint8Array(0)
 
-/** The LSM backend. This class connects its parts; docs/engine/lsm.md explains them. */
+/**
+ * The LSM backend of `Store`, created by `openStore`. See docs/engine/lsm.md.
+ *
+ * It owns and connects the memtables (`MemtableLog`), the tables (`VersionSet`), the read path (`LsmReads`) and the
+ * flush and compaction scheduler (`LsmBackground`). The class itself validates writes, and implements `clear` and
+ * `ingest`. Batches, group commit and checkpoints are inherited from `LogStore`.
+ */
 export class LsmStore extends LogStore<Memtable> implements Store {
   readonly capabilities: StoreCapabilities = { ordered: true, snapshots: true }
   readonly #options: LsmOptions
@@ -160,7 +167,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   readonly #censuses: Partial<Record<CensusScope, LsmCensus>> = {}
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
-  /** Only while the store has a catalog of its own. */
+  /** Intercepts writes to maintain the history and indexes. Set only while the store has its own catalog. */
   #commitHook: CommitHook | undefined
   readonly loader: LsmLoader
   readonly reclaimer: Reclaimer
@@ -201,7 +208,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       manifest.close()
       throw error
     }
-    // `beforeFlush` may wait for the result of the open.
+    // Treat a store with `beforeFlush` as a server, whose open waits for no flush: `beforeFlush` may itself wait for
+    // the open to finish.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
     this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
       ...options,
@@ -378,7 +386,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     })
   }
 
-  /** The owed work besides flushes and compactions. */
+  /** Finishes the overdue work, other than flushes and regular compactions, for which the open waits. */
   async #finishOwed(): Promise<void> {
     const { counters } = this.background
     await this.catalog.finishOwed((range) => this.#versionSet.version.approximateSize(range))
@@ -476,7 +484,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (expiresAt !== 0) checkExpiresAt(expiresAt)
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
-    // A deletion must work on a disk that is nearly full, also with its history record.
+    // Admit history and index records even on a nearly full disk, because a deletion must succeed there together with
+    // its history record.
     if (tag !== 0 && tagIs.derived(tag) && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
     else this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
@@ -553,17 +562,18 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitMaintenance('clear')
     const { active, sealed } = this.log
     const isInActive = sealed.length === 0 && this.#versionSet.version.tables().next().done === true
-    // First delete all keys with a normal write: a crash in between, open snapshots and `changes` need its record.
+    // First write a range tombstone for all keys. Open snapshots, `changes` and recovery from a crash during `clear`
+    // need that record.
     this.deleteRangeSync({})
-    // The records of a small memtable go with its next flush.
+    // If all data is in a small active memtable, leave the deleted records for its next flush to drop.
     if (!isInActive || active.end >= smallClearBytes) await this.#reclaimCleared()
     this.restoreReserve()
     await this.durable()
   }
 
   /**
-   * Gives the space of deleted records back. Without free space or descriptors they stay deleted, and the background
-   * does it later.
+   * Frees the disk space of the records that `clear` has deleted. If disk space or file descriptors run out, the
+   * records stay deleted, and background work frees their space later.
    */
   async #reclaimCleared(): Promise<void> {
     const { changesBytes, beforeFlush } = this.#options
@@ -576,7 +586,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         done = true
       } catch (error) {
         if (!isPassing(error)) throw error
-        // Otherwise the flush, or the manifest, would have put the deletion on disk.
+        // Fsync the log to make the deletion durable, as the failed flush or manifest edit would have done.
         if (!this.canRetry(error)) return this.sync()
       }
     }
@@ -588,13 +598,13 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     await this.compactRange({ gte: derivedKeys.lt })
   }
 
-  /** Resolves when the files that are no longer needed are removed. */
+  /** Resolves when all obsolete files have been deleted. */
   async #drain(): Promise<void> {
     await this.#versionSet.whenDroppedClosed()
     await this.live.drain()
   }
 
-  /** Nobody can see a record any more: no table and no memtable needs to be written. */
+  /** Drops all tables and memtables without flushing or compacting. Valid only when no reader can see any record. */
   #dropAll(): void {
     this.log.rotate()
     const memtables = this.log.sealed
@@ -607,19 +617,28 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     for (const memtable of memtables) memtable.release()
   }
 
-  /** Every memtable becomes a table before its segment goes; a compaction writes its outputs before its inputs go. */
+  /**
+   * Returns the temporary disk space that background work may need. A flush writes its table before the segment is
+   * deleted, and a compaction writes its outputs before the inputs are deleted.
+   */
   protected override backgroundBytes(): number {
     const memtableBytes = [...this.log.sealed, this.log.active].reduce((sum, { end }) => sum + end, 0)
     return memtableBytes + 2 * this.#options.tableBytes
   }
 
-  /** The tables of level 0 stay on disk until the last piece of their compaction has ended. */
+  /**
+   * Returns the extra disk space that a due level 0 compaction needs. Its inputs stay on disk until the last
+   * subcompaction has finished.
+   */
   protected override debtBytes(): number {
     const { tables, bytes } = this.#versionSet.version.levels[0]!
     return tables.length >= this.#options.policy.level0Tables ? bytes : 0
   }
 
-  /** `sequenceMax` cannot drop writes of a checkpoint later. So `beforeFlush` must cover all of them. */
+  /**
+   * Waits for `beforeFlush` to cover all writes before syncing a checkpoint's files, because `sequenceMax` cannot
+   * discard a checkpoint's writes later.
+   */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
     await this.background.whenFlushable(this.log.sequence)
     await super.syncFiles(memtables)
@@ -634,7 +653,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return sizesFor(this.#versionSet.bytes, this.#options)
   }
 
-  /** `keysExpected`: the number of keys in the memtable before it. */
+  /** Creates a memtable whose index is sized for `keysExpected`, the number of keys in the previous memtable. */
   #createMemtable(capacityMin: number, keysExpected: number, pooled?: PooledCells): Memtable {
     this.preallocator.capacityMax = this.#sizes.memtableBytes
     return this.createSegment(capacityMin, (number, file, salt) =>
@@ -660,7 +679,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.operations.run(options, (signal) => this.#ingest(records, signal))
   }
 
-  /** Crash windows: one edit of the manifest adds all tables. After a crash before that, the next open removes them. */
+  /**
+   * Builds tables from the records, then adds them all atomically with one manifest edit. After a crash before that
+   * edit, the next open deletes the tables.
+   */
   async #ingest(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>, signal: AbortSignal): Promise<number> {
     const { tables, tableBytes } = this.#options
     const outputs: OutputFile[] = []
@@ -688,8 +710,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       }
       endReset = this.catalog.beginReset()
       await this.#flushBefore(signal)
-      // Call it at least once: the caller's journal may have the ingest itself. Nothing may be written between the last
-      // check and the installation.
+      // Call `beforeFlush` at least once, because the caller's journal may record the ingest itself. Nothing may be
+      // written between the last check and the installation.
       do {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
@@ -707,7 +729,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return sequence
   }
 
-  /** Flushes and syncs as many older records as possible before `#installIngested`, which blocks writers. */
+  /** Flushes and fsyncs as many older records as possible ahead of `#installIngested`, which blocks writers. */
   async #flushBefore(signal: AbortSignal): Promise<void> {
     for (let rounds = 0; rounds < 3 && !this.log.active.isEmpty; rounds++) {
       this.log.rotate()
@@ -719,9 +741,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Adds the tables to the tree. Does not yield, because nothing may be written meanwhile. Reads look at memtables
-   * first, so no memtable may have an older record between the ingested ones. And older records must be on disk first:
-   * a crash may lose the end of the log, but never leave a hole.
+   * Installs the ingested tables, and returns their sequence. It does not yield, because no write may interleave.
+   *
+   * Reads search the memtables first, so any memtable that overlaps the ingested keys is flushed beforehand. Older
+   * writes are fsynced first too, because a power loss may drop the latest writes but must never leave a gap before the
+   * ingest.
    */
   #installIngested(written: readonly WrittenTable[], prepared: PreparedEdit): number {
     this.admitWrite()
@@ -729,12 +753,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const { smallestKey } = written[0]!
     const { largestKey } = written.at(-1)!
     const overlaps = (memtable: Memtable) => memtable.overlaps(smallestKey, largestKey)
-    // Rotate even if nothing overlaps. The sequence of the ingest is not in the log, and `changes` finds such a gap
-    // only between two segments.
+    // Rotate the log even if nothing overlaps. The ingest's sequence is not in the log, and `changes` detects such a
+    // gap only between two segments.
     this.log.rotate()
     if (this.log.sealed.some(overlaps)) this.background.flushNow()
     try {
-      // The manifest must list a segment on disk before the segment counts as synced.
+      // Fsync the manifest first: a segment counts as synced only once the manifest on disk lists it.
       this.live.manifest.sync()
       for (const memtable of [...this.log.sealed, this.log.active]) {
         if (memtable.syncedEnd === memtable.end) continue

@@ -8,7 +8,7 @@ import { LiveTable } from './version/live-table.js'
 const tables = 40
 const keys = 4 * tables
 const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(4, '0')}`)
-/** Four fill a batch of the ingest. */
+/** Four of these values fill one ingest batch. */
 const value = Buffer.alloc(64 << 10)
 const records: IngestRecord[] = Array.from({ length: keys }, (_, i) => ({ key: keyOf(i), value }))
 

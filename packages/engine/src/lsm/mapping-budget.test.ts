@@ -11,7 +11,7 @@ test('tables are mapped up to the budget, and further ones when others are dropp
   expect(budget.tryReserve(1, 400, true)).toBe(true)
   expect(budget.tryReserve(2, 301, true)).toBe(false)
   expect(budget.tryReserve(3, 300, true)).toBe(true)
-  // An eighth is kept for the levels above the last.
+  // An eighth of the budget is reserved for the levels above the last level.
   expect(budget.tryReserve(4, 1, true)).toBe(false)
   expect(budget.tryReserve(5, 100, false)).toBe(true)
   expect(budget.tryReserve(6, 1, false)).toBe(false)
@@ -39,7 +39,7 @@ const keyOf = (i: number): Buffer => Buffer.from(`key${String(i).padStart(5, '0'
 const unmapped = (store: Store): number => store.stats().details['lsm.unmappedBytes']!
 const mapped = (store: Store): number => store.stats().details['lsm.level6.bytes']! - unmapped(store)
 
-/** Opens stores of one group. Each record has 1,000 bytes. */
+/** Returns a function that opens stores in one memory group and fills them with 1,000-byte records. */
 function storeGroup() {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-group-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))

@@ -1,16 +1,17 @@
-/** The budgets of the open stores of each `OpenOptions.memoryGroup`. */
+/** The budgets of all open stores, by `OpenOptions.memoryGroup`. */
 const groups = new WeakMap<object, Set<MappingBudget>>()
 
 /**
- * Decides which tables are mapped. Mapped reads are the fastest, but every page that they touch counts as resident
- * memory of the process until the table is dropped. When the budget is used up, further tables are read with pread
- * through the block cache. The last level has most of the data and the fewest reads for each byte, so in a store that
- * does not fit it leaves an eighth of the budget to the levels above it.
+ * Decides which tables of a store are memory-mapped, for `TableOpener` and `VersionSet`. Mapped reads are the fastest,
+ * but every page that they touch counts as resident memory until the table is dropped. Once the budget is used up,
+ * further tables are read with `pread` through the block cache. If the store does not fit, an eighth of the budget is
+ * reserved for the upper levels, because the last level has the most data and the fewest reads per byte.
  *
- * The stores of a group share one budget. Each is entitled to an equal part, and may also use what the others do not need.
+ * The stores of a memory group share one budget. Each store is entitled to an equal share, and may also use what the
+ * others do not need.
  */
 export class MappingBudget {
-  /** Called when the tables of another store of the group have changed. */
+  /** Called when another store in the group changes size, which may change this store's share. */
   onShareChange: (() => void) | undefined
   readonly #bytesMax: number
   readonly #group: Set<MappingBudget>
@@ -24,13 +25,18 @@ export class MappingBudget {
     groups.set(group, this.#group)
   }
 
-  /** Call it when the tables of the store have changed. */
+  /**
+   * Records the store's table sizes and notifies the other stores in the group. Call this whenever the tables change.
+   */
   resize(tableBytes: number, unmappedBytes: number): void {
     Object.assign(this.#sizes, { tableBytes, unmappedBytes })
     for (const other of this.#group) if (other !== this) other.onShareChange?.()
   }
 
-  /** This store's part of a limit of the whole group, of which each store needs as much as it has bytes of the given kind. */
+  /**
+   * Returns this store's share of a group-wide limit: the limit minus what the other stores need, each capped at an
+   * equal share. `need` selects the size that measures a store's need.
+   */
   shareOf(limitBytes: number, need: 'tableBytes' | 'unmappedBytes' = 'tableBytes'): number {
     let share = limitBytes
     for (const other of this.#group)
@@ -38,19 +44,19 @@ export class MappingBudget {
     return Math.floor(share)
   }
 
-  /** Whether all tables of a store with so many bytes can be mapped. */
+  /** Whether a store of `storeBytes` can be mapped entirely. */
   fits(storeBytes: number): boolean {
     return storeBytes <= this.shareOf(this.#bytesMax)
   }
 
-  /** The tables of the group take more than half of the budget. */
+  /** Whether the group's tables total more than half of the budget. */
   get isHalfUsed(): boolean {
     let bytes = 0
     for (const each of this.#group) bytes += each.#sizes.tableBytes
     return 2 * bytes > this.#bytesMax
   }
 
-  /** The store maps more than its share, because another one has grown. */
+  /** Whether the store maps more than its share, because another store in the group has grown. */
   get isExceeded(): boolean {
     return this.#group.size > 1 && !this.fits(this.#bytes)
   }
@@ -67,8 +73,8 @@ export class MappingBudget {
   }
 
   /**
-   * Returns whether to map a table, and counts it if so. Moving the table to another level changes nothing.
-   * `keepsHeadroom`: it must not use the last eighth.
+   * Reserves budget for mapping a table, and returns whether the table fits. The reservation is unaffected by later
+   * moves to another level. With `keepsHeadroom`, the table must not use the last eighth of the store's share.
    */
   tryReserve(number: number, fileBytes: number, keepsHeadroom: boolean): boolean {
     if (fileBytes > this.availableBytes(keepsHeadroom)) return false
@@ -78,8 +84,8 @@ export class MappingBudget {
   }
 
   /**
-   * Call it when the tree drops a table. Older versions may still use the mapping, but it no longer counts. Returns a
-   * function that undoes this.
+   * Releases a dropped table's reservation, and returns a function that undoes the release. Older versions may still
+   * use the mapping, but it stops counting against the budget.
    */
   release(number: number): () => void {
     const fileBytes = this.#mapped.get(number)
@@ -92,7 +98,7 @@ export class MappingBudget {
     }
   }
 
-  /** Leaves the group. */
+  /** Removes this store from its memory group. */
   close(): void {
     this.#group.delete(this)
     this.resize(0, 0)

@@ -15,28 +15,39 @@ import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { PrefetchedKeys } from './table-prefetch.js'
 
-/** Scans with more writes between them are too rare for the writer to sort ahead. */
+/** Maximum number of writes between two scans for which the writer still sorts ahead. */
 const scanGapMax = 1 << 17
-/** The writer sorts after so many records. A step takes more, so it catches up. */
+/**
+ * Number of writes between two sort steps. Each step sorts twice as many records, so sorting catches up with the
+ * writer.
+ */
 const writesPerSort = recordsPerSort / 2
+/** While index entries need sorting, the writer attempts a sort step once per this many puts. */
 const putsPerAttempt = 64
 
 /**
- * The log of an LSM store. Its segments are the memtables: the active one, and sealed ones that wait for their flush.
+ * The write-ahead log of an LSM store, whose segments are also its memtables: one active memtable, and sealed ones that
+ * are waiting to be flushed. `LsmStore` appends to it, `LsmReads` searches it, and `LsmBackground` drops the flushed
+ * memtables.
+ *
+ * It keeps the merged range tombstones of all memtables and the store's `EmptyRanges` consistent with every write.
+ * While scans are frequent, writes also sort the memtables in small steps.
  */
 export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #rangeTombstones: RangeTombstones
-  /** If set, plain reads verify checksums too. */
+  /** Corruption callback. If it is set, even plain reads verify the checksums of memtable records. */
   #onDamage: ((error: Error) => void) | undefined
-  /** Of the whole store. */
+  /** Key ranges known to hold only dead keys, in both the memtables and the tables. */
   readonly emptyRanges: EmptyRanges
   readonly pooledCells = new PooledCells()
   /** Sequence of the last deletion since the store was opened, or 0. */
   lastDeletion = 0
-  /** These are sequences: of the last scan, of the next put that sorts, and after which no put does. */
+  /** The store's sequence at the time of the last scan. */
   #scannedAt = -Infinity
+  /** The sequence at which a put performs the next sort step, or `Infinity` if none is planned. */
   #sortAt = Infinity
+  /** The sequence after which puts stop sorting ahead. */
   #sortUntil = 0
   #entrySortRequests = 0
 
@@ -54,7 +65,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.#rangeTombstones = this.#mergedRangeTombstones()
   }
 
-  /** See `MemtableVerifier`. */
+  /** Enables checksum verification of reads in all current and future memtables. See `MemtableVerifier`. */
   verifyReads(onDamage: (error: Error) => void): void {
     this.#onDamage = onDamage
     for (const memtable of [...this.sealed, this.active]) memtable.verifyReads(onDamage)
@@ -105,15 +116,19 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return sequence
   }
 
-  /** Sorts some hundred of the records up to `sequenceMax`. Returns whether none is left. `space`: see `mayHaveSpace`. */
+  /**
+   * Sorts a few hundred of the records up to `sequenceMax`, and returns whether sorting is complete. A nonzero `space`
+   * skips memtables with no records in that hidden key space.
+   */
   sortSome(sequenceMax: number, space = 0): boolean {
     const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax, space)
     return this.sealed.every(isSorted) && isSorted(this.active)
   }
 
   /**
-   * While scans come regularly, the writer sorts in small steps what the next one would have to sort at once. It does so for
-   * twice as many writes as lay between the last two scans, so it wastes little when they end.
+   * Records that a scan has started. While scans are frequent, the writer sorts ahead in small steps, so that the next
+   * scan has little to sort. It continues for twice the number of writes between the last two scans, which wastes
+   * little work when the scans stop.
    */
   recordScan(): void {
     const { sequence } = this
@@ -122,7 +137,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     if (gap <= scanGapMax) this.sortDuring(2 * gap)
   }
 
-  /** For so many more writes, the writer sorts twice as many records as it adds. */
+  /** Makes the writer sort ahead during the next `writes` writes, at twice the rate at which it adds records. */
   sortDuring(writes: number = scanGapMax): void {
     this.#sortUntil = Math.max(this.#sortUntil, this.sequence + writes)
     this.#planSort()
@@ -138,7 +153,10 @@ export class MemtableLog extends SegmentLog<Memtable> {
     this.#sortAhead(0)
   }
 
-  /** Not at every put: entries stay unsorted while their batch is open, or if one is damaged. */
+  /**
+   * Sorts secondary index entries, but only on every `putsPerAttempt`th call. Entries stay unsorted while their batch
+   * is open or one is corrupt, so every put would otherwise retry.
+   */
   #sortIndexEntries(): void {
     this.#entrySortRequests = (this.#entrySortRequests + 1) % putsPerAttempt
     if (this.#entrySortRequests === 0) this.#sortAhead(hiddenSpace.index)
@@ -148,7 +166,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     try {
       this.sortSome(Infinity, space)
     } catch (error) {
-      // A scan meets it again. The write does not depend on it.
+      // Ignore corruption here. The write does not depend on the sort, and a later scan will hit the same error.
       if (!(error instanceof CorruptionError)) throw error
     }
   }
@@ -158,7 +176,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return super.allocateSequence()
   }
 
-  /** Whether an atomic batch has written something, which may still be removed. */
+  /** Whether an open atomic batch has written records, which may still be rolled back. */
   get hasOpenRecords(): boolean {
     return this.inAtomic && this.active.openRecordCount > 0
   }
@@ -212,7 +230,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     )
   }
 
-  /** Ranges deleted in any of the memtables. */
+  /** The merged range tombstones of all memtables. */
   get rangeTombstones(): RangeTombstones {
     return this.#rangeTombstones
   }
@@ -223,8 +241,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Finds the newest record of a key in memory, up to `sequenceMax`, tombstones included. The caller has to look at
-   * deleted ranges.
+   * Finds a key's newest memtable record up to `sequenceMax`, including point tombstones. The caller must check range
+   * tombstones.
    */
   find(
     hash: number,
@@ -242,7 +260,10 @@ export class MemtableLog extends SegmentLog<Memtable> {
     return false
   }
 
-  /** Prefetches for each key the record in the newest memtable that may have it. The other keys remain in `keys`. */
+  /**
+   * Prefetches each key's record from the newest memtable that may contain it. Only the keys that no memtable contains
+   * remain in `keys`.
+   */
   prefetch(keys: PrefetchedKeys): void {
     this.active.prefetch(keys)
     const { sealed } = this

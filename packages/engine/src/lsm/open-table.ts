@@ -3,11 +3,11 @@ import type { BlockCache } from './table/block-cache.js'
 import type { BuiltIndex } from './table/block-index.js'
 import { TableReader } from './table/table-reader.js'
 
-/** The digest of a table is not the one that the manifest lists. */
+/** Error message for a table whose digest differs from the digest in the manifest. */
 export const digestMismatchMessage =
   'it is not the table that the manifest lists, but one of another store or an older copy'
 
-/** Opens a table by its path. If it is damaged, its file is closed again. */
+/** Opens a table by its path. If that fails, for example on corruption, the file is closed again. */
 export function openTable(
   storage: Storage,
   path: string,

@@ -9,8 +9,8 @@ import type { DamageGuard } from './table/table-cursor.js'
 import type { Version } from './version/version.js'
 
 /**
- * What the store has at the time of construction: its memtables and version, kept open for a read that takes more than
- * one call. The reader has to release it.
+ * Retains the store's current memtables, version and range tombstones for a scan, so that their files stay open across
+ * calls. The scan must call `release`.
  */
 export class ReadView {
   readonly #memtables: readonly Memtable[]
@@ -28,7 +28,10 @@ export class ReadView {
     for (const memtable of this.#memtables) memtable.release()
   }
 
-  /** Returns cursors that together have all its records in `interval` up to `sequenceMax`. They may have others too. */
+  /**
+   * Returns cursors that together cover all records in `interval` up to `sequenceMax`. The cursors may also yield other
+   * records.
+   */
   cursors(interval: KeyInterval, sequenceMax: number, guard: DamageGuard): RecordCursor[] {
     const space = spaceContaining(interval)
     const memtables = this.#memtables.filter((memtable) => memtable.mayHaveSpace(space))
@@ -36,9 +39,9 @@ export class ReadView {
   }
 
   /**
-   * Returns the guard for a scan of `interval`. The scan skips a damaged block of which it would show nothing, because
-   * ranges deleted later cover all its keys in the interval. If there is `onDamage`, the scan skips every other damaged
-   * block too, and `onDamage` gets the keys it may have missed.
+   * Returns the callback that decides whether a scan of `interval` may skip a corrupt block. Skipping is safe if newer
+   * range tombstones cover all of the block's keys within the interval. With `onDamage`, the scan skips all other
+   * corrupt blocks too, and `onDamage` receives the key range that may be missing.
    */
   damageGuard(
     interval: KeyInterval,
@@ -60,8 +63,8 @@ export class ReadView {
   }
 
   /**
-   * Returns a function that tells whether a record lies in a range deleted after it, up to `sequenceMax`. `undefined`:
-   * no range was deleted.
+   * Returns a predicate for whether a newer range tombstone, up to `sequenceMax`, covers a record. Returns `undefined`
+   * if there are no range tombstones.
    */
   rangeDeletedPredicate(sequenceMax: number): ((record: RecordFields) => boolean) | undefined {
     const all = this.#rangeTombstones

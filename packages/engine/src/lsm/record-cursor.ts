@@ -2,28 +2,35 @@ import type { RecordFields } from '../log/record.js'
 import type { BorrowedEntry, Entry } from '../store.js'
 
 /**
- * A position in a sorted run of records: keys ascend bytewise, and sequences of the same key descend (newest first).
- * The fields mean something only while `valid`. Moving it does not allocate, except to begin with the next table.
+ * An iterator over a sorted run of records, ordered by ascending key (bytewise) and then by descending sequence. The
+ * record fields are meaningful only while `valid` is true. Moving the cursor does not allocate, except when it enters
+ * another table.
  */
 export interface RecordCursor extends RecordFields {
   valid: boolean
-  /** Over `keyBytes`. */
+  /** A `DataView` of `keyBytes`. */
   readonly keyView: DataView
-  /** A copy of the record for the caller; with `keysOnly`, without the value. */
+  /** Returns a copy of the record that the caller owns. `keysOnly` omits the value. */
   copyEntry(keysOnly: boolean): Entry
-  /** Fills `borrowed` with the record, and returns it; with `keysOnly`, without the value. */
+  /** Fills `borrowed` with the record and returns it. `keysOnly` omits the value. */
   fillBorrowedEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry
   /** Whether the record before this one in the run is a newer version of the same key. */
   repeatsKey(): boolean
   first(): void
   last(): void
-  /** To the first record whose key is >= `source[start, end)`. */
+  /** Moves to the first record whose key is >= `source[start, end)`. */
   seek(source: Uint8Array, start: number, end: number): void
   next(): void
-  /** As `next`, past all older versions of the key. Memtables have it, because they keep every version. */
+  /**
+   * Like `next`, but skips all older versions of the current key. Memtable cursors implement it, because memtables keep
+   * every version.
+   */
   nextKey?(): void
   previous(): void
-  /** As `previous`, past the versions of the key but the newest one up to `sequenceMax`. Memtables have it. */
+  /**
+   * Like `previous`, but skips the current key's versions except the newest one up to `sequenceMax`. Memtable cursors
+   * implement it.
+   */
   previousVisible?(sequenceMax: number): void
 }
 

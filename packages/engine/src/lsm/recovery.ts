@@ -12,43 +12,47 @@ import { Memtable } from './memtable/memtable.js'
 
 export interface RecoveredStore {
   manifest: ManifestLog
-  /** Memtables of the segments found, oldest first. They take no writes. */
+  /** The memtables replayed from the log, oldest first. They accept no further writes. */
   memtables: Memtable[]
   /** The sequence of the newest record. */
   sequence: number
-  /** New writes get sequences above it. */
+  /** New writes get sequences above this value. */
   sequenceFloor: number
-  /** The last process began a segment, and wrote nothing to it. */
+  /** Whether the previous process started a segment but wrote nothing to it. */
   wasIdle: boolean
 }
 
 export interface RecoveryOptions {
-  /** Change no file. */
+  /** Whether to recover in memory only, without changing any file. */
   readOnly: boolean
   /**
-   * Sync the segments found, so that the manifest can list them as whole. Otherwise their records are as durable as
-   * before: a restart of the process changes nothing about that.
+   * Whether to fsync the replayed segments, so that the manifest can record their end offsets. Otherwise their records
+   * remain only as durable as they were before the restart.
    */
   durable: boolean
-  /** See `OpenOptions`. */
+  /** Writes after this sequence are discarded. See `OpenOptions.sequenceMax`. */
   sequenceMax: number | undefined
-  /** Absent: the sequence goes on without a gap. */
+  /**
+   * Inputs for the sequence jump that keeps versions unique across restarts. If `undefined`, the sequence continues
+   * without a gap.
+   */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
 /**
- * Brings a directory back to its last consistent state. docs/engine/durability.md has a table of what each crash
- * leaves.
+ * Recovers a directory to its last consistent state, for `LsmStore.open`. docs/engine/durability.md lists what a crash
+ * at each point leaves behind.
  *
- * 1. CURRENT names the manifest, whose edits give the live tables and segments. Each must exist.
- * 2. The log is replayed.
- * 3. A new manifest with this state comes into force. Then files that it does not list are removed.
- * 4. The last segment is sealed. Segments that were written after its end, if that was lost, must be gone by then.
+ * 1. Read the manifest that CURRENT names, to get the live tables and segments. Each must exist.
+ * 2. Replay the log.
+ * 3. Install a new manifest with the recovered state, then delete the files that it does not list.
+ * 4. Seal the last segment. If its tail was lost, all later segments must have been deleted by then.
  */
 export function recover(storage: Storage, directory: string, options: RecoveryOptions): RecoveredStore {
   const { readOnly, onEvent, sequenceMax = Infinity } = options
-  // Only the manifest tells where the log was cut, and it lists the end of a segment only after a sync.
+  // `sequenceMax` forces an fsync: only the manifest records where the log was truncated, and it lists a segment's end
+  // only once the segment is synced.
   const durable = options.durable || sequenceMax < Infinity
   const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
   const flushedSequence = Math.max(
@@ -110,8 +114,8 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
 }
 
 /**
- * Drops kept segments whose files are missing. Their records are in tables too, so no data is lost. But `changes` can
- * no longer begin before the end of such a segment.
+ * Forgets retained segments whose files are missing. No data is lost, because their records are also in tables, but
+ * `changes` cannot start before the end of such a segment.
  */
 function dropMissingRetained(
   storage: Storage,
@@ -127,7 +131,10 @@ function dropMissingRetained(
   }
 }
 
-/** Seals a segment, or the next open would think that its end was lost. One whose end is listed needs no seal. */
+/**
+ * Writes a replayed segment's seal, without which the next open would assume that its tail was lost. A segment whose
+ * end is recorded in the manifest needs no seal.
+ */
 function sealOnDisk(storage: Storage, memtable: Memtable): void {
   if (memtable.isSealed || memtable.syncedEnd === memtable.end) return
   const file = storage.resumeSegment(memtable.file.path, memtable.end + sealBytes)

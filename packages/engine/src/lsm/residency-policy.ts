@@ -1,10 +1,11 @@
 const loadsPerSample = 32
-/** After an evicted block was found, this many loads in a row must find none before sampling resumes. */
+/** After an evicted block is found, every load is checked until this many consecutive loads find none. */
 const checkedLoads = 1 << 18
 
 /**
- * Decides when the loader asks the system whether a block of a warm table is still in memory. Unmapped tables compete with
- * mapped ones for the page cache, but a system call for every read pays only while pages are really being evicted.
+ * Decides when `LsmLoader` asks the operating system whether a block of a warm table is still in the page cache.
+ * Unmapped tables compete with mapped ones for that cache, but a system call per read pays off only while pages are
+ * actually being evicted. At other times, only a sample of the loads is checked.
  */
 export class ResidencyPolicy {
   #untilSample = 0
@@ -14,7 +15,7 @@ export class ResidencyPolicy {
     return this.#checksLeft > 0
   }
 
-  /** Call it once for each load. */
+  /** Returns whether this load should check page cache residency. Call it once per load. */
   shouldCheck(): boolean {
     if (this.#checksLeft > 0) this.#checksLeft--
     else if (this.#untilSample-- > 0) return false

@@ -13,10 +13,10 @@ const textOf = ({ key }: { key: Uint8Array }) => Buffer.from(key).toString()
 
 let store: Store
 let nowMs: number
-/** Records that were sorted, merged or passed by a cursor. */
+/** Counts of the records that were sorted, merged or stepped over by a cursor. */
 let work: { sorted: number; merged: number; passed: number }
 
-/** A mock would keep the arguments of a million calls. */
+/** Calls `before` ahead of each call of a method. A Vitest mock would retain the arguments of a million calls. */
 function observe(target: object, name: string, before: (...args: never[]) => void): void {
   const methods = target as Record<string, (...args: never[]) => unknown>
   const [method, isOwn] = [methods[name]!, Object.hasOwn(target, name)]
@@ -35,7 +35,7 @@ beforeEach(async () => {
   nowMs = 1_800_000_000_000
   store = await openStore(directory, { clock: () => nowMs, segmentGrowth: 64 })
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true, force: true })))
-  // Into the second segment, which has room for all that follows.
+  // Advance to the second segment, which has room for all the test's writes.
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.deleteSync(Buffer.from('a'))
@@ -46,7 +46,7 @@ beforeEach(async () => {
     observe(RunCursor.prototype, move, () => work.passed++)
 })
 
-/** Returns the keys, and the most work of one call. */
+/** Runs a scan in steps. Returns its keys, and the most work that any single call did. */
 function inSteps(scan: Scan, between = () => {}) {
   const peak = { sorted: 0, merged: 0, passed: 0 }
   const counted = <T>(call: () => T): T => {

@@ -1,15 +1,15 @@
 /**
- * The snapshot sequences: those at which open snapshots, scans and pending reads see the store. Flushes and compactions
- * keep the records that are visible there. Adding the newest sequence costs O(1), removing one O(n).
+ * The sequences at which open snapshots, scans and pending reads see the store. Flushes and compactions keep the
+ * records that are visible at these sequences. Adding the newest sequence costs O(1), and removing a sequence O(n).
  */
 export class SnapshotSequences {
-  /** Ascending, with one entry for each reader. */
+  /** The sequences in ascending order, with one entry per reader. */
   readonly #all: number[] = []
   #distinct: readonly number[] | undefined = []
 
   /**
-   * `sequence` must be the newest one, or in the list already. Returns a function that removes it; a second call does
-   * nothing.
+   * Registers a reader at `sequence`, which must be the store's newest sequence or already registered. Returns an
+   * idempotent function that unregisters the reader.
    */
   add(sequence: number): () => void {
     this.#all.splice(this.#all.findLastIndex((other) => other <= sequence) + 1, 0, sequence)
@@ -23,13 +23,13 @@ export class SnapshotSequences {
     }
   }
 
-  /** Ascending, each once. The array never changes: a later change makes a new one. */
+  /** The distinct sequences in ascending order. The array is immutable: later changes create a new array. */
   get distinct(): readonly number[] {
     this.#distinct ??= this.#all.filter((sequence, i, all) => sequence !== all[i - 1])
     return this.#distinct
   }
 
-  /** `Infinity` when there is none. */
+  /** The smallest registered sequence, or `Infinity` if there is none. */
   get oldest(): number {
     return this.#all[0] ?? Infinity
   }

@@ -13,12 +13,12 @@ import { LiveTable } from './version/live-table.js'
 import { levelCount } from './version/version.js'
 
 /**
- * Tables are opened in steps of so many bytes, one table at least. A table of 32 MiB takes 5 ms if its filter and index
- * have to come from the disk.
+ * Number of table bytes to open per event loop turn, with a minimum of one table. Opening a 32 MiB table takes 5 ms if
+ * its filter and index must be read from disk.
  */
 export const openedBytesPerStep = 16 << 20
 
-/** Opens the tables of one store, which share its block cache and its limit of mapped bytes. */
+/** Opens the tables of one store, and owns the block cache and mapping budget that they share. */
 export class TableOpener {
   readonly cache: BlockCache
   readonly mapping: MappingBudget
@@ -32,7 +32,7 @@ export class TableOpener {
     this.mapping = new MappingBudget(mappedBytes, group)
   }
 
-  /** For the start of the store, in steps. If it rejects, no table is open. */
+  /** Opens all tables at startup, yielding to the event loop between steps. If it rejects, no table stays open. */
   async openAll(listed: readonly TableMeta[]): Promise<LiveTable[]> {
     const storeBytes = bytesOf(listed)
     const tables: LiveTable[] = []
@@ -55,7 +55,7 @@ export class TableOpener {
     }
   }
 
-  /** Maps the table if the limit allows it. */
+  /** Opens a table, and maps it if the mapping budget allows. */
   open(meta: TableMeta, storeBytes: number, index?: BuiltIndex): TableReader {
     const keepsHeadroom = meta.level === levelCount - 1 && !this.mapping.fits(storeBytes)
     try {

@@ -46,7 +46,8 @@ test.each(Object.keys(changes))('reads after a prefetch and %s give what other r
   const each = (read: (start: number, end: number) => Uint8Array | undefined) =>
     Array.from({ length: count }, (_, i) => read(bounds[2 * i]!, bounds[2 * i + 1]!)?.join())
   const got = () => each((start, end) => store.getSync(source.subarray(start, end)))
-  // Only after reads from the tables are these prefetched.
+  // Read every key first: tables are prefetched only while table reads have earned credit, and only verified blocks are
+  // used.
   got()
   const take = vi.spyOn(TablePrefetch.prototype, 'take')
   onTestFinished(() => take.mockRestore())

@@ -8,41 +8,50 @@ import type { TableReader } from './table/table-reader.js'
 import type { Version } from './version/version.js'
 
 const keysMax = 64
-/** Of the hash table that finds a key's lookup. Of two keys in one slot, the first is searched again by its read. */
+/**
+ * Size of the hash table that maps a key to its prefetched lookup. If two keys collide, the first key's read repeats
+ * the search.
+ */
 const slotCount = 1024
 const filterLinesMax = 16 * keysMax
 
-/** Keys whose memory is being prefetched, and that no memtable has so far. */
+/** The keys of a prefetch batch that have not been found in any memtable so far. */
 export class PrefetchedKeys {
   count = 0
   readonly hashes = new Uint32Array(keysMax)
-  /** For each of them, its number among all keys. */
+  /** The index of each remaining key in the original batch. */
   readonly numbers = new Uint8Array(keysMax)
-  /** For use within one call. */
+  /** Scratch space, valid only within one call. */
   readonly offsets = new Uint32Array(keysMax)
 }
 
+/** The state of one key's lookup in a prefetch batch. */
 class Lookup {
-  /** As a signed number, which needs no allocation. */
+  /** The key's hash, stored as a signed 32-bit integer so that V8 does not allocate it on the heap. */
   hash = 0
-  /** Where the key is in the memory of the caller. */
+  /** Start offset of the key in the caller's buffer. */
   start = 0
   end = 0
   candidates: readonly TableReader[] = []
-  /** The first candidate that its filter does not exclude. `undefined`: the read has to search by itself. */
+  /**
+   * The first candidate table whose Bloom filter does not exclude the key, or `undefined` if the read must do its own
+   * search.
+   */
   table: TableReader | undefined
   readonly search = new GroupSearch()
   block = 0
   readonly blockRef = newBlockRef()
   readonly record = new RecordView()
-  /** See `TableReader.findInBlock`. */
+  /** The result of `TableReader.findInBlock`, or -1 if there is no record to take. */
   size = -1
 }
 
 /**
- * Looks up several keys in the tables at once, and keeps their records for the plain reads that follow. Each stage runs for
- * all keys before the next one begins: filters, indexes, block headers, records. As in `Memtable.prefetch`, the loops that miss
- * the cache do nothing else, so their misses overlap. It reads only mapped blocks that have been checked, so it never fails.
+ * Looks up a batch of keys in the tables, and keeps their records for the plain reads that `LsmReads` makes next. Each
+ * stage runs for all keys before the next begins: filters, indexes, block headers, records.
+ *
+ * As in `Memtable.prefetch`, the loops that miss the CPU cache do nothing else, so their misses overlap. Only mapped,
+ * already verified blocks are read, so a prefetch never fails.
  */
 export class TablePrefetch {
   readonly #lookups: Lookup[] = []
@@ -50,12 +59,15 @@ export class TablePrefetch {
   readonly #filters: Uint8Array[] = []
   readonly #offsets = new Int32Array(filterLinesMax)
   #count = 0
-  /** It is not retained: the records are only used while it is the present one. */
+  /**
+   * The version that the last batch searched. It is not retained, because the records are used only while it is the
+   * current version.
+   */
   #version: Version | undefined
-  /** The touched bytes are stored, or else the compiler would remove the reads. */
+  /** Accumulates the prefetched bytes, so that the compiler cannot eliminate the reads. */
   #touched = 0
 
-  /** `bounds` has the start and end of all keys in `source`. */
+  /** Looks up a batch of keys. `bounds` holds the start and end offset of each key in `source`. */
   run(
     version: Version,
     { count, hashes, numbers }: PrefetchedKeys,
@@ -80,7 +92,10 @@ export class TablePrefetch {
     this.#findRecords(source)
   }
 
-  /** `skipped`: how many of the oldest candidates are chosen without their filter. */
+  /**
+   * Chooses each key's table by its Bloom filter. The oldest `skipped` candidates are accepted without consulting their
+   * filters.
+   */
   #chooseTables(skipped: number): void {
     const lookups = this.#lookups
     const filters = this.#filters
@@ -165,8 +180,8 @@ export class TablePrefetch {
   }
 
   /**
-   * What `version.find` would find in a plain read, if the latest run has it. Each record can be taken once, and is valid as
-   * long as that of `Version.find`.
+   * Returns the record that a plain `version.find` would find, if the last batch has prefetched it. Each record can be
+   * taken once, and stays valid as long as a result of `Version.find` does.
    */
   take(
     version: Version,
@@ -182,7 +197,7 @@ export class TablePrefetch {
     const lookup = this.#lookups[number]!
     const { table, blockRef, record, size } = lookup
     if (size < 0 || lookup.hash !== (hash | 0) || record.sequence > sequenceMax) return undefined
-    // Another read may have found damage in the block since.
+    // Another read may have found the block corrupt since the prefetch.
     if (!table!.peek(lookup.block, blockRef)) return undefined
     if (!sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, start, end)) return undefined
     lookup.size = -1

@@ -23,19 +23,28 @@ export interface VersionEdit {
   dropKept?: number[]
 }
 
-/** A change whose new tables are being opened. */
+/** A version edit whose new tables are being opened. */
 export interface PreparedEdit {
   readonly edit: VersionEdit
   readonly dropped: readonly number[]
-  /** Dropped tables, whose part of the mapping budget was released. `undo` takes it back. */
+  /** The dropped tables whose mapping budget has been released. `undo` reserves that budget again. */
   readonly released: readonly { number: number; undo: () => void }[]
   readonly opened: { meta: TableMeta; reader: TableReader | undefined }[]
 }
 
-/** Dropped tables are closed in steps of so many bytes, one table at least. To unmap 32 MiB takes some milliseconds. */
+/**
+ * Number of dropped table bytes to close per step, with a minimum of one table. Unmapping 32 MiB takes several
+ * milliseconds.
+ */
 const closedBytesPerStep = 16 << 20
 
-/** The tables of the store: those that the manifest lists are in `version`, which reads use. */
+/**
+ * Owns the open tables of an LSM store and the current `Version`, which reads use. `LsmBackground` and `LsmStore`
+ * change the tables by applying a `VersionEdit`, which is written to the manifest before it takes effect in memory.
+ *
+ * A dropped table stays open until no version references it. This class also maps and unmaps tables as the mapping
+ * budget changes.
+ */
 export class VersionSet {
   readonly cache: BlockCache
   /** Called when `version` has changed. */
@@ -46,16 +55,19 @@ export class VersionSet {
   readonly #snapshots: SnapshotSequences
   readonly #opener: TableOpener
   readonly #mapping: MappingBudget
-  /** Of the whole group. */
+  /** The block cache size of the entire memory group, of which this store gets a share. */
   readonly #cacheBytes: number
   readonly #tables = new Map<number, LiveTable>()
-  /** Dropped tables that are kept open, so that not all are closed at once. */
+  /** Dropped tables that are waiting to be closed, a few per event loop turn. */
   readonly #closing: LiveTable[] = []
   #isCloseScheduled = false
-  /** Their files are removed afterwards. Otherwise this thread would free their pages when it closes them. */
+  /**
+   * Allows file deletions again once the `#closing` tables are closed. If their files were deleted first, closing them
+   * would make this thread free their pages.
+   */
   #unpin: (() => void) | undefined
   #version: Version
-  /** Changes that are prepared, and neither installed nor abandoned. */
+  /** Edits that are prepared, but neither installed nor abandoned yet. */
   readonly #prepared = new Set<PreparedEdit>()
   #isRemapScheduled = false
   #isClosed = false
@@ -92,17 +104,20 @@ export class VersionSet {
     return this.#version.bytes
   }
 
-  /** There are tables, and those of the group take more than half of what may be mapped. The system may evict their pages. */
+  /**
+   * Whether the store has tables, and its memory group's tables exceed half of the mapping budget. The operating system
+   * may then evict their pages.
+   */
   get isLarge(): boolean {
     return this.bytes > 0 && this.#mapping.isHalfUsed
   }
 
-  /** Whether the tables fit into the store's share of a limit of its group. */
+  /** Whether the tables fit into this store's share of a group-wide limit. */
   fitsInto(limitBytes: number): boolean {
     return this.bytes <= this.#mapping.shareOf(limitBytes)
   }
 
-  /** Flushed segments that are kept for `changes`, oldest first. */
+  /** Flushed segments that are retained for `changes`, oldest first. */
   get retainedSegments(): Iterable<RetainedSegmentEntry> {
     return this.#live.manifest.state.kept.values()
   }
@@ -115,14 +130,15 @@ export class VersionSet {
     return this.#tables.has(table)
   }
 
-  /** Returns a number for a new file. It is used only once, even if the process crashes. */
+  /** Allocates a file number. Numbers are never reused, even after a crash. */
   allocateFile(): number {
     return this.#live.manifest.allocateFile()
   }
 
   /**
-   * Changes the set of live files atomically, first in the manifest, then in memory. Dropped files are removed later,
-   * when the manifest is synced. New files must be on disk already. If it throws, nothing has changed.
+   * Applies an edit to the set of live files atomically, first in the manifest and then in memory. New files must
+   * already be durable. Dropped files are deleted later, once the manifest is fsynced. If this throws, nothing has
+   * changed.
    */
   apply(edit: VersionEdit): void {
     const prepared = this.prepare(edit)
@@ -131,20 +147,24 @@ export class VersionSet {
   }
 
   /**
-   * Begins an `apply` in steps, for many tables whose filters and indexes may have to come from the disk. Call
-   * `openTables` until all are open, then `install`; or call `abandon`. If one of them throws, the change is abandoned.
+   * Starts an incremental `apply`, for edits that add many tables whose filters and indexes may have to be read from
+   * disk. Call `openTables` until all tables are open and then `install`, or call `abandon`. If either of the first two
+   * throws, the edit is abandoned.
    */
   prepare(edit: VersionEdit): PreparedEdit {
     const moved = new Set(edit.addTables?.map(({ number }) => number))
     const dropped = (edit.dropTables ?? []).filter((number) => !moved.has(number))
-    // Release the budget of the inputs before the outputs are opened. Otherwise these would never be mapped.
+    // Release the inputs' mapping budget before the outputs are opened, or the outputs might not be mapped.
     const released = dropped.map((number) => ({ number, undo: this.#mapping.release(number) }))
     const prepared: PreparedEdit = { edit, dropped, released, opened: [] }
     this.#prepared.add(prepared)
     return prepared
   }
 
-  /** Opens new tables, one at least, until they have `bytesMax` bytes. Returns whether all are open. */
+  /**
+   * Opens the edit's next tables until they total `bytesMax`, with a minimum of one table. Returns whether all tables
+   * are open.
+   */
   openTables(prepared: PreparedEdit, bytesMax: number): boolean {
     const { addTables = [] } = prepared.edit
     const { opened } = prepared
@@ -162,7 +182,7 @@ export class VersionSet {
     }
   }
 
-  /** Gives the open tables of an ingest their sequence and their levels, which are known only just before `install`. */
+  /** Assigns the sequence and levels to an ingest's opened tables. Both are known only immediately before `install`. */
   assignIngested({ opened }: PreparedEdit, sequence: number, levelOf: (table: TableMeta) => number): void {
     const sequences = { smallestSequence: sequence, largestSequence: sequence, sequenceShift: sequence }
     for (const table of opened) {
@@ -171,7 +191,7 @@ export class VersionSet {
     }
   }
 
-  /** Does nothing if the change is already installed or abandoned. */
+  /** Cancels a prepared edit and closes its new tables. Does nothing if the edit is already installed or abandoned. */
   abandon(prepared: PreparedEdit): void {
     if (!this.#prepared.delete(prepared)) return
     const { opened, released } = prepared
@@ -235,8 +255,8 @@ export class VersionSet {
   }
 
   /**
-   * Maps the tables that were opened while the budget had no room, or unmaps tables for another store of the group: one in each
-   * turn.
+   * Maps tables that were opened while the budget was exhausted, or unmaps tables to make room for another store in the
+   * group. Handles one table per event loop turn.
    */
   #scheduleRemap(): void {
     if (this.#isRemapScheduled || this.#nextToReopen() === undefined) return
@@ -261,7 +281,10 @@ export class VersionSet {
     return undefined
   }
 
-  /** Maps or unmaps a table. If this fails, the table keeps its reader. The budget still counts the change, so it is not tried again. */
+  /**
+   * Reopens a table to map or unmap it. On failure, the table keeps its old reader, but the budget still records the
+   * change, which prevents endless retries.
+   */
   #reopen(meta: TableMeta): void {
     const before = this.#tables.get(meta.number)!
     const maps = !this.#mapping.has(meta.number)
@@ -277,7 +300,10 @@ export class VersionSet {
     this.#publish([this.#tables.get(meta.number)!], [before])
   }
 
-  /** Closes dropped tables that no read needs. The rest follows in later turns. */
+  /**
+   * Releases up to `bytesMax` of dropped tables, which closes those that no read is using. The remaining tables are
+   * released in later event loop turns.
+   */
   closeSome(bytesMax = closedBytesPerStep): void {
     for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0; ) {
       const table = this.#closing.pop()!
@@ -302,7 +328,7 @@ export class VersionSet {
     while (this.#closing.length > 0) await nextTurn()
   }
 
-  /** A table that only changes its level keeps its reader. */
+  /** Registers a table. Without `reader`, the table is only changing level and keeps its existing reader. */
   #setTable(meta: TableMeta, reader: TableReader | undefined): LiveTable {
     const table = reader === undefined ? this.#tables.get(meta.number)!.withMeta(meta) : new LiveTable(meta, reader)
     this.#tables.set(meta.number, table)

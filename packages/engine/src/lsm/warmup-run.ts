@@ -9,7 +9,10 @@ import { newBlockRef } from './table/block-memory.js'
 import { BlockScratch } from './table/table-blocks.js'
 import type { TableContents } from './table/table-cursor.js'
 
-/** Throws `CorruptionError` at the first damaged block. It verifies with pread, so a bad sector raises no SIGBUS. */
+/**
+ * Runs a warm-up job: prefaults a table's mapping, and verifies its blocks if `job.verifies`. Throws `CorruptionError`
+ * at the first corrupt block. Verification uses `pread`, so that a bad sector cannot raise SIGBUS.
+ */
 export function runWarmup(storage: Storage, job: WarmupJob, stopping?: Int32Array): boolean {
   if (!job.verifies) return load(storage, job, undefined, stopping)
   const reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
@@ -26,7 +29,8 @@ function load(
   unverified: TableContents | undefined,
   stopping: Int32Array | undefined,
 ): boolean {
-  // The filter must not be evicted: reads use it without asking whether it is in memory.
+  // Let the loader evict only the pages before the filter, because reads access the filter without checking that it is
+  // resident.
   const loader = pages && storage.pageLoader?.(path, pages, unverified?.sections.filterOffset ?? 0)
   let loadedTo = 0
   const loadTo = (end: number): void => {

@@ -24,7 +24,7 @@ function fill(store: Store): void {
   for (const key of keys) store.putSync(key, randomBytes(1000))
 }
 
-/** A closed store with 5 MB in its last level. */
+/** Creates a closed store with 5 MB in its last level, and returns its directory. */
 async function stored(options: OpenOptions = {}): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-warmup-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
@@ -34,21 +34,24 @@ async function stored(options: OpenOptions = {}): Promise<string> {
   return directory
 }
 
-/** KiB of mapped tables whose first use would be a page fault. */
+/** Returns the KiB of mapped table pages that are not resident, and so would fault on first access. */
 function absentKib(directory: string): number {
   const entries = readFileSync('/proc/self/smaps', 'utf8').matchAll(/(\S+\.sst)\nSize: +(\d+).*?Rss: +(\d+)/gs)
   return [...entries].reduce((sum, [, path, size, rss]) => sum + (path!.startsWith(directory) ? +size! - +rss! : 0), 0)
 }
 
-/** Pages that the kernel has reclaimed or migrated since boot. Either can unmap a file page, also with free memory. */
+/**
+ * Returns the number of pages that Linux has reclaimed or migrated since boot. Either can unmap a file page, even when
+ * memory is free.
+ */
 function pagesTakenByKernel(): number {
   const counters = readFileSync('/proc/vmstat', 'utf8').matchAll(/^(?:pgsteal_|pgmigrate_|thp_split_page)\w* (\d+)$/gm)
   return [...counters].reduce((sum, [, pages]) => sum + +pages!, 0)
 }
 
 /**
- * The warm-up does not reload evicted pages, so a failure of `check` proves nothing if the kernel took pages during it.
- * Only then is it repeated. It has to pass once.
+ * Runs `check`, and retries a failure only if Linux reclaimed or migrated pages meanwhile. Such a failure proves
+ * nothing, because the warm-up does not reload evicted pages. `check` must pass once.
  */
 async function withoutReclaim(check: () => Promise<void>): Promise<void> {
   for (let attemptsLeft = 6; ; attemptsLeft--) {
@@ -68,7 +71,7 @@ function damage(directory: string): void {
   writeFileSync(path, bytes)
 }
 
-/** Runs `code` after the open of `store` in another process, and returns its output. */
+/** Runs `code` in a child process that has opened the directory as `store`, and returns the process's output. */
 function inProcess(directory: string, code: string, ...flags: string[]): string {
   const program = `import { openStore } from '${new URL('../index.js', import.meta.url)}'
     const store = await openStore(process.argv[1], { warmupBytes: ${warmupBytes}, readOnly: true }); ${code}`

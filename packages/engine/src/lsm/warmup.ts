@@ -20,8 +20,11 @@ interface QueuedTable {
 }
 
 /**
- * Has a background thread load and verify each mapped table, so that reads pay nothing at their first use of a block:
- * docs/engine/lsm.md#warm-up.
+ * Prefaults and verifies each mapped table in a background thread, so that the first read of a block pays for no page
+ * fault or checksum. See docs/engine/lsm.md#warm-up.
+ *
+ * `LsmStore` starts the warm-up after the open, and each new version queues its new tables. One table is processed at a
+ * time, and tables are queued only while the store fits into `warmupBytes`.
  */
 export class Warmup {
   /** Bytes of the tables that are still to be verified. */
@@ -31,11 +34,11 @@ export class Warmup {
   readonly #runner: JobRunner
   readonly #options: WarmupOptions
   readonly #queue: QueuedTable[] = []
-  /** The readers of all tables that were ever queued, and the levels that were searched for them. */
+  /** The readers of all tables that were ever queued, and the levels that were already searched for new tables. */
   readonly #seen = new WeakSet<LiveTable['reader'] | Level>()
   #isRunning = false
   #isStopped = false
-  /** Set during the warm-up that follows the open. */
+  /** Start time of the initial warm-up after the open, or `undefined` when that is not running. */
   #startedAtMs: number | undefined
 
   constructor(versionSet: VersionSet, directory: string, runner: JobRunner, options: WarmupOptions) {
@@ -60,11 +63,12 @@ export class Warmup {
   }
 
   #addNewTables(): void {
-    // In a store that is larger than memory, the warm-up would evict what clients read.
+    // Skip a store that exceeds the limit: if it is larger than memory, the warm-up would evict the pages that clients
+    // read.
     if (!this.#versionSet.fitsInto(this.#options.warmupBytes)) return
     const levels = this.#versionSet.version.levels.filter((level) => !this.#seen.has(level))
     for (const level of levels) this.#seen.add(level)
-    // The upper levels come first. They get the most reads for each byte.
+    // Queue the upper levels first, because they get the most reads per byte.
     for (const { meta, reader } of levels.flatMap(({ tables }) => tables)) {
       if (!reader.mapped || this.#seen.has(reader)) continue
       this.#seen.add(reader)
@@ -85,14 +89,14 @@ export class Warmup {
     while (!this.#isRunning && !this.#isStopped && this.#queue.length > 0) {
       const table = this.#queue.shift()!
       const live = this.#versionSet.table(table.job.number)
-      // A table that was unmapped meanwhile has another reader.
+      // Skip a table that was dropped or unmapped while it was queued. Unmapping replaces its reader.
       if (live?.reader.contents.blocks === table.blocks) this.#run(table, live)
       else this.#end(table, false)
     }
   }
 
   #run(table: QueuedTable, live: LiveTable): void {
-    // The job has the addresses of the mapping.
+    // Keep the table mapped while the job runs, because the job holds raw addresses in the mapping.
     live.retain()
     this.#isRunning = true
     this.#runner.run(table.job, (error, isIntact) => {
@@ -100,14 +104,15 @@ export class Warmup {
       this.#isRunning = false
       if (this.#isStopped) return
       if (error !== undefined && this.#versionSet.has(table.job.number)) this.#report(table, error)
-      // A page could not be loaded. A trusted read of it would raise SIGBUS.
+      // A page could not be loaded. Mark the blocks as unverified, because reading that page directly from the mapping
+      // would raise SIGBUS.
       if (isIntact === false) table.blocks.distrust()
       this.#end(table, isIntact === true)
       this.#runNext()
     })
   }
 
-  /** After any error, reads verify the blocks of the table themselves. */
+  /** Reports a failed warm-up job. After any error, reads verify the table's blocks themselves. */
   #report({ blocks }: QueuedTable, error: CaskadeError): void {
     const isDamage = error instanceof CorruptionError
     const details = { code: error.code, message: error.message }

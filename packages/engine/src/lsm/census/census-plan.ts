@@ -5,9 +5,9 @@ import type { TableMeta } from '../../manifest/manifest-state.js'
 
 export interface CensusLimits {
   readonly tablesMax: number
-  /** For the sampled blocks of all tables together. */
+  /** Total size of the blocks to sample, across all tables. */
   readonly sampledBytes: number
-  /** For the tables that are read completely, because their sampled blocks have too few keys of the scope. */
+  /** Total size of the tables that may be read in full when their sampled blocks contain too few keys in scope. */
   readonly searchedBytes: number
 }
 
@@ -15,17 +15,18 @@ export const censusLimits: CensusLimits = { tablesMax: 64, sampledBytes: 2 << 20
 
 export interface PlannedTable<Table> {
   readonly table: Table
-  /** Each of its keys stands for so many. */
+  /** Scale factor for the table's key count, which makes up for the tables that are not sampled. */
   readonly weight: number
   readonly sampledBytes: number
+  /** Whether the table may be read in full if its sampled blocks contain too few keys in scope. */
   readonly maySearch: boolean
 }
 
 const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombstones
 
 /**
- * Chooses the tables to read by priority sampling, which prefers those with many records. A priority depends only on its own
- * table, so the choice changes little with each compaction.
+ * Chooses the tables that a census reads, by priority sampling, which favours tables with many records. A table's
+ * priority does not depend on other tables, so each compaction changes the choice only slightly.
  */
 export function planCensus<Table extends { readonly meta: TableMeta }>(
   tables: Iterable<Table>,

@@ -10,7 +10,7 @@ export interface SampledKey {
   readonly expiresAt: number
 }
 
-/** By database. */
+/** Key samples by database number. */
 export type KeySamples = Map<number, KeySample>
 
 const keysMax = 256
@@ -22,7 +22,10 @@ export const sampledKeyOf = ({ keyBytes, keyStart, keyEnd, sequence, expiresAt }
   expiresAt,
 })
 
-/** The sample of the record's database. `undefined`: the record is outside of the scope. */
+/**
+ * Returns the sample for the record's database, creating it if needed. Returns `undefined` if the record is not a key
+ * in scope.
+ */
 export function sampleFor(samples: KeySamples, record: RecordFields, scope: CensusScope): KeySample | undefined {
   if (record.kind !== kindPut || !tagIs.counted(record.tag) || (scope === 'expiring' && record.expiresAt === 0))
     return undefined
@@ -31,12 +34,15 @@ export function sampleFor(samples: KeySamples, record: RecordFields, scope: Cens
   return samples.get(database)
 }
 
-/** Counts distinct keys, and keeps those with the lowest hashes: a uniform sample, however often each key is written. */
+/**
+ * Counts distinct keys and keeps the keys with the lowest hashes. That sample is uniform, however often each key is
+ * written.
+ */
 export class KeySample {
   count = 0
-  /** By ascending hash, so any prefix is a uniform sample too. */
+  /** The sampled keys by ascending hash, so any prefix of the array is a uniform sample too. */
   readonly keys: (SampledKey & { readonly hash: number })[] = []
-  /** The key that expires last. It may live when all sampled keys have expired. */
+  /** The key that expires last. It may still be live after all sampled keys have expired. */
   longestLived: SampledKey | undefined
   #hashLimit = 2 ** 32
   #keyBytes = 0
@@ -56,7 +62,7 @@ export class KeySample {
     }
   }
 
-  /** A record that was added has been overwritten or deleted. */
+  /** Removes a previously added record that has been overwritten or deleted. */
   remove({ keyBytes, keyStart, keyEnd, sequence }: RecordFields): void {
     const { keys } = this
     if (sequence === this.longestLived?.sequence) this.longestLived = undefined

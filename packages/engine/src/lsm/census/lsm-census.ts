@@ -12,27 +12,31 @@ import type { KeySample, SampledKey } from './key-sample.js'
 import { MemtableSampler } from './memtable-sampler.js'
 import { sampleTable, type TableSamples } from './table-sampler.js'
 
-/** For all samples of one census together. */
+/** Budget of point lookups for one census, divided among all samples. */
 const lookupsMax = 512
-/** For each sample. */
+/** Minimum lookup budget of each sample. */
 const lookupsMin = 4
-/** A value of this size costs as much as one more lookup. */
+/** Reading this many value bytes counts as one additional lookup. */
 const bytesPerLookup = 8192
 
 interface WeightedSamples extends TableSamples {
   readonly weight: number
 }
 
-/** Callers that overlap advance the same steps, so a table is read once. */
+/**
+ * The progress of sampling one table. Concurrent censuses advance the same generator, so the table is read only once.
+ */
 interface TableSampling {
   readonly steps: Steps<TableSamples>
   result?: TableSamples
 }
 
 /**
- * Estimates the live keys of an LSM store without sorting or merging. Each memtable, and each of some tables, gives a count
- * of its keys and a sample of them, which are kept between calls. Point lookups then tell what part of each sample has not been
- * overwritten, deleted or expired.
+ * Estimates the number of live keys in an LSM store without sorting or merging. `LsmStore` keeps one instance per scope
+ * for `keyCensus`.
+ *
+ * Every memtable and a subset of the tables each supply a key count and a key sample, which are cached between calls.
+ * Point lookups then determine the fraction of each sample that has not been overwritten, deleted or expired.
  */
 export class LsmCensus {
   readonly #scope: CensusScope
@@ -42,7 +46,7 @@ export class LsmCensus {
   readonly #reads: () => LsmReads
   readonly #samplers = new WeakMap<Memtable, MemtableSampler>()
   readonly #plans = new WeakMap<Version, PlannedTable<LiveTable>[]>()
-  /** By reader. */
+  /** The cached sampling of each chosen table, keyed by the table's reader. */
   #samplings = new WeakMap<object, TableSampling>()
 
   /** `reads` throws once the store is closed. */
@@ -75,7 +79,7 @@ export class LsmCensus {
     }
   }
 
-  /** Forgets the samples of tables that are no longer chosen. */
+  /** Returns the sampling of each table chosen in `version`, and evicts the cached samplings of all other tables. */
   #samplingsOf(version: Version): [PlannedTable<LiveTable>, TableSampling][] {
     const plan = this.#plans.get(version) ?? planCensus(version.tables(), this.#scope, censusLimits)
     this.#plans.set(version, plan)
@@ -111,7 +115,10 @@ export class LsmCensus {
     return census
   }
 
-  /** The result's `keys` is a fraction. Writes after `sequence` are ignored, or else a key that is often written would seem dead. */
+  /**
+   * Estimates the live fraction of a sample, and returns it in `keys`. Writes after `sequence` are ignored, because a
+   * frequently written key would otherwise appear dead.
+   */
   *#liveFraction(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
     const { count, longestLived } = sample
     const live: KeyCount = { keys: 0, expirySum: 0 }
@@ -128,7 +135,8 @@ export class LsmCensus {
       yield new Pause(undefined, 4)
     }
     if (live.keys > 0) return { keys: live.keys / checked, expirySum: live.expirySum / checked }
-    // After many deletions in a memtable, none of the remaining keys may be in its sample.
+    // No sampled key is live, but other keys may be: after many deletions in a memtable, the sample may miss all
+    // remaining keys.
     const fraction = checked === 0 ? 1 : Math.min(1, 1 / count)
     if (longestLived === undefined ? checked === 0 : isLive(longestLived))
       addKeys(live, fraction, longestLived?.expiresAt ?? this.#clock.now())
@@ -139,7 +147,7 @@ export class LsmCensus {
 function* finish(sampling: TableSampling): Steps<TableSamples> {
   while (sampling.result === undefined) {
     const step = sampling.steps.next()
-    // Steps that have thrown end without a value: a damaged table is left out from then on.
+    // A generator that has thrown finishes without a value, so later censuses leave out a corrupt table.
     if (step.done) sampling.result = step.value ?? { samples: new Map() }
     else yield step.value
   }

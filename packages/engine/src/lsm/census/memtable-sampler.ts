@@ -9,19 +9,22 @@ import { type KeySamples, sampleFor } from './key-sample.js'
 
 const recordsPerPause = 1024
 
-/** Samples the keys of one memtable. It reads each record once, in the order of the log, so writes do nothing for it. */
+/**
+ * Samples the keys of one memtable for a census. It reads each record once, in log order, which keeps the sampling off
+ * the write path.
+ */
 export class MemtableSampler {
   readonly samples: KeySamples = new Map()
   #offset = framesStart
   #frameEnd = framesStart;
 
-  /** Reads what was written since the last call. Calls may overlap. */
+  /** Samples the records written since the last call. Concurrent calls are allowed. */
   *catchUp(memtable: Memtable, scope: CensusScope): Steps<void> {
     const { committedEnd } = memtable
     while (this.#readSome(memtable, scope, committedEnd)) yield new Pause(undefined, recordsPerPause / 8)
   }
 
-  /** Returns whether more is left. */
+  /** Samples up to `recordsPerPause` records. Returns whether more records may remain before `end`. */
   #readSome(memtable: Memtable, scope: CensusScope, end: number): boolean {
     const { view } = memtable
     const record = new RecordView()
@@ -31,7 +34,7 @@ export class MemtableSampler {
         if (start >= end) return false
         this.#offset = start + frameHeaderBytes
         this.#frameEnd = this.#offset + view.getUint32(start + 4, true)
-        // A seal has no records.
+        // An empty frame is the seal that ends the segment.
         if (this.#offset === this.#frameEnd) return false
       }
       const offset = this.#offset

@@ -11,17 +11,20 @@ import type { LiveTable } from '../version/live-table.js'
 import type { PlannedTable } from './census-plan.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 
-/** Keys are rare in a table if they are less than this part of the sampled records. */
+/** Keys in scope count as rare in a table if they make up less than this fraction of the sampled records. */
 const rareDensity = 1 / 16
 
 export interface TableSamples {
   readonly samples: KeySamples
-  /** Set if the samples are of other keys, which stand in for one key with this expiry that was not found. */
+  /**
+   * Expiry time of a key that exists according to the table's properties, but that sampling missed. If set, `samples`
+   * holds other keys, which stand in for that key.
+   */
   readonly unseenExpiry?: number
 }
 
 interface BlockSamples extends TableSamples {
-  /** The part of the records that are keys of the scope. */
+  /** Fraction of the sampled records that are keys in scope. */
   readonly density: number
   readonly hasSeenExpiry: boolean
 }
@@ -37,20 +40,24 @@ export function* sampleTable(
   if (count === blocks || sampled.density >= rareDensity) return sampled
   if (maySearch) return yield* sampleBlocks(table, blocks, scope)
   if (scope === 'all' || sampled.hasSeenExpiry || hasTransactionRecords(reader)) return sampled
-  // The table's properties prove that a key expires. It is taken to live as long as its neighbours do.
+  // The table's properties prove that some key has an expiry, but sampling missed it. Assume that this key is as likely
+  // to be live as the table's other keys.
   const { samples, density } = yield* sampleBlocks(table, count, 'all')
   for (const sample of samples.values()) sample.count /= density * meta.entries
   return { samples, unseenExpiry: meta.soonestExpiry }
 }
 
-/** They expire too, but are no keys. */
+/** Whether the table contains transaction records, which can have an expiry but do not count as keys. */
 function hasTransactionRecords(reader: TableReader): boolean {
   const cursor = reader.cursor()
   cursor.seek(transactionKeyPrefix, 0, transactionKeyPrefix.length)
   return cursor.valid && isTransactionKey(cursor.keyBytes, cursor.keyStart, cursor.keyEnd)
 }
 
-/** Reads evenly spaced blocks past the cache, and extrapolates to the table. It decompresses no value. */
+/**
+ * Samples `count` evenly spaced blocks and extrapolates the key counts to the entire table. Bypasses the block cache
+ * and decompresses no values.
+ */
 function* sampleBlocks({ reader, meta }: LiveTable, count: number, scope: CensusScope): Steps<BlockSamples> {
   const { blocks, index, sequenceShift } = reader.contents
   const scratch = new BlockScratch(count === index.blocks ? 'sequential' : 'random')

@@ -15,7 +15,7 @@ import type { PolicyOptions, PolicyTable } from './policy-tables.js'
 const options: PolicyOptions = { level0Tables: 4, baseBytes: 100, growth: 10 }
 let numbers = 0
 
-/** A table over the keys [from, to], each a byte. */
+/** Creates a table that covers the single-byte keys `[from, to]`. */
 const table = (from: number, to: number, fileBytes = 10, tombstones = 0): PolicyTable => ({
   number: ++numbers,
   fileBytes,
@@ -33,7 +33,7 @@ const choose = (levels: Record<number, PolicyTable[]>) => chooseCompaction(level
 describe('a large store', () => {
   const numbersOf = (...tables: PolicyTable[]) => tables.map(({ number }) => number)
   const young = Array.from({ length: 4 }, () => table(0, 99))
-  /** Ten tables of ten keys. Two of them have the size of a slice. */
+  /** A last level of ten tables with ten keys each. Two tables together have the size of a slice. */
   const last = Array.from({ length: 10 }, (_, i) => table(10 * i, 10 * i + 9, 25))
   const splitKeysAt = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
   const stacked = (...sizes: number[]) => Object.fromEntries(sizes.map((size, i) => [i + 1, [table(0, 19, size)]]))
@@ -340,7 +340,8 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
         if (choice.isBottommost)
           for (const below of left.slice(choice.outputLevel + 1))
             for (const other of below) for (const input of all) expect(overlap(input, other)).toBe(false)
-        // Do as a compaction does: make a table between each two cuts, at the bottom without tombstones and expired records.
+        // Simulate the compaction: create one table per interval between split keys. A bottommost output has no
+        // tombstones or expired records.
         const keys = all.flatMap(({ smallestKey, largestKey }) => [smallestKey[0]!, largestKey[0]!])
         const [first, end] = [Math.min(...keys), Math.max(...keys) + 1]
         const starts = [

@@ -22,7 +22,9 @@ import { overlap, overlappingInRun, overlapsRun, spanOf, type TableSpan, union }
 
 export const defaultPolicy: PolicyOptions = { level0Tables: 4, baseBytes: 256 << 20, growth: 4 }
 
-/** A table of which all will have expired within this time is not rewritten: then it is dropped without being read. */
+/**
+ * A table that expires completely within this time is not rewritten, because it can soon be dropped without being read.
+ */
 const expiresSoonMs = 10 * 60_000
 
 export const expiresSoon = ({ latestExpiry = Infinity }: PolicyTable, now: number): boolean =>
@@ -37,7 +39,7 @@ const overlapping = (tables: readonly PolicyTable[], inputs: readonly PolicyTabl
   return tables.filter((table) => overlap(spanOf(table), span))
 }
 
-/** The bytes that the runs may have, as a share of the last level. */
+/** Returns the maximum total size of the sorted runs, as a fraction of the last level's size. */
 const runShareFor = (lastBytes: number, { baseBytes, growth }: PolicyOptions): number =>
   lastBytes > baseBytes ? 1 / growth : 0
 
@@ -46,20 +48,26 @@ const runShareMax = (levels: Levels, options: PolicyOptions): number => runShare
 const runBytesMax = (levels: Levels, options: PolicyOptions): number =>
   runShareMax(levels, options) * bytesOf(levels.at(-1)!)
 
-/** Each slice has a table of each run, so more slices would mean very many small files. */
+/**
+ * Target maximum number of slices. Each slice has a table in every run, so more slices would create too many small
+ * files.
+ */
 const slicesMax = 64
 
-/** Whether the store is large enough to have runs, and so slices. */
+/** Whether the store is large enough to have sorted runs above its last level, and therefore slices. */
 export const isSliced = (levels: Levels, options: PolicyOptions): boolean => runShareMax(levels, options) > 0
 
 export const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
   Math.max(baseBytes / 2, bytesOf(levels.at(-1)!) / slicesMax)
 
-/** Bytes that compaction still has to move: level 0 if it is due, and level 1 or what the runs have too much. */
+/**
+ * Returns the compaction debt in bytes: level 0 if it is due, plus the larger of level 1 and the amount by which the
+ * sorted runs exceed their limit.
+ */
 export const compactionDebt = (levels: Levels, options: PolicyOptions): number =>
   debtOfSizes(levels, levels.map(bytesOf), options)
 
-/** The same if the bytes of each level are known. */
+/** Computes `compactionDebt` from the already known size of each level. */
 export function debtOfSizes(levels: Levels, bytes: readonly number[], options: PolicyOptions): number {
   const [runs, last] = [bytes.slice(1, -1).reduce((sum, each) => sum + each, 0), bytes.at(-1)!]
   const level0 =
@@ -68,9 +76,12 @@ export function debtOfSizes(levels: Levels, bytes: readonly number[], options: P
 }
 
 /**
- * Returns the most urgent compaction, or `undefined` if none is due. Depends on nothing but its arguments. Tables that are
- * mostly tombstones or expired records come last. `oldestSnapshot` is the smallest snapshot sequence: tombstones and
- * expired records newer than it cannot be dropped. `quarantined` tables are damaged: they can change their level, but cannot be read.
+ * The compaction picker: returns the most urgent compaction, or `undefined` if none is due. This pure function is
+ * called by `LsmBackground`. Compaction debt normally takes priority over tables that are mostly tombstones or expired
+ * records.
+ *
+ * `oldestSnapshot` is the smallest snapshot sequence: newer tombstones and expired records cannot be dropped.
+ * `quarantined` lists corrupt tables, which can be moved to another level but cannot be read.
  */
 export function chooseCompaction(
   levels: Levels,
@@ -97,18 +108,23 @@ export function chooseCompaction(
   )
 }
 
-/** Merges small tables below level 0. In each slice, one table for each run is normal. */
+/**
+ * Chooses a merge of small tables below level 0. One small table per run in each slice is normal and causes no merge.
+ */
 export function chooseSmallBelowLevel0(
   levels: Levels,
   quarantined: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
-  // Slices have between half of `sliceBytesOf` and twice that.
+  // Estimate the maximum number of slices. A slice has between half and twice the size given by `sliceBytesOf`.
   const slices = isSliced(levels, options) ? (2 * bytesOf(levels.at(-1)!)) / sliceBytesOf(levels, options) : 1
   return chooseSmallTables(levels, quarantined, options, slices * (levels.length - 2))
 }
 
-/** Level 1 is freed first. Then comes level 0 or the runs, whichever is further above its limit. */
+/**
+ * Chooses a compaction that reduces the debt. Emptying level 1 comes first, followed by level 0 or the sorted runs,
+ * whichever is further above its limit.
+ */
 function chooseForDebt(
   levels: Levels,
   quarantined: ReadonlySet<number>,
@@ -126,16 +142,17 @@ function chooseForDebt(
   const runs = () => (runsScore > 1 ? chooseFullestSlice(slices, quarantined, share) : undefined)
   if (options.isTableByTable) return level0()
   return (
-    // From here on writers would be slowed, and a store of an earlier release has many tables to cut.
+    // At twice its limit, level 0 goes first: writers are about to be throttled, and a store from an earlier release
+    // may have many tables to split.
     (level0Score >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
     chooseTableSplit(slices, quarantined, sliceBytes) ??
-    // Slices take turns, so the fullest has twice the share of all.
+    // Slices are merged in rotation, so the fullest slice has about twice the average ratio of runs to last level.
     chooseRunMerge(slices, quarantined, 2 * share) ??
     (level0Score >= runsScore ? (level0() ?? runs()) : (runs() ?? level0()))
   )
 }
 
-/** The oldest of these tables of level 0 that fit into `bytesMax`, and one at least. */
+/** Returns the oldest of the given level 0 tables that together fit into `bytesMax`, but at least one table. */
 function oldestUpTo(tables: readonly PolicyTable[], bytesMax = Infinity): readonly PolicyTable[] {
   return tables.length > 1 && bytesOf(tables) > bytesMax ? oldestUpTo(tables.slice(1), bytesMax) : tables
 }
@@ -164,10 +181,10 @@ function chooseLevel0(
   )
 }
 
-/** Moves busy tables down, uppermost first, so that the levels above them are free for newer records. */
+/** Chooses a step that moves quarantined tables down, uppermost first, to free the upper levels for newer records. */
 function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>): CompactionChoice | undefined {
   const stuck = new Set<PolicyTable>()
-  /** The next step that takes one of the tables out of its level. */
+  /** Returns the next step towards moving one of `tables` out of `level`. */
   const pushDown = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
     if (level === levels.length - 1) return undefined
     for (const table of tables.filter((each) => !stuck.has(each))) {
@@ -194,7 +211,10 @@ function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>)
   return undefined
 }
 
-/** A slice with a busy table cannot be merged as a whole, so its other tables go down one by one. */
+/**
+ * Chooses one intact table to compact in a slice that has a quarantined table. Such a slice cannot be merged in a
+ * single job.
+ */
 function chooseInQuarantinedSlices(
   levels: Levels,
   quarantined: ReadonlySet<number>,
@@ -209,7 +229,10 @@ function chooseInQuarantinedSlices(
   )
 }
 
-/** Merges one table of a run into the next level: of the deepest run if the runs are too large, or else of level 1. */
+/**
+ * Chooses one table to merge into the next level: from the deepest run if the runs exceed their size limit, and
+ * otherwise from level 1.
+ */
 function chooseOneTable(
   levels: Levels,
   quarantined: ReadonlySet<number>,
@@ -226,9 +249,11 @@ function chooseOneTable(
 }
 
 /**
- * Chooses a table of which more than half is tombstones, or that has deleted ranges, even if nothing else is due: the
- * records that it deletes take space below it. In the last level, it waits until all tombstones can be dropped, or else
- * it would be rewritten for ever. Unless the disk is full, a few tombstones do not cause a rewrite of many records.
+ * Chooses a table that has range tombstones or is more than half tombstones, even if nothing else is due, because the
+ * deleted records take up space below it.
+ *
+ * A last-level table waits until all its tombstones can be dropped, or it would be rewritten endlessly. Unless the disk
+ * is full, a table is skipped if its few tombstones would cause a rewrite of many records.
  */
 function chooseTombstoneDense(
   levels: Levels,
@@ -252,9 +277,11 @@ function chooseTombstoneDense(
 }
 
 /**
- * Chooses a table of which half has expired, to be rewritten without that half. So what all of these compactions write
- * is less than what they drop. Where older records lie below the table, its expired ones are needed as tombstones, and
- * it waits for the merge of its slice.
+ * Chooses a table in which half the records have expired, to be rewritten without them. Such compactions therefore
+ * write less than they drop.
+ *
+ * If older records lie below the table, its expired records are still needed as tombstones, so the table waits until
+ * its slice is merged.
  */
 function chooseHalfExpired(
   levels: Levels,
@@ -284,13 +311,13 @@ function setUpCompaction(
   const inputs = [...chosen, ...below]
   if (inputs.some((table) => quarantined.has(table.number))) return undefined
   const isBottommost = levels.slice(outputLevel + 1).every((tables) => overlapping(tables, inputs).length === 0)
-  // Several tables of level 0 may have the same key, so they are never just moved.
+  // Only a single table can be trivially moved, because several level 0 tables may contain the same key.
   const isTrivialMove =
     level !== outputLevel && below.length === 0 && chosen.length === 1 && !(isBottommost && hasDeletions(chosen[0]!))
   return { inputs: inputs.map((table) => table.number), outputLevel, isBottommost, isTrivialMove }
 }
 
-/** Returns the tables whose records all lie in ranges deleted later: they can be dropped without reading them. */
+/** Returns the tables that are completely covered by newer range tombstones, and can be dropped without being read. */
 export function chooseCovered(
   levels: Levels,
   rangeTombstones: RangeTombstones,
@@ -306,15 +333,15 @@ export function chooseCovered(
 }
 
 /**
- * Returns the tables whose records have all expired: they can be dropped without reading them. If older records lie
- * below such a table, it stays, or they would be visible again.
+ * Returns the tables whose records have all expired, and which can be dropped without being read. A table with older
+ * records below it is kept, because dropping it would resurrect them.
  */
 export function chooseExpired(levels: Levels, now: number): number[] {
   const isExpired = ({ latestExpiry = Infinity }: PolicyTable) => latestExpiry <= now
   if (!levels.some((tables) => tables.some(isExpired))) return []
   const expired: number[] = []
   const deeper: PolicyTable[][] = []
-  // From the last level upwards. In level 0, each table is a run, and the oldest is the last one.
+  // Visit the runs from oldest to newest. Each level 0 table is its own run, and level 0 lists its oldest table last.
   for (const run of [...levels[0]!.map((table) => [table]), ...levels.slice(1)].reverse()) {
     const kept: PolicyTable[] = []
     for (const table of run)
@@ -325,7 +352,7 @@ export function chooseExpired(levels: Levels, now: number): number[] {
   return expired
 }
 
-/** Returns the next time at which half of a table, or all of it, will have expired; `Infinity`: there is none. */
+/** Returns the next time at which some table becomes half or fully expired, or `Infinity` if none will. */
 export function nextExpiry(levels: Levels, now: number): number {
   let next = Infinity
   for (const tables of levels) {
@@ -337,7 +364,10 @@ export function nextExpiry(levels: Levels, now: number): number {
   return next
 }
 
-/** In a large store, makes a run of as much of level 0 as the disk has room for. Otherwise its wide tables would draw every slice into `chooseManualCompaction`. */
+/**
+ * In a large store, compacts as much of level 0 into a new run as free disk space allows. Otherwise the wide key ranges
+ * of level 0 tables would pull every slice into `chooseManualCompaction`.
+ */
 export function chooseLevel0ForManualCompaction(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (levels[0]!.length === 0 || !isSliced(levels, options)) return undefined
   const splitKeys = splitKeysOf(slicesOf(levels), sliceBytesOf(levels, options))
@@ -348,14 +378,14 @@ export function chooseLevel0ForManualCompaction(levels: Levels, options: PolicyO
   }
 }
 
-/** Chooses everything that overlaps a range, to be rewritten into the last level. */
+/** Chooses all tables that overlap a range, to be rewritten into the last level. */
 export function chooseManualCompaction(
   levels: Levels,
   overlapsRange: (table: PolicyTable) => boolean,
 ): CompactionChoice | undefined {
   let inputs = levels.flat().filter(overlapsRange)
   if (inputs.length === 0) return undefined
-  // Whatever overlaps the inputs has to join them, or a newer record could move below an older one.
+  // Add every table that overlaps the inputs, or a newer record could end up below an older one.
   for (let count = 0; count !== inputs.length; ) {
     count = inputs.length
     inputs = overlapping(levels.flat(), inputs)

@@ -14,22 +14,24 @@ import { LastKey } from './last-key.js'
 import { isAtOrAfter, TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
-/** A compaction whose inputs are open. */
+/** The state of a running compaction job, with its input tables open. */
 export interface Compaction {
   readonly job: CompactJob
   readonly tables: readonly TableContents[]
-  /** Those of the inputs. */
+  /** The merged range tombstones of the input tables. */
   readonly rangeTombstones: RangeTombstones
   readonly maySkipDamaged: DamageGuard
-  /** Tombstones and expired records are dropped up to this sequence. */
+  /** Tombstones and expired records with a sequence up to this value are dropped. */
   readonly droppableSequenceMax: number
   readonly throwIfAborted: () => void
 }
 
 /**
- * Merges the inputs into new tables: the newest record of each key, and older ones that snapshots see. At the bottom,
- * tombstones (of keys and of ranges) and expired records are dropped, unless an older snapshot is open. Higher up, an
- * expired record becomes a tombstone, or else an older one below it would be visible again.
+ * Runs a compaction job: merges the inputs into new tables, keeping the newest record of each key and any older
+ * versions visible to snapshots.
+ *
+ * A bottommost compaction drops point tombstones, range tombstones and expired records, unless an older snapshot is
+ * open. Any other compaction turns an expired record into a tombstone, so that older versions below it stay hidden.
  */
 export function runCompaction(
   storage: Storage,
@@ -79,7 +81,7 @@ export function runCompaction(
   }
 }
 
-/** What the kernel does, in JavaScript. */
+/** Merges the inputs in JavaScript. This is the fallback for `mergeInKernel`. */
 function writeMerged(
   { job, tables, rangeTombstones, maySkipDamaged, droppableSequenceMax, throwIfAborted }: Compaction,
   output: TableOutput,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { hashKey } from '../../bytes/key-hash.js'
 import { ExpirySample } from './expiry-sample.js'
 
-/** `times`: when each record expires; 0: never, -1: it is a tombstone. */
+/** Summarises a table whose records expire at `times`. A time of 0 means never, and -1 stands for a tombstone. */
 function expiryOf(times: readonly number[]) {
   const sample = new ExpirySample()
   for (const [i, time] of times.entries()) {
@@ -31,7 +31,7 @@ test('a large table knows it to some per cent, whatever the pattern of its recor
   expect(ascending.latestExpiry).toBe(count)
   expect(ascending.halfExpiry! / count).toBeCloseTo(0.5, 1)
   expect(each((i) => count - i).halfExpiry! / count).toBeCloseTo(0.5, 1)
-  // Every other record expires late, and two of five early.
+  // In the first case, every other record expires late. In the second, two in five expire early.
   expect(each((i) => (i % 2 === 0 ? 1e9 + i : 1 + i)).halfExpiry).toBeGreaterThan(count * 0.9)
   expect(each((i) => (i % 5 < 2 ? 1 : 1e9)).halfExpiry).toBe(1e9)
   expect(each((i) => (i % 5 < 3 ? 1 : 0))).toEqual({ halfExpiry: 1 })

@@ -3,12 +3,13 @@ import type { TableExpiry } from '../../manifest/manifest-state.js'
 const sampleMax = 1024
 
 /**
- * Finds out when the records of a table expire. The times of up to 1024 records give the half to some per cent,
- * whatever their distribution. Records are chosen by the hash of their key: a pattern in the keys does not matter.
+ * Estimates when half of a table's records will have expired, and tracks when all will have. A sample of up to 1024
+ * expiry times is accurate to a few per cent for any distribution. Records are sampled by key hash, so patterns in the
+ * keys cause no bias.
  */
 export class ExpirySample {
   #times: number[] = []
-  /** A record is part of the sample if its hash has none of these bits. */
+  /** A record is sampled if its key hash has none of these bits set. */
   #hashMask = 0
   #count = 0
   #latest = 0
@@ -21,7 +22,7 @@ export class ExpirySample {
     if ((hash & this.#hashMask) !== 0) return
     this.#times.push(expiresAt)
     if (this.#times.length < sampleMax) return
-    // Every second one of the sorted times has the same distribution.
+    // Halve the sample. Keeping every second sorted time preserves the distribution.
     this.#times = this.#sorted().filter((_, i) => i % 2 === 1)
     this.#hashMask = this.#hashMask * 2 + 1
   }
@@ -30,7 +31,10 @@ export class ExpirySample {
     return this.#times.sort((a, b) => a - b)
   }
 
-  /** `entries` and `tombstones` are those of the table. */
+  /**
+   * Returns the table's expiry times, given its total counts of records and tombstones. Tombstones count as already
+   * expired.
+   */
   summarize({ entries, tombstones }: { entries: number; tombstones: number }): TableExpiry {
     if (this.#count === 0 || this.#count + tombstones < entries / 2) return {}
     const fraction = Math.max(entries / 2 - tombstones, 0) / this.#count

@@ -17,26 +17,29 @@ import { RangeTombstones } from '../range/range-tombstones.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
-/** A flush whose segment is open. */
+/** The state of a running flush job, with its segment open. */
 export interface Flush {
   readonly job: FlushJob
   readonly segment: SegmentBytes
-  /** The offsets of its records, ascending. Their frames are checked. */
+  /** Ascending offsets of the records to flush. Their frames have been verified. */
   readonly offsets: Uint32Array
   readonly rangeTombstones: RangeTombstones
 }
 
-/** The parts of a flush that the kernel can do. */
+/** The steps of a flush that can run in the WebAssembly kernel. */
 export interface FlushSteps {
-  /** A quick check of all frames. Unless it passes, those with wanted records are checked one by one. */
+  /**
+   * Fast checksum verification of all frames. If it fails or is absent, only the frames with records to flush are
+   * verified, one by one.
+   */
   areFramesValid?(segment: SegmentBytes, salt: number, end: number): boolean
   write(flush: Flush, output: TableOutput): void
 }
 
 /**
- * Writes a sealed segment as one table: the newest record of each key, and older ones that snapshots see. Reads the
- * segment from its file and checks the frames of these records against their checksums, because the segment is removed
- * afterwards.
+ * Runs a flush job: writes a sealed segment as one table, keeping the newest record of each key and any older versions
+ * visible to snapshots. The records are read from the segment file and their frame checksums are verified, because the
+ * segment is deleted afterwards.
  */
 export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { write: writeSorted }): WrittenTable[] {
   const file = (job.salvageSalt === undefined ? storage : forSalvage(storage)).openSegment(job.segment)
@@ -63,7 +66,7 @@ export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { 
   }
 }
 
-/** What the kernel does, in JavaScript. */
+/** Sorts and writes the records in JavaScript. This is the fallback for `kernelFlush`. */
 function writeSorted({ job, segment, offsets, rangeTombstones }: Flush, output: TableOutput): void {
   sortRecords(segment, offsets)
   const cursor = new RunCursor(new SortedRun(segment, offsets))
@@ -88,7 +91,7 @@ function verifiedOffsets(segment: SegmentBytes, job: FlushJob, steps: FlushSteps
   return run
 }
 
-/** The newest record of each key, unless its frame is damaged. */
+/** Returns the offset of each key's newest record, omitting records in corrupt frames. */
 function readableOffsets(segment: SegmentBytes, { cells }: FlushJob, salt: number): Uint32Array {
   const frames = [...salvageFrames(segment, salt)]
   let i = 0
@@ -100,7 +103,10 @@ function readableOffsets(segment: SegmentBytes, { cells }: FlushJob, salt: numbe
     })
 }
 
-/** Adds all older records of the same keys. The links to them are not checked yet, and must not lead in a circle. */
+/**
+ * Adds the older versions of each record in `offsets`. The links to older versions are not verified yet, so each must
+ * point backwards to rule out a cycle.
+ */
 function addOlderVersions({ view }: SegmentBytes, file: string, offsets: OffsetSet): void {
   for (let newer of offsets.ascending())
     while (newer !== 0) {

@@ -4,28 +4,34 @@ import type { PolicyOptions } from './policy-tables.js'
 export interface GrowthOptions {
   readonly memtableBytes: number
   readonly memtableBytesMax: number
-  /** For a memtable of `memtableBytes`. */
+  /** The compaction policy for a memtable of `memtableBytes`, before any growth. */
   readonly policy: PolicyOptions
 }
 
-/** The default of `memtableBytesMax`. Up to three memtables are in memory while writers keep their full speed. */
+/**
+ * Returns the default `memtableBytesMax` for the available memory. Up to three memtables are in memory while writers
+ * run at full speed.
+ */
 export const memtableBytesMaxFor = (memoryBytes: number): number => Math.min(256 << 20, Math.floor(memoryBytes / 32))
 
-/** With a small memtable, runs begin earlier: as soon as the last level is larger than a full level 0. */
+/**
+ * Returns the compaction policy for a memtable size. With a small memtable, sorted runs start earlier: as soon as the
+ * last level is larger than a full level 0.
+ */
 export const policyFor = (memtableBytes: number): PolicyOptions => ({
   ...defaultPolicy,
   baseBytes: Math.min(defaultPolicy.baseBytes, defaultPolicy.level0Tables * memtableBytes),
 })
 
 /**
- * The memtable grows with the store, and `baseBytes` with it. Memtables four times as large cause a quarter of the
- * compactions of level 0, and leave a quarter of the runs to merge.
+ * Scales the memtable size and `baseBytes` with the total size of the tables. A memtable four times as large causes a
+ * quarter of the level 0 compactions, and leaves a quarter of the runs to merge.
  */
 export function sizesFor(
   tablesBytes: number,
   { memtableBytes, memtableBytesMax, policy }: GrowthOptions,
 ): { memtableBytes: number; policy: PolicyOptions } {
-  // In whole multiples, so that the size seldom changes.
+  // Grow in integer multiples, so that the size seldom changes.
   const factor = Math.max(1, Math.floor(Math.min(tablesBytes / 2, memtableBytesMax) / memtableBytes))
   return { memtableBytes: factor * memtableBytes, policy: { ...policy, baseBytes: factor * policy.baseBytes } }
 }

@@ -40,7 +40,7 @@ test('values that were compressed with the dictionary of the new table are only 
   }
   onTestFinished(() => void Object.assign(ValueCompressor.prototype, { compress }))
   await write(100, (i) => order(i + 1))
-  // The new values, and the first ones of the table for the choice of its dictionary.
+  // Only the new values are compressed, plus the table's first values, which are used to choose its dictionary.
   expect(compressed).toBeLessThan(keys / 3)
   expect(values()).toEqual(Array.from({ length: keys }, (_, i) => order(i % 100 === 0 ? i + 1 : i)))
   expect((await store.verify()).errors).toEqual([])

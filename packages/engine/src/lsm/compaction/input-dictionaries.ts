@@ -1,12 +1,16 @@
 import { Buffer } from 'node:buffer'
 import type { TableContents } from '../table/table-cursor.js'
 
-/** Each new table tries so many dictionaries at most. A try takes about as long as a thousand records. */
+/**
+ * Maximum number of input dictionaries that each output table tries. One try takes about as long as processing a
+ * thousand records.
+ */
 const dictionariesMax = 4
 
 /**
- * Returns the inputs of a compaction with one object for all equal dictionaries, and the dictionaries that the new tables
- * should take over: the one with the most records first.
+ * Deduplicates the compression dictionaries of a compaction's inputs. Returns the input tables, in which equal
+ * dictionaries are the same object, and the dictionaries that output tables may reuse, ordered by descending record
+ * count.
  */
 export function shareDictionaries(inputs: readonly TableContents[]): {
   tables: TableContents[]
@@ -15,7 +19,7 @@ export function shareDictionaries(inputs: readonly TableContents[]): {
   const distinct: { dictionary: Uint8Array; records: number }[] = []
   const tables = inputs.map((table) => {
     const { dictionary, properties } = table.sections
-    // The values of a table without a dictionary may never have met the compressor.
+    // Do not offer an empty dictionary for reuse: its table may have been written without compression.
     if (dictionary.length === 0) return table
     let existing = distinct.find((each) => Buffer.compare(each.dictionary, dictionary) === 0)
     if (existing === undefined) {

@@ -2,12 +2,12 @@ import { sameSlices } from '../../bytes/bytes.js'
 import { copyBytes } from '../../bytes/copy-bytes.js'
 import type { RecordFields } from '../../log/record.js'
 
-/** A copy of the last record's key. */
+/** Holds a copy of the previous record's key, to detect where a new key begins. */
 export class LastKey {
   #key = new Uint8Array(256)
   #length = -1
 
-  /** Whether the record has another key than the last one. Remembers its key. */
+  /** Remembers the record's key, and returns whether it differs from the previous key. */
   advanceTo({ keyBytes, keyStart, keyEnd }: RecordFields): boolean {
     if (sameSlices(keyBytes, keyStart, keyEnd, this.#key, 0, this.#length)) return false
     this.#length = keyEnd - keyStart

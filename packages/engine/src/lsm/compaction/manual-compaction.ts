@@ -12,24 +12,27 @@ export const spanOfRange = ({ lower = noBytes, upper }: KeyInterval): TableSpan 
   isUpperInclusive: false,
 })
 
-/** Divides all keys into the ranges that can be compacted without each other. A small store is one range. */
+/** Divides the key space into ranges that can be compacted independently. A small store is a single range. */
 export function independentRanges(levels: Levels, options: PolicyOptions): KeyInterval[] {
   const splitKeys = isSliced(levels, options) ? splitKeysOf(slicesOf(levels), sliceBytesOf(levels, options)) : []
   return [undefined, ...splitKeys].map((lower, i) => ({ lower, upper: splitKeys[i] }))
 }
 
 /**
- * Chooses the steps that rewrite key ranges into the last level. A large store goes slice by slice: only one slice is on
- * disk twice, and regular compactions can run between the steps.
+ * Plans the compactions that rewrite key ranges into the last level, for `LsmBackground.compactRanges`. A large store
+ * is rewritten slice by slice, so only one slice needs temporary disk space, and regular compactions can run between
+ * the steps.
  */
 export class ManualCompaction {
   /** Total size of the inputs of all steps so far. */
   chosenBytes = 0
-  /** The parts that no step has covered yet, in key order. */
+  /** The key ranges that remain to be compacted, in key order. */
   #remaining: TableSpan[]
   readonly #sequence: number
 
-  /** Tables with only records after `sequence` are not rewritten, so new writes do not prolong it. */
+  /**
+   * Tables whose records are all newer than `sequence` are not rewritten, so new writes cannot prolong the compaction.
+   */
   constructor(ranges: readonly KeyInterval[], sequence: number) {
     this.#remaining = ranges.map(spanOfRange)
     this.#sequence = sequence
@@ -63,7 +66,10 @@ export class ManualCompaction {
     return chooseLevel0ForManualCompaction(levels, options) ?? chooseManualCompaction(levels, needsCompaction)
   }
 
-  /** Joins adjacent slices up to `bytesMax`. Level 0 has only newer records of the range, and stays. */
+  /**
+   * Chooses the next adjacent slices to compact, up to `bytesMax` in total. Level 0 is left out, because its remaining
+   * records in the range are all newer.
+   */
   #nextSlices(levels: Levels, bytesMax: number): CompactionChoice | undefined {
     const slices = slicesOf(levels).map((slice) => slice.levels.flat())
     for (; this.#remaining.length > 0; this.#remaining.shift()) {
@@ -82,7 +88,7 @@ export class ManualCompaction {
     return undefined
   }
 
-  /** Removes the keys up to the end of the span from what is left. */
+  /** Removes all keys up to the end of the span from `#remaining`. */
   #advancePast({ upper, isUpperInclusive }: TableSpan): void {
     const end = upper && isUpperInclusive ? successor(upper) : upper
     this.#remaining = this.#remaining

@@ -6,7 +6,7 @@ import type { PolicyTable } from './policy-tables.js'
 const options = { ...defaultPolicy, tableBytes: 32 << 20 }
 let numbers = 0
 
-/** Tables over the same keys, with records of 1 KiB. */
+/** Creates `count` tables that cover the same keys, with 1 KiB records. */
 const tables = (count: number, fileBytes: number, more: Partial<PolicyTable> = {}): PolicyTable[] =>
   Array.from({ length: count }, () => ({
     number: ++numbers,

@@ -1,6 +1,6 @@
 /*
- * Decides which work is owed: so far behind that `open` waits for it, because the process may end before background work
- * does. docs/engine/lsm.md#short-lived-processes
+ * Decides which background work is owed, meaning so overdue that `open` waits for it. A short-lived process may
+ * otherwise exit before any background work finishes. See docs/engine/lsm.md#short-lived-processes.
  */
 import { chooseCompaction, chooseSmallBelowLevel0 } from './compaction-policy.js'
 import {
@@ -13,22 +13,36 @@ import {
 } from './policy-tables.js'
 import { chooseIntraLevel0, smallLevel0Tables } from './small-table-policy.js'
 
-/** A writer at full speed has up to three memtables. */
+/**
+ * `open` waits for the flushes if it has replayed at least this many memtables. A writer at full speed has at most
+ * three.
+ */
 const owedMemtables = 4
 
-/** `wasIdle`: the last process wrote nothing, and still ended before it had flushed the `replayed` memtables. */
+/**
+ * Whether `open` must wait for the `replayed` memtables to be flushed. `wasIdle` means that the previous process wrote
+ * nothing and still exited without flushing them.
+ */
 export const owesFlushes = (replayed: number, wasIdle: boolean): boolean => replayed >= (wasIdle ? 1 : owedMemtables)
 
-/** An open waits for no further compaction after it has written this much. The next open goes on. */
+/**
+ * `open` stops waiting for further compactions once they have written this many bytes. The next open continues the
+ * work.
+ */
 export const owedBytesMax: number = 256 << 20
 
-/** Under half a memtable. A writer at full speed leaves tables of about a memtable's size. */
+/**
+ * Whether a table is smaller than half a memtable. A writer at full speed produces tables of about a memtable's size.
+ */
 const isSmall = ({ fileBytes }: PolicyTable, { baseBytes }: PolicyOptions): boolean => fileBytes < baseBytes / 8
 
 const countSmall = (level0: readonly PolicyTable[], options: PolicyOptions): number =>
   level0.filter((table) => isSmall(table, options)).length
 
-/** Whether even a server waits: several in a row have ended before they had compacted level 0. */
+/**
+ * Whether level 0 has so many small tables that even a server's `open` waits for a compaction. That happens when
+ * several processes in a row exit before compacting level 0.
+ */
 export const hasManySmallTables = (levels: Levels, options: PolicyOptions): boolean =>
   countSmall(levels[0]!, options) >= smallLevel0Tables(options) + options.level0Tables
 
@@ -42,8 +56,11 @@ function isFarBehind(levels: Levels, options: PolicyOptions): boolean {
 }
 
 /**
- * Merges the small tables of a level 0 that cannot go down soon: every slice of a large store must free level 1 first, or the disk
- * has had no room. While values are refused, `level0Tables` is 1, and only compactions into lower levels give space back.
+ * Chooses a merge of small level 0 tables while level 0 cannot be compacted downwards, because level 1 is still
+ * occupied or the disk was full.
+ *
+ * Returns `undefined` while disk space is short (`level0Tables` is 1), because only compactions into lower levels free
+ * space.
  */
 function chooseInBlockedLevel0(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (options.level0Tables === 1 || (levels[1]!.length === 0 && !options.isTableByTable)) return undefined
@@ -51,7 +68,7 @@ function chooseInBlockedLevel0(levels: Levels, options: PolicyOptions): Compacti
   return chooseIntraLevel0(firstLarge < 0 ? levels[0]! : levels[0]!.slice(0, firstLarge), options)
 }
 
-/** As `chooseCompaction`, but only while a compaction is owed. */
+/** Like `chooseCompaction`, but chooses only overdue (owed) compactions, for which `open` waits. */
 export const chooseOwed: typeof chooseCompaction = (
   levels,
   quarantined,

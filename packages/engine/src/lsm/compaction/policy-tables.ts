@@ -1,37 +1,46 @@
 import type { TableExpiry } from '../../manifest/manifest-state.js'
 import type { SpannedTable } from './table-span.js'
 
-/** What the choice of a compaction needs to know of a table. */
+/** The table metadata that the compaction policies use. */
 export interface PolicyTable extends SpannedTable, TableExpiry {
   number: number
   fileBytes: number
-  /** Uncompressed. */
+  /** Total size of the values before compression. */
   valueBytes?: number
   entries: number
   tombstones: number
   smallestSequence: number
   largestSequence: number
-  /** Records that only snapshots saw when the table was written. */
+  /** Number of records that were visible only to snapshots when the table was written. */
   olderVersions?: number
 }
 
-/** As in a `Version`: each level below 0 is in key order. */
+/** The tables of each level, ordered as in a `Version`: level 0 newest first, and deeper levels by key. */
 export type Levels = readonly (readonly PolicyTable[])[]
 
 export interface PolicyOptions {
-  /** Level 0 is compacted from this many tables on. */
+  /** Number of level 0 tables that triggers a compaction. */
   level0Tables: number
-  /** Level 0 is merged straight into a last level of up to this size. A larger one has runs above it. */
+  /**
+   * While the last level is at most this size, level 0 is merged directly into it. A larger last level has sorted runs
+   * above it.
+   */
   baseBytes: number
-  /** How many times larger the last level is than the runs above it together. */
+  /** Target ratio of the last level's size to the total size of the sorted runs above it. */
   growth: number
-  /** Of level 0 the oldest so many go down together: inputs stay on disk until the outputs are there too. */
+  /**
+   * Maximum number of level 0 tables in one compaction, oldest first. Defaults to 16. It bounds temporary disk use,
+   * since the inputs remain until the outputs are complete.
+   */
   level0InputsMax?: number
-  /** The free disk space that a job may take. It limits the size of a new run. A merge into the last level is split into pieces instead. */
+  /**
+   * Maximum free disk space that one job may use. It limits the size of a new run, whereas a merge into the last level
+   * is split into subcompactions.
+   */
   jobBytesMax?: number
-  /** The disk may have no room for the merge of a slice. */
+  /** Compact one table at a time, because the disk may have too little free space to merge an entire slice. */
   isTableByTable?: boolean
-  /** Size of the tables that a compaction writes. Absent: small tables below level 0 are not merged. */
+  /** Target size of a compaction's output tables. If absent, small tables below level 0 are not merged. */
   tableBytes?: number
   /** The smallest sequence in the sealed memtables. */
   unflushedSequence?: number
@@ -40,18 +49,18 @@ export interface PolicyOptions {
 export interface CompactionChoice {
   inputs: number[]
   outputLevel: number
-  /** Nothing older lies below the inputs: tombstones and expired records can be dropped. */
+  /** Whether no older records lie below the inputs, so that tombstones and expired records can be dropped. */
   isBottommost: boolean
-  /** The inputs only change their level: nothing is rewritten. */
+  /** Whether the inputs are only moved to the output level, without being rewritten. */
   isTrivialMove: boolean
-  /** See `CompactJob`. */
+  /** Keys at which the output is split into separate tables. See `CompactJob.splitKeys`. */
   splitKeys?: readonly Uint8Array[]
 }
 
 export const bytesOf = (tables: readonly PolicyTable[]): number =>
   tables.reduce((sum, table) => sum + table.fileBytes, 0)
 
-/** Of the levels between level 0 and the last one. */
+/** Returns the total size of the sorted runs, which are the levels between level 0 and the last level. */
 export const runBytesOf = (levels: Levels): number =>
   levels.slice(1, -1).reduce((sum, tables) => sum + bytesOf(tables), 0)
 

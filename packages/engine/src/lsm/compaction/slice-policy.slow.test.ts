@@ -6,11 +6,11 @@ import { SeededRandom } from '../../testing/seeded-random.js'
 
 const keys = 20_000
 const keyOf = (number: number) => Buffer.from(String(number).padStart(6, '0'))
-// The sample for a dictionary is larger than these tables, and would make their sizes uneven.
+// Disable compression: the dictionary sample is larger than these tables, and would make their sizes uneven.
 const tables = { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } as const
 const options = { tables, tableBytes: 8 << 10, policy: { level0Tables: 4, baseBytes: 64 << 10, growth: 4 } }
 
-/** A store with some twenty slices, and what it should have. */
+/** Opens a store with about twenty slices, and returns it with its expected contents. */
 async function filled(seed: number) {
   const random = new SeededRandom(seed)
   const store = await openInline(new PowerCutStorage({ mapped: true }), options)

@@ -1,7 +1,10 @@
 /*
- * A large store has several sorted runs above its last level, one in each level ("lazy leveling": Dayan and Idreos, 2018).
- * New runs are cut at the same keys, so the store falls into slices that are compacted one at a time. That keeps jobs
- * short, and only one slice is on disk twice. docs/engine/lsm.md#large-stores
+ * Compaction policy for large stores, which keep several sorted runs above the last level, one per level ("lazy
+ * leveling": Dayan and Idreos, 2018).
+ *
+ * All new runs are split at the same keys, which divides the store into key ranges, called slices, that are compacted
+ * one at a time. That keeps jobs short, and only one slice needs temporary disk space. See
+ * docs/engine/lsm.md#large-stores.
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import {
@@ -14,14 +17,16 @@ import {
 } from './policy-tables.js'
 import { endsBefore, overlapsRun, spanOf, type TableSpan, union } from './table-span.js'
 
-/** Tables below level 0 that overlap no others. */
+/**
+ * A group of tables below level 0 that overlaps no other table below level 0, and so can be compacted independently.
+ */
 export interface Slice {
   span: TableSpan
-  /** Each is in key order. Level 0 is empty. */
+  /** The slice's tables by level, each level in key order. Level 0 is always empty. */
   readonly levels: PolicyTable[][]
 }
 
-/** The smallest slices, in key order. */
+/** Divides the tables below level 0 into the smallest possible slices, in key order. */
 export function slicesOf(levels: Levels): Slice[] {
   const sorted = levels
     .flatMap((tables, level) => (level === 0 ? [] : tables.map((table) => ({ table, level, span: spanOf(table) }))))
@@ -38,13 +43,16 @@ export function slicesOf(levels: Levels): Slice[] {
 
 const lastBytesOf = ({ levels }: Slice): number => bytesOf(levels.at(-1)!)
 
-/** Merging a slice into the last level rewrites the less for each new byte, the larger this is. */
+/**
+ * Returns the size of a slice's runs relative to its last level. The higher this ratio, the lower the write
+ * amplification of merging the slice.
+ */
 const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastBytesOf(slice)
 
-/** An earlier release or an ingested table may have made a slice so large. */
+/** Whether a slice exceeds twice the target size. Tables from an earlier release or from an ingest can cause that. */
 const isTooLarge = (slice: Slice, sliceBytes: number): boolean => lastBytesOf(slice) > 2 * sliceBytes
 
-/** The starts of all groups but the first, if neighbours form groups of up to `bytesMax`. */
+/** Groups adjacent extents up to `bytesMax` per group, and returns the start key of every group except the first. */
 function groupStarts(extents: readonly { start: Uint8Array; bytes: number }[], bytesMax: number): Uint8Array[] {
   const starts: Uint8Array[] = []
   let sum = 0
@@ -58,7 +66,10 @@ function groupStarts(extents: readonly { start: Uint8Array; bytes: number }[], b
   return starts
 }
 
-/** The keys at which runs are cut: between slices, and between the last level's tables of one that is too large. */
+/**
+ * Returns the keys at which new runs are split: between slices, and within an oversized slice between its last-level
+ * tables.
+ */
 export function splitKeysOf(slices: readonly Slice[], sliceBytes: number): Uint8Array[] {
   const extents = slices.flatMap((slice) =>
     isTooLarge(slice, sliceBytes)
@@ -70,25 +81,25 @@ export function splitKeysOf(slices: readonly Slice[], sliceBytes: number): Uint8
   return groupStarts(extents, sliceBytes)
 }
 
-/** Whether the table has records on both sides of some cut. */
+/** Whether the table has records on both sides of some split key. */
 export const crossesSplitKey = ({ smallestKey, largestKey }: PolicyTable, splitKeys: readonly Uint8Array[]): boolean =>
   splitKeys.some((splitKey) => compareBytes(smallestKey, splitKey) < 0 && compareBytes(splitKey, largestKey) <= 0)
 
 const numbersOf = (tables: readonly PolicyTable[]): number[] => tables.map(({ number }) => number)
 
-/** Moves all tables of one level down that overlap nothing in the next. The deepest go first. */
+/** Chooses a trivial move of all tables in one level that overlap nothing in the next level. Deeper levels go first. */
 export function chooseTrivialMoves(levels: Levels): CompactionChoice | undefined {
   const last = levels.length - 1
   for (let outputLevel = last; outputLevel > 1; outputLevel--) {
     const movable = levels[outputLevel - 1]!.filter((table) => !overlapsRun(levels[outputLevel]!, spanOf(table)))
-      // Tombstones are dropped on the way into the last level.
+      // A table with tombstones is not moved into the last level, but rewritten there to drop them.
       .filter((table) => outputLevel < last || !hasDeletions(table))
     if (movable.length > 0) return { inputs: numbersOf(movable), outputLevel, isBottommost: false, isTrivialMove: true }
   }
   return undefined
 }
 
-/** Rewrites a table in its level, so that a slice that is too large comes apart. */
+/** Chooses a table to split within its level, so that an oversized slice breaks up into smaller slices. */
 export function chooseTableSplit(
   slices: readonly Slice[],
   quarantined: ReadonlySet<number>,
@@ -110,15 +121,16 @@ function mergeDownTo({ levels }: Slice, outputLevel: number): CompactionChoice {
   return { inputs: numbersOf(levels.slice(0, outputLevel + 1).flat()), outputLevel, isBottommost, isTrivialMove: false }
 }
 
-/** The deepest level down to which no table of the slice is busy. */
+/** Returns the deepest level above all quarantined tables of the slice. */
 function deepestCompactableLevel({ levels }: Slice, quarantined: ReadonlySet<number>): number {
   const first = levels.findIndex((tables) => tables.some(({ number }) => quarantined.has(number)))
   return (first === -1 ? levels.length : first) - 1
 }
 
 /**
- * Frees level 1 of a slice for the next run. Merges its two newest runs, and each further one that is no larger than those
- * above it together; or all of the slice, if its runs have `share` of its last level.
+ * Chooses a merge that empties level 1 of one slice for the next run. It takes the slice's two newest runs, plus each
+ * further run that is no larger than all newer runs together. If the runs have reached `share` of the slice's last
+ * level, the entire slice is merged instead.
  */
 export function chooseRunMerge(
   slices: readonly Slice[],
@@ -136,7 +148,10 @@ export function chooseRunMerge(
   return mergeDownTo(slice, outputLevel)
 }
 
-/** Merges the slice into its last level whose runs are the largest in proportion, if they have more than `share` of it. */
+/**
+ * Chooses the slice whose runs are largest relative to its last level, to be merged into that level. The ratio must
+ * exceed `share`.
+ */
 export function chooseFullestSlice(
   slices: readonly Slice[],
   quarantined: ReadonlySet<number>,

@@ -6,10 +6,11 @@ import { tieredCount } from '../../log/tiered-policy.js'
 import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'
 import { slicesOf } from './slice-policy.js'
 
-/** The most tables in one merge within level 0, and within the last level. */
+/** Maximum number of input tables of an intra-level-0 compaction. */
 const level0InputsMax = 32
+/** Maximum number of small last-level tables in one merge. */
 const lastInputsMax = 8
-/** So many adjacent small tables of the last level are merged. */
+/** Number of adjacent small tables in the last level that triggers a merge. */
 const adjacentTables = 4
 
 const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, isBottommost: boolean): CompactionChoice => ({
@@ -19,18 +20,18 @@ const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, isBottommo
   isTrivialMove: false,
 })
 
-/** The first of the tables that `tieredCount` chooses. */
+/** Returns the leading tables to merge, size-tiered, so that at most `tablesMax` tables remain. */
 function tiered(tables: readonly PolicyTable[], tablesMax: number): readonly PolicyTable[] {
   const sizes = tables.map(({ fileBytes }) => fileBytes)
   return tables.slice(0, tieredCount(sizes, tablesMax))
 }
 
-/** So many small tables in level 0 must be merged. */
+/** Returns the number of small level 0 tables that triggers a merge. */
 export const smallLevel0Tables = ({ level0Tables }: PolicyOptions): number => Math.ceil(1.5 * level0Tables)
 
 /**
- * Whether level 0 is too small to pay for a merge with the `bytesBelow` it. Its keys count too: each may delete or replace a
- * much larger record.
+ * Whether level 0 is too small to justify a merge with the lower levels, whose size is `bytesBelow`. Record counts
+ * matter as well as bytes, because each record may delete or replace a much larger one.
  */
 export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: PolicyOptions): boolean {
   const level0 = levels[0]!
@@ -46,9 +47,11 @@ export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: Po
 }
 
 /**
- * Intra-level-0 compaction, as in RocksDB: merges the newest tables into one. Level 0 is ordered by each table's largest
- * sequence, so the inputs must be consecutive in age. That includes memtables: one that is older than an ingested table would
- * be flushed behind the output, although it is newer than the other inputs.
+ * Chooses an intra-level-0 compaction, as in RocksDB, which merges the newest tables into one.
+ *
+ * Level 0 is ordered by each table's largest sequence, so the inputs must be consecutive in age, also relative to the
+ * memtables. A memtable that is older than an ingested input would be ordered behind the output when flushed, although
+ * it is newer than the other inputs.
  */
 export function chooseIntraLevel0(
   level0: readonly PolicyTable[],
@@ -59,7 +62,10 @@ export function chooseIntraLevel0(
   return mergeOf(tiered(level0.slice(0, level0InputsMax), Math.floor(limit / 2)), 0, false)
 }
 
-/** Merges small tables below level 0. `runTablesMax` of them are normal in the runs. */
+/**
+ * Chooses a merge of small tables below level 0. The runs may hold up to `runTablesMax` small tables without being
+ * merged.
+ */
 export function chooseSmallTables(
   levels: Levels,
   quarantined: ReadonlySet<number>,
@@ -68,7 +74,7 @@ export function chooseSmallTables(
 ): CompactionChoice | undefined {
   if (options.isTableByTable) return undefined
   const smallBytes = Math.min(options.tableBytes ?? 0, options.baseBytes / 8) / 4
-  // Also uncompressed, or the tables of a large ingest would be rewritten.
+  // A table must also be small before compression, or the tables of a large ingest would be rewritten.
   const isSmall = ({ number, fileBytes, valueBytes = 0 }: PolicyTable): boolean =>
     Math.max(fileBytes, valueBytes) < smallBytes && !quarantined.has(number)
   const fits = (tables: readonly PolicyTable[]): boolean =>
@@ -86,7 +92,7 @@ export function chooseSmallTables(
   return runTables && mergeOf(runTables, last - 1, false)
 }
 
-/** The tables to merge from the first row of small ones that is long enough. */
+/** Finds the first series of at least `adjacentTables` consecutive small tables, and returns the ones to merge. */
 function adjacentSmall(
   run: readonly PolicyTable[],
   isSmall: (table: PolicyTable) => boolean,

@@ -2,20 +2,22 @@ import { compareBytes } from '../../bytes/bytes.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import { spanOf } from './table-span.js'
 
-/** A part of a compaction: what is merged between two keys, and which inputs are obsolete after it. */
+/**
+ * One key range of a compaction, with the tables that it reads and the tables that are obsolete once it has finished.
+ */
 export interface Subcompaction {
   inputs: TableMeta[]
   obsolete: TableMeta[]
-  /** `undefined`: from the first key. */
+  /** Inclusive lower bound, or `undefined` if unbounded. */
   from: Uint8Array | undefined
-  /** Not part of it; `undefined`: to the last key. */
+  /** Exclusive upper bound, or `undefined` if unbounded. */
   to: Uint8Array | undefined
 }
 
 /**
- * Splits a compaction whose outputs would take more than `bytesMax` while its inputs are still there. Each piece
- * replaces some neighbouring tables of the output level. Tables from above are obsolete only after the last piece:
- * until then their records are in two levels, which changes no read.
+ * Splits a compaction into sequential subcompactions if it would need more than `bytesMax` of temporary disk space.
+ * Each subcompaction replaces some adjacent tables of the output level. Inputs from upper levels become obsolete only
+ * after the last subcompaction. Until then their records exist in two levels, which does not affect reads.
  */
 export function splitCompaction(inputs: readonly TableMeta[], outputLevel: number, bytesMax: number): Subcompaction[] {
   const bytesOf = (tables: readonly TableMeta[]) => tables.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
@@ -26,7 +28,7 @@ export function splitCompaction(inputs: readonly TableMeta[], outputLevel: numbe
   const above = inputs.filter(({ level }) => level !== outputLevel)
   if (bytes <= bytesMax || above.length === 0 || below.length < 2)
     return [{ inputs: [...inputs], obsolete: [...inputs], from: undefined, to: undefined }]
-  // Records from above are taken to be spread over the keys as those below are.
+  // Assume that the upper levels have the same key distribution as the output level.
   const growth = bytes / bytesOf(below)
   const groups: TableMeta[][] = []
   for (const table of below) {

@@ -11,7 +11,7 @@ import { TableOutput } from './table-output.js'
 
 const file = { path: '/store/000001.sst', number: 1 }
 
-/** Makes a disk change one byte of each append. */
+/** Makes the storage corrupt one byte of each append. */
 function corrupting(storage: PowerCutStorage): PowerCutStorage {
   const { create } = storage
   storage.create = (path: string): AppendFile => {

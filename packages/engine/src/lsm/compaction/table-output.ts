@@ -15,37 +15,40 @@ import type { TableOptions } from '../table/table-format.js'
 import type { TableReader } from '../table/table-reader.js'
 import { ExpirySample } from './expiry-sample.js'
 
-/** A new table whose file is open. */
+/** An output table that is being written. */
 export interface OpenTable extends OutputFile {
   readonly file: AppendFile
-  /** See `TableBuilder`. */
+  /** Compression dictionaries that the table may reuse. See the constructor of `TableBuilder`. */
   readonly dictionaries: readonly Uint8Array[]
-  /** The next table begins when this one has so many bytes. */
+  /** The table ends when it reaches this size. */
   readonly bytesMax: number
-  /** It also begins at the first record from this key on. */
+  /** The table ends before the first record at or after this key, even if the table is not full. */
   readonly splitKey: Uint8Array | undefined
   readonly expiry: ExpirySample
 }
 
-/** What has written the records of a table: a `TableBuilder`, or the kernel. */
+/** The writer of a table's records: either a `TableBuilder` or the WebAssembly kernel. */
 export interface TableWriter extends Pick<TableBuilder, 'dictionary' | 'olderVersions' | 'derivedKeys'> {
   finish(rangeTombstones: RangeTombstones): TableSummary
-  /** Does what `reader.check` does, but faster. */
+  /** A faster equivalent of `reader.check`, which verifies every block. */
   check?(reader: TableReader): void
 }
 
 interface TableOutputOptions {
-  /** See `TableBuilder`. */
+  /** Compression dictionaries that the output tables may reuse. See the constructor of `TableBuilder`. */
   dictionaries?: readonly Uint8Array[]
-  /** See `WrittenTable.index`. */
+  /** Whether to return each table's in-memory block index. See `WrittenTable.index`. */
   buildsIndexes?: boolean | undefined
-  /** See `CompactJob`. */
+  /** Keys at which the output is split into separate tables. See `CompactJob.splitKeys`. */
   splitKeys?: readonly Uint8Array[] | undefined
 }
 
 /**
- * Writes sorted records to as many tables as they need. All of them are on disk when `finish` returns. The kernel adds no
- * records here: it writes them itself, between `beginTable` and `endTable`.
+ * Writes the sorted records of a flush, compaction, ingest or salvage job to one or more tables, and distributes the
+ * range tombstones among them. All tables are fsynced when `finish` returns. After an error, the job must call
+ * `abandon`.
+ *
+ * The WebAssembly kernel does not call `add`: it writes the blocks itself, between `beginTable` and `endTable`.
  */
 export class TableOutput {
   readonly #storage: Storage
@@ -56,12 +59,12 @@ export class TableOutput {
   #table: OpenTable | undefined
   #builder: TableBuilder | undefined
   #started = 0
-  /** Range tombstones of the next table and all after it. */
+  /** The range tombstones that are not yet written to a finished table. */
   #rangeTombstones: RangeTombstones
   readonly #buildsIndexes: boolean
   readonly #splitKeys: readonly Uint8Array[]
   readonly #dictionaries: readonly Uint8Array[]
-  /** That of the table before the current one. */
+  /** The compression dictionary of the previous output table. */
   #lastDictionary: Uint8Array | undefined
 
   constructor(
@@ -82,7 +85,10 @@ export class TableOutput {
     this.#rangeTombstones = rangeTombstones
   }
 
-  /** Call before the first record of a key. Finishes the current table if it is full. */
+  /**
+   * Finishes the current table if it is full or `record` has reached its split key. Call this before the first record
+   * of each key.
+   */
   splitIfFull(record: RecordFields): void {
     const builder = this.#builder
     if (builder === undefined) return
@@ -91,7 +97,7 @@ export class TableOutput {
       this.endTable(builder, keyOf(record))
   }
 
-  /** `view`: see `TableBuilder.add`. */
+  /** Appends a record, starting a new table if none is open. For `view`, see `TableBuilder.add`. */
   add(record: RecordFields, hash: number, view?: DataView): void {
     if (this.#builder === undefined) {
       const { file, number, dictionaries } = this.beginTable(keyOf(record))
@@ -101,7 +107,10 @@ export class TableOutput {
     this.#table!.expiry.add(record.expiresAt, hash)
   }
 
-  /** Adds the record of a cursor that has not decompressed it. If both tables have one dictionary, the value is only copied. */
+  /**
+   * Appends the cursor's record, whose value must not be decompressed yet. If the input and output tables share a
+   * dictionary, the value is copied without recompression.
+   */
   addFrom(cursor: TableCursor, hash: number): void {
     if (this.#builder?.dictionary === cursor.dictionary) {
       this.#builder.addStored(cursor, hash, cursor.valueView, cursor.valueSize)
@@ -115,16 +124,17 @@ export class TableOutput {
   finish(): WrittenTable[] {
     if (this.#builder !== undefined) this.endTable(this.#builder)
     while (!this.#rangeTombstones.isEmpty) this.#writeTombstoneOnlyTable()
-    // Sync the directory too, or a power cut could leave a manifest that lists tables which have lost their names.
+    // Fsync the directory too, or after a power loss the manifest could list tables whose directory entries are
+    // missing.
     const path = this.#files[0]?.path
     if (this.#written.length > 0 && path !== undefined) this.#storage.syncDirectory(dirname(path))
     return this.#written
   }
 
   /**
-   * Checks every block of a new table through the page cache, before its inputs are dropped, and so that no later read
-   * has to. (As RocksDB does with `verify_output_flags`.) Throws if one is damaged. It does nothing if blocks are not
-   * mapped: then each read checks its own.
+   * Reads a new table back through the page cache and verifies every block, like RocksDB's `verify_output_flags`. This
+   * catches corruption before the inputs are dropped, and saves later reads from verifying. Throws if a block is
+   * corrupt. Does nothing without mmap, because each read then verifies its own block.
    */
   #readBack(path: string, number: number, writer: TableWriter): Pick<WrittenTable, 'checked' | 'index'> {
     if (!this.#storage.mapped) return { checked: false }
@@ -138,7 +148,7 @@ export class TableOutput {
     }
   }
 
-  /** Call after an error. Closes and removes all tables that were begun or written. */
+  /** Closes and deletes all output tables, finished or not. Call this after an error. */
   abandon(): void {
     this.#table?.file.close()
     for (const file of this.#files.slice(0, this.#started)) this.#storage.remove(file.path)
@@ -153,7 +163,7 @@ export class TableOutput {
     return this.#open(firstKey)
   }
 
-  /** Writes a table for the range tombstones up to the next cut, where there are no records. */
+  /** Writes a table for the range tombstones up to the next split key, in a key range that has no records. */
   #writeTombstoneOnlyTable(): void {
     const { lower, sequences } = this.#rangeTombstones.fragments[0]!
     const { file, number } = this.#open(lower)
@@ -163,7 +173,10 @@ export class TableOutput {
     this.endTable(builder)
   }
 
-  /** Where the next table ends if it begins with this key. The last file takes all that is left. */
+  /**
+   * Returns the split key of the next table, given its first key. The last output file has none, because it must take
+   * all remaining records.
+   */
   #nextSplitKey(key: Uint8Array): Uint8Array | undefined {
     return this.#started + 1 < this.#files.length
       ? this.#splitKeys.find((splitKey) => compareBytes(splitKey, key) > 0)
@@ -175,7 +188,7 @@ export class TableOutput {
     const { path, number } = this.#files[this.#started++]!
     this.#storage.remove(path)
     const file = this.#storage.create(path)
-    // Tables that share a dictionary are cheaper to compact together.
+    // Offer the previous table's dictionary too: tables that share a dictionary are cheaper to compact together.
     const dictionaries = new Set([...this.#dictionaries, ...(this.#lastDictionary ? [this.#lastDictionary] : [])])
     const bytesMax = this.#started < this.#files.length ? this.#tableBytes : Infinity
     this.#table = {
@@ -191,8 +204,8 @@ export class TableOutput {
   }
 
   /**
-   * `next`: the first key of the next table. Range tombstones end there, so that tables of a level do not overlap, or at a
-   * cut before it.
+   * Finishes and fsyncs the current table. `next` is the first key of the next table. The current table's range
+   * tombstones are truncated at `next` or at an earlier split key, so that tables in a level do not overlap.
    */
   endTable(writer: TableWriter, next?: Uint8Array): void {
     const { path, number, file, expiry, splitKey } = this.#table!

@@ -4,7 +4,7 @@ import type { RangeSpan } from '../../manifest/manifest-state.js'
 /** The range of keys that a table's records and range tombstones cover. */
 export interface TableSpan {
   lower: Uint8Array
-  /** `undefined`: there is no upper bound. */
+  /** Upper bound, or `undefined` if unbounded. */
   upper: Uint8Array | undefined
   /** Whether `upper` is included. */
   isUpperInclusive: boolean
@@ -42,13 +42,15 @@ export function endsBefore({ upper, isUpperInclusive }: TableSpan, key: Uint8Arr
   return order < 0 || (order === 0 && !isUpperInclusive)
 }
 
-/** Whether the span overlaps one of the tables, which are in key order and do not overlap each other. */
+/**
+ * Whether the span overlaps any table of a sorted run. `tables` must be in key order and must not overlap each other.
+ */
 export function overlapsRun(tables: readonly SpannedTable[], span: TableSpan): boolean {
   const first = tables[firstNotBefore(tables, span.lower)]
   return first !== undefined && overlap(spanOf(first), span)
 }
 
-/** The tables of such a run that the span overlaps. */
+/** Returns the tables of a sorted run that overlap the span. */
 export function overlappingInRun<T extends SpannedTable>(tables: readonly T[], span: TableSpan): T[] {
   const start = firstNotBefore(tables, span.lower)
   let end = start
@@ -56,7 +58,7 @@ export function overlappingInRun<T extends SpannedTable>(tables: readonly T[], s
   return tables.slice(start, end)
 }
 
-/** Index of the first table of a run that does not end before the key. */
+/** Returns the index of the first table in a sorted run that does not end before `key`. */
 function firstNotBefore(tables: readonly SpannedTable[], key: Uint8Array): number {
   let low = 0
   for (let high = tables.length; low < high; ) {

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
 import { delayPerMiB } from './throttle-policy.js'
 
-/** The most tables in level 0 during an hour, with memtables of 4 MiB and a writer that could write 500 MiB a second. */
+/**
+ * Simulates an hour of writes at up to 500 MiB/s with 4 MiB memtables, and returns the peak number of level 0 tables.
+ */
 function peakTables(compactedMibPerSecond: number): number {
   let [level0Mib, peak] = [0, 0]
   for (let ms = 0; ms < 3_600_000; ms += 100) {

@@ -8,7 +8,7 @@ const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const record = (key: string, sequence: number) =>
   Object.assign(new RecordView(), { keyBytes: bytes(key), keyEnd: key.length, sequence })
 
-/** A write: to one of the keys, or the deletion of all from one of them on. */
+/** A random write: either a put of one key, or a range deletion of all keys from that key onwards. */
 const write = fc.record({ key: fc.constantFrom('a', 'b', 'long key '.repeat(40)), range: fc.boolean() })
 const snapshots = fc.uniqueArray(fc.nat(14), { maxLength: 4 }).map((all) => all.sort((a, b) => a - b))
 

@@ -3,15 +3,15 @@ import { isSnapshotBetween, type RangeTombstones } from '../range/range-tombston
 import { LastKey } from './last-key.js'
 
 /**
- * Tells which records some read can still see: with an open snapshot, or without one. Records come by key, newest
- * first. A record is hidden if no snapshot lies between it and a newer version of its key, or a newer deletion of a
- * range around it.
+ * Decides which record versions a flush or compaction must keep, because a snapshot or a read of the latest state can
+ * see them. Records must arrive in key order, newest first. A record is hidden if a newer version or a newer range
+ * tombstone covers it, with no snapshot in between.
  */
 export class VisibleVersions {
   readonly #rangeTombstones: RangeTombstones
   readonly #snapshots: readonly number[]
   readonly #key = new LastKey()
-  /** The last record's sequence. */
+  /** Sequence of the previous record. */
   #sequence = 0
 
   constructor(rangeTombstones: RangeTombstones, snapshots: readonly number[]) {

@@ -6,9 +6,9 @@ import type { RangeFragment } from '../range/range-tombstones.js'
 import type { GarbageSample } from './garbage-policy.js'
 
 /**
- * Estimates the garbage of each table without reading a record, for a store without snapshots. Each tombstone is taken to
- * delete an older record of average size. A compaction into the last level removes all that is counted here, so a wrong
- * estimate causes only one.
+ * Estimates each table's garbage from metadata alone, assuming that no snapshot is open and that each tombstone deletes
+ * one older record of average size. A compaction into the last level removes everything counted here, so an
+ * overestimate causes at most one unnecessary compaction.
  */
 export function estimateGarbage(
   levels: Levels,
@@ -20,7 +20,7 @@ export function estimateGarbage(
   const add = (table: PolicyTable, share: number): void => {
     if (share > 0) shares.set(table, Math.min(1, (shares.get(table) ?? 0) + share))
   }
-  // Newest first. In level 0, each table is a run.
+  // All sorted runs, newest first. Each level 0 table is its own run.
   const runs = [...levels[0]!.map((table) => [table]), ...levels.slice(1)]
   for (const [age, run] of runs.entries()) {
     for (const table of run) {

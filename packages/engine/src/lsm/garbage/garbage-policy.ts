@@ -1,6 +1,6 @@
 /*
- * The tombstone trigger: decides where deleted records cost enough disk space or scan time to pay for a compaction.
- * docs/engine/lsm.md#reclaiming-deleted-records
+ * The tombstone compaction trigger: finds key ranges in which deleted records waste enough disk space or scan time to
+ * justify a compaction. See docs/engine/lsm.md#reclaiming-deleted-records.
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import type { KeyInterval } from '../../scan-range.js'
@@ -10,32 +10,43 @@ import type { SampledRecord } from '../lsm-jobs.js'
 /** One key that represents an estimated number of garbage bytes around it. */
 export type GarbageSample = Pick<SampledRecord, 'key' | 'bytes'>
 
-/** A key range that can be compacted without the rest of the store. */
+/** A key range that can be compacted independently of the rest of the store. */
 export interface SizedRange extends KeyInterval {
-  /** Size of the range in the tables. */
+  /** Approximate size of the range in the tables. */
   readonly bytes: number
 }
 
-/** With this share of garbage, a compaction writes at most twice what it drops. */
+/**
+ * Fraction of garbage above which a range is compacted. The compaction then writes at most twice as much as it drops.
+ */
 const garbageShareMin = 1 / 3
 
-/** A key that a scan skips counts as this much garbage. Compacting three times as many bytes takes about the same CPU time. */
+/**
+ * Each dead key that a scan skips counts as this many bytes of garbage. Compacting three times as many bytes takes
+ * about as much CPU time as the skip.
+ */
 export const bytesPerSkippedKey = 8
 
 export const garbageBytesOf = (samples: readonly GarbageSample[]): number =>
   samples.reduce((sum, { bytes }) => sum + bytes, 0)
 
-/** Number of records to sample in a table. A slice gets 64 or more, so its garbage share has a standard error of at most 0.06. */
+/**
+ * Returns the number of records to sample in a table. A slice gets at least 64 samples, so the standard error of its
+ * garbage fraction is at most 0.06.
+ */
 export function sampleCountFor(tableBytes: number, storeBytes: number): number {
   return Math.min(Math.max(Math.ceil((8192 * tableBytes) / storeBytes), 4), 64)
 }
 
-/** Pause between two checks of all samples. On average a store looks up fewer than 500 samples per second. */
+/**
+ * Returns the interval between two checks of all samples, chosen so that a store averages fewer than 500 sample lookups
+ * per second.
+ */
 export const secondsBetweenChecks = (samples: number): number => 5 + Math.floor(samples / 500)
 
 /**
- * Returns the ranges that are worth a compaction, or none if together they have less than `garbageBytesMin` of garbage.
- * `ranges` are in key order and cover all keys.
+ * Returns the ranges with enough garbage to justify a compaction, or none if their total garbage is below
+ * `garbageBytesMin`. `ranges` must be in key order and cover all keys.
  */
 export function chooseGarbageRanges(
   ranges: readonly SizedRange[],
@@ -49,7 +60,10 @@ export function chooseGarbageRanges(
   return dueBytes >= garbageBytesMin ? ranges.filter(isDue) : []
 }
 
-/** The first of the due ranges, for which an open waits: one at least, and no more after `owedBytesMax`. */
+/**
+ * Returns the leading ranges of `due` whose compaction `open` waits for. Ranges are added until their total size
+ * reaches `owedBytesMax`.
+ */
 export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
   let count = 0
   for (let bytes = 0; count < due.length && bytes < owedBytesMax; count++) bytes += due[count]!.bytes

@@ -23,14 +23,22 @@ export interface ReclaimerDeps extends TableGarbageDeps {
 }
 
 const secondsAfterFailure = 30
-/** An open samples no store with more tables, because that would take seconds with a cold page cache. */
+/**
+ * `open` does not sample a store with more tables than this, because that would take seconds with a cold page cache.
+ */
 const sampledTablesMax = 24
 
-/** Flushes and compacts where `chooseGarbageRanges` says so. */
+/**
+ * Reclaims the space of deleted and expired records when regular compactions would not. It collects garbage samples
+ * from the tables (`TableGarbage`) and from scans (`SkippedKeys`), then flushes the memtables and compacts the ranges
+ * that `chooseGarbageRanges` selects.
+ *
+ * `LsmStore` calls `tick` once per second and `finishOwed` during the open. At most one pass runs at a time.
+ */
 export class Reclaimer {
-  /** Number of ranges that it has compacted. */
+  /** Number of ranges compacted so far. */
   count = 0
-  /** The work that a `tick` has begun. It never rejects. */
+  /** The pass in progress, if any. This promise never rejects. */
   running: Promise<void> | undefined
   readonly #deps: ReclaimerDeps
   readonly #tableGarbage: TableGarbage
@@ -43,14 +51,17 @@ export class Reclaimer {
     this.#tableGarbage = new TableGarbage(deps)
   }
 
-  /** Call it each second. */
+  /** Starts a pass unless one is in progress. Call this once per second. */
   tick(): void {
     this.running ??= this.#run().finally(() => {
       this.running = undefined
     })
   }
 
-  /** For the open, since a short-lived process never reaches the first check. No `tick` runs beside it. */
+  /**
+   * Reclaims overdue garbage during the open, because a short-lived process exits before the first periodic check.
+   * Never runs concurrently with a `tick`.
+   */
   async finishOwed(hasCompacted: boolean): Promise<void> {
     if (this.running !== undefined) return
     const owed = this.#reclaimOwed(hasCompacted)
@@ -61,8 +72,8 @@ export class Reclaimer {
   }
 
   /**
-   * The estimate needs no reads, but misses a few large values among many small ones. So an open that `hasCompacted` anyway also
-   * samples the tables, if they are few.
+   * Estimates garbage from table metadata, which needs no reads but misses a few large values among many small ones. If
+   * the open has compacted anyway (`hasCompacted`) and there are few tables, the tables are sampled too.
    */
   async #reclaimOwed(hasCompacted: boolean): Promise<void> {
     const { versionSet, clock, garbageBytesMin } = this.#deps
@@ -74,7 +85,7 @@ export class Reclaimer {
     let due = this.#dueRanges(estimateGarbage(metasByLevel, rangeTombstones.fragments, bytesIn, clock()))
     const hasFewTables = metasByLevel.flat().length <= sampledTablesMax
     if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tableGarbage.isCheckDue) {
-      // Also corrects the estimate, which counts tombstones of keys that never reached a table.
+      // Sampling also corrects the estimate, which counts tombstones for keys that never reached a table.
       await this.#tableGarbage.check(signal, true)
       due = this.#dueRanges(this.#tableGarbage.samples)
     }

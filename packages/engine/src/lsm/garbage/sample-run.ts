@@ -8,8 +8,8 @@ import { type BlockRef, newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
 
 /**
- * Samples the records at evenly spread file offsets. A record is chosen in proportion to its size, so a few large values
- * among many small ones get their true weight.
+ * Runs a sample job: reads the records at evenly spaced file offsets. A record's chance of being chosen is proportional
+ * to its size, so a few large values among many small ones are weighted correctly.
  */
 export function runSample(storage: Storage, { input, count }: SampleJob): SampledRecord[] {
   const reader = openTable(storage, input.path, input.number, new BlockCache(0), input.sequenceShift, false)
@@ -20,7 +20,7 @@ export function runSample(storage: Storage, { input, count }: SampleJob): Sample
     const [blockRef, scratch] = [newBlockRef(), new BlockScratch('random')]
     const samples = new Map<number, SampledRecord>()
     for (let i = 0, block = -1; i < count; i++) {
-      // The jitter keeps the samples out of step with a pattern in the keys.
+      // The jitter prevents the samples from aligning with a periodic pattern in the keys.
       const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
       const before = block
       while (block + 1 < index.blocks && blocks.offsetOf(block + 1) <= position) block++
@@ -36,7 +36,7 @@ export function runSample(storage: Storage, { input, count }: SampleJob): Sample
   }
 }
 
-/** Offset in the block of the record that lies at this fraction of all record bytes. */
+/** Returns the in-block offset of the record that lies at `fraction` of the block's record bytes. */
 function recordOffsetAt({ bytes, view, start, length }: BlockRef, fraction: number): number {
   const count = view.getUint16(start, true)
   const offsetOf = (entry: number): number =>

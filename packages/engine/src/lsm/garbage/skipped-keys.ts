@@ -3,14 +3,17 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { bytesPerSkippedKey, type GarbageSample } from './garbage-policy.js'
 
-/** Maximum number of samples. The oldest are forgotten. */
+/** Maximum number of samples. The oldest are discarded first. */
 const samplesMax = 4096
 
-/** Samples the deleted and expired keys that scans skip. */
+/**
+ * Samples the deleted and expired keys that scans skip, so that `Reclaimer` can compact the ranges that slow scans
+ * down.
+ */
 export class SkippedKeys {
   /** Number of skipped keys since the store was opened. */
   count = 0
-  /** Set with each new sample. The reader of the samples resets it. */
+  /** Set whenever a sample is added, and reset by `Reclaimer`. */
   hasNewSamples = false
   readonly #log: { readonly sequence: number }
   readonly #keysPerSample: number
@@ -32,7 +35,7 @@ export class SkippedKeys {
     if (this.#samples.length > samplesMax) this.#samples.shift()
   }
 
-  /** The samples whose tombstones a compaction can drop. */
+  /** Returns the samples whose tombstones a compaction can drop, because no older snapshot is open. */
   droppable(oldestSnapshot: number): GarbageSample[] {
     return this.#samples.filter(({ sequence }) => sequence <= oldestSnapshot)
   }

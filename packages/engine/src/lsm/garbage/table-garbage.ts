@@ -24,14 +24,15 @@ export interface TableGarbageDeps {
   readonly loader: Pick<RecordLoader, 'load'>
   readonly sampler: JobRunner
   readonly clock: () => number
-  /** See `OpenOptions`. */
+  /** See `OpenOptions.softDeletes`. */
   readonly softDeletes?: boolean
   readonly isSpaceShort: () => boolean
 }
 
 /**
- * A record that is replaced by one this many times smaller counts as deleted: such writes cause no regular compaction either.
- * The tombstone of a small value is hardly smaller, but a full disk needs that space too.
+ * Returns the factor by which an overwrite must shrink a record to count as a deletion. Like deletions, such writes are
+ * too small to trigger regular compactions. A soft delete hardly shrinks a small value, but counts when the disk is
+ * nearly full.
  */
 function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
   if (softDeletes !== true) return 16
@@ -45,14 +46,14 @@ interface TableSamples {
 }
 
 /**
- * Estimates where the tables hold garbage: tombstones, and deleted or expired records that no snapshot needs. A worker
- * samples each table once. Later checks only look for newer versions of the sampled keys.
+ * Estimates for `Reclaimer` where the tables hold garbage: tombstones, and deleted or expired records that no snapshot
+ * needs. A worker thread samples each table once. Later checks only search for newer versions of the sampled keys.
  */
 export class TableGarbage {
   readonly #deps: TableGarbageDeps
   readonly #tables = new Map<number, TableSamples>()
   readonly #foundRecord = new RecordView()
-  /** The `#state` at the start of the last complete check. */
+  /** The value of `#state` at the start of the last complete check. */
   #checkedState = ''
   /** Earliest expiry of a live sample. */
   #nextExpiry = Infinity
@@ -65,7 +66,7 @@ export class TableGarbage {
     return [...this.#tables.values()].reduce((sum, { live }) => sum + live.length, 0)
   }
 
-  /** The garbage that checks have found in the present tables. */
+  /** The garbage samples found so far in tables that are still live. */
   get samples(): GarbageSample[] {
     for (const number of this.#tables.keys()) if (!this.#deps.versionSet.has(number)) this.#tables.delete(number)
     return [...this.#tables.values()].flatMap(({ garbage }) => garbage)
@@ -83,12 +84,19 @@ export class TableGarbage {
     return log.lastDeletion > largestSequence || metasByLevel.some((tables) => tables.some(hasGarbage))
   }
 
+  /**
+   * A fingerprint of the store's writes, tables and snapshots. While it is unchanged, only expiry can create new
+   * garbage.
+   */
   get #state(): string {
     const { log, versionSet, snapshots } = this.#deps
     return `${log.sequence} ${versionSet.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
   }
 
-  /** Checks the samples of all tables, one table in each turn of the event loop. `isAwaited`: that starts no thread. */
+  /**
+   * Checks the samples of all tables, one table per event loop turn. With `isAwaited`, which the open passes, sampling
+   * starts no worker thread.
+   */
   async check(signal: AbortSignal, isAwaited = false): Promise<void> {
     const { versionSet } = this.#deps
     const state = this.#state
@@ -101,7 +109,8 @@ export class TableGarbage {
         if (versionSet.has(meta.number)) await this.#checkTable(meta, signal, isAwaited)
       } catch (error) {
         if (!(error instanceof CaskadeError)) throw error
-        // Reads, compactions and scrubs report damage. Other errors pass: a compaction may just have removed the file.
+        // Ignore corruption, which reads, compactions and scrubs report. Other errors are transient, as when a
+        // compaction has just deleted the file, so the check is repeated later.
         if (!(error instanceof CorruptionError)) isComplete = false
       }
     }
@@ -137,7 +146,10 @@ export class TableGarbage {
     return samples
   }
 
-  /** Whether the filters admit a newer version of the table's key. If they do not, no block has to be read. */
+  /**
+   * Whether the key may have a newer version in some table, according to the Bloom filters. If not, no block has to be
+   * read.
+   */
   #mayHaveNewer({ meta, reader }: LiveTable, key: Uint8Array): boolean {
     if (meta.olderVersions !== undefined) return true
     const hash = hashKey(key, 0, key.length)
@@ -145,7 +157,10 @@ export class TableGarbage {
     return candidates.find((table) => table === reader || table.mayContain(hash)) !== reader
   }
 
-  /** True only if a compaction into the last level drops the record. Otherwise an idle store would compact for ever. */
+  /**
+   * Whether the sampled record is garbage. Must be true only if a compaction into the last level would drop the record,
+   * or an idle store would compact endlessly.
+   */
   #isGarbage(sample: SampledRecord, table: TableMeta, searchesTables: boolean): boolean {
     const { log, versionSet, snapshots, clock } = this.#deps
     const { key, sequence } = sample
@@ -153,7 +168,7 @@ export class TableGarbage {
     const hasExpired = ({ expiresAt }: { expiresAt: number }): boolean => expiresAt !== 0 && expiresAt <= now
     if (sample.kind !== kindPut) return sequence <= snapshots.oldest
     if (hasExpired(sample)) return !expiresSoon(table, now)
-    // If the first snapshot after the record does not see it, no read does.
+    // If the record is hidden from the first snapshot taken after it, it is hidden from all reads.
     const sequenceMax = snapshots.distinct.find((snapshot) => snapshot >= sequence) ?? Infinity
     const { version } = versionSet
     if (

@@ -5,7 +5,10 @@ import type { BuildJob, WrittenTable } from '../lsm-jobs.js'
 import { noRangeTombstones } from '../range/range-tombstones.js'
 import { batchRecords } from './record-batch.js'
 
-/** Writes a batch of sorted records as one table, durable when this returns. */
+/**
+ * Runs a build job for `ingest`: writes a batch of sorted records as one table, which is durable when this function
+ * returns.
+ */
 export function runBuild(storage: Storage, job: BuildJob, write: typeof writeBatch = writeBatch): WrittenTable[] {
   const output = new TableOutput(storage, [job.output], Infinity, job.tables, noRangeTombstones)
   try {
@@ -17,7 +20,7 @@ export function runBuild(storage: Storage, job: BuildJob, write: typeof writeBat
   }
 }
 
-/** What the kernel does, in JavaScript. */
+/** Writes the batch in JavaScript. This is the fallback for `buildInKernel`. */
 function writeBatch({ records }: BuildJob, output: TableOutput): void {
   for (const record of batchRecords(records))
     output.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))

@@ -5,16 +5,20 @@ import type { WrittenTable } from '../lsm-jobs.js'
 import { KeyOrder } from './key-order.js'
 import { RecordBatch } from './record-batch.js'
 
-/** After so many bytes or records, other work of the event loop runs. */
+/** An ingest yields to the event loop after `turnBytes` bytes or `turnRecords` records. */
 const turnBytes = 256 << 10
 const turnRecords = 1024
-/** Compressing and writing a record takes two to four times as long as gathering it. */
+/**
+ * Maximum number of concurrent build jobs. Compressing and writing a record takes two to four times as long as adding
+ * it to a batch.
+ */
 const jobsMax = 2
 
 /**
- * Makes tables from a stream of records. Gathers a batch here, in short steps, while `build` makes tables of the two
- * batches before in other threads. Takes memory for up to three batches. If it rejects, no job is running any more,
- * and the caller removes what `build` has written.
+ * Builds tables from a sorted stream of records, for `ingest`. This thread fills a batch in short steps, while `build`
+ * writes the two previous batches as tables in worker threads, so up to three batches are in memory.
+ *
+ * If the promise rejects, all jobs have ended, and the caller must delete the files that `build` has written.
  */
 export async function buildTables(
   records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>,
@@ -25,9 +29,10 @@ export async function buildTables(
 ): Promise<WrittenTable[]> {
   const written: WrittenTable[] = []
   const order = new KeyOrder()
-  // Batches are reused: V8 does not count shared memory, so new ones would pile up.
+  // Reuse the batches. V8 does not count shared memory when it schedules garbage collection, so discarded batches would
+  // pile up.
   const pooled: RecordBatch[] = []
-  /** In key order. */
+  /** The build jobs that have not been awaited yet, in key order. */
   const jobs: Promise<WrittenTable[]>[] = []
   let batch = new RecordBatch()
   let turnEnd = turnBytes
@@ -37,14 +42,14 @@ export async function buildTables(
     if (jobs.length === jobsMax) written.push(...(await jobs.shift()!))
     const sent = batch
     const job = build(sent.bytes).finally(() => pooled.push(sent))
-    // It is awaited later. Until then an error is not an unhandled rejection.
+    // The job is awaited later. Until then, keep its failure from becoming an unhandled rejection.
     job.catch(() => {})
     jobs.push(job)
     batch = pooled.pop() ?? new RecordBatch()
     batch.clear()
     turnEnd = turnBytes
   }
-  /** Adds a record. Returns whether other work should run now. */
+  /** Validates a record and adds it to the batch. Returns whether it is time to yield to the event loop. */
   const addRecord = (record: IngestRecord): boolean => {
     checkWriteOptions(record)
     const { key, value, expiresAt = 0, tag = 0 } = record

@@ -1,15 +1,18 @@
 import { overlap, overlapsRun, type SpannedTable, spanOf, type TableSpan } from '../compaction/table-span.js'
 
-/** A running compaction and where its output will be. */
+/** The key range and output level of a running compaction. */
 export interface RunningCompaction {
   span: TableSpan
   outputLevel: number
 }
 
 /**
- * Returns the deepest level for a table that is newer than all others. Reads stop at the first level that has a key, so
- * no table of its own level or above may overlap it. It must not overlap the output of a running compaction in the same
- * level either: that may span gaps between the inputs. Level 0 always takes it.
+ * Returns the deepest level that can take an ingested table, which is newer than all other tables. Level 0 is always
+ * possible.
+ *
+ * Reads stop at the first level that contains a key, so the table must overlap nothing in its level or above. It must
+ * also not overlap the key range of a running compaction into that level, whose output may span gaps between the
+ * inputs.
  */
 export function ingestLevel(
   table: SpannedTable,

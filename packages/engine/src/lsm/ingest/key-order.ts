@@ -1,6 +1,9 @@
 import { keyBytesMax } from '../../store.js'
 
-/** Checks that the keys of an ingest ascend. It keeps a copy of the last one, since callers may reuse their arrays. */
+/**
+ * Checks that the keys of an ingest are strictly ascending. Keeps a copy of the previous key, because callers may reuse
+ * their arrays.
+ */
 export class KeyOrder {
   readonly #last = new Uint8Array(keyBytesMax)
   #lastBytes = 0

@@ -2,24 +2,28 @@ import { viewOf } from '../../bytes/bytes.js'
 import { kindPut, RecordView } from '../../log/record.js'
 
 /**
- * The layout of records that are passed to a worker in shared memory: key length u32, value length u32, expiresAt f64,
- * stamp f64, tag u8, key, value, without alignment. It is never stored.
+ * Size of a record's header in a `RecordBatch`. The record layout, which is unaligned and never stored on disk, is: key
+ * length u32, value length u32, expiresAt f64, stamp f64, tag u8, key, value.
  */
 const headerBytes = 25
-/** V8 copies from and to shared memory byte by byte, unless both addresses are multiples of this. */
+/** V8 copies to and from shared memory byte by byte, unless both addresses are multiples of this alignment. */
 export const sharedAlignment = 8
-/** Records are encoded in private memory of this size, which has room for any key, and are then copied together. */
+/**
+ * Size of the private staging buffer, in which records are encoded before they are copied to shared memory in bulk. Any
+ * key fits into it.
+ */
 const stageBytes = 96 << 10
-/** For fewer bytes, a loop is faster than `set`. */
+/** Minimum length for copying with `set`. A loop is faster for fewer bytes. */
 const nativeBytesMin = 12
 
-/** The size of the record at an offset. */
+/** Returns the total size of the batch record at offset `at`. */
 export const batchRecordBytes = (view: DataView, at: number): number =>
   headerBytes + view.getUint32(at, true) + view.getUint32(at + 4, true)
 
+/** Encodes the records of an ingest into shared memory, from which a worker thread builds a table. */
 export class RecordBatch {
   #shared: Uint8Array = new Uint8Array(0)
-  /** The offset of the stage in the batch: a multiple of `sharedAlignment`. */
+  /** The batch offset at which the staging buffer starts. Always a multiple of `sharedAlignment`. */
   #stageStart = 0
   readonly #stage = new Uint8Array(stageBytes)
   readonly #view = viewOf(this.#stage)
@@ -29,7 +33,7 @@ export class RecordBatch {
     return this.#stageStart + this.#staged
   }
 
-  /** All records so far, in shared memory. */
+  /** All records added so far, in shared memory. */
   get bytes(): Uint8Array {
     this.#flushStage()
     return this.#shared.subarray(0, this.length)
@@ -52,7 +56,7 @@ export class RecordBatch {
     else this.#appendInChunks(value)
   }
 
-  /** Keeps its memory. */
+  /** Empties the batch, but keeps its memory for reuse. */
   clear(): void {
     this.#stageStart = 0
     this.#staged = 0
@@ -75,7 +79,9 @@ export class RecordBatch {
     }
   }
 
-  /** Copies the stage to shared memory. Its unaligned end also stays in the stage. */
+  /**
+   * Copies the staging buffer to shared memory. The unaligned tail also stays staged, so that the next copy is aligned.
+   */
   #flushStage(): void {
     const staged = this.#staged
     const aligned = staged - (staged % sharedAlignment)
@@ -86,7 +92,10 @@ export class RecordBatch {
     this.#staged -= aligned
   }
 
-  /** Grows in large steps, since only the pages in use take memory. */
+  /**
+   * Grows the shared buffer to at least `length`. It grows in large steps, since untouched pages use no physical
+   * memory.
+   */
   #reserve(length: number): void {
     if (length <= this.#shared.length) return
     const larger = new Uint8Array(new SharedArrayBuffer(length + Math.min(24 * length, 64 << 20)))

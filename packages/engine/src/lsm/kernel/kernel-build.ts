@@ -7,12 +7,14 @@ import { noRangeTombstones } from '../range/range-tombstones.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
-/** The kernel gets one record at a time, and this much of what follows it. */
+/** Each window copied into the kernel holds the next record plus this many bytes of the following records. */
 const windowBytes = 64 << 10
-/** Enough for any key, and any value that is not long. */
+/**
+ * Upper bound on the size of a record whose value is below `streamedBytesMin`. Larger values are not copied in full.
+ */
 const recordBytesMax = streamedBytesMin + (128 << 10)
 
-/** Has the kernel write a batch of `ingest`, one window at a time. */
+/** Writes an ingest batch as a table in the WebAssembly kernel, copying the batch in one window at a time. */
 export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {
   const { code } = kernel
   const host = new KernelOutput(kernel, output, tables, {
@@ -23,7 +25,7 @@ export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, out
   })
   const window = code.allocate(sharedAlignment + recordBytesMax + windowBytes)
   const view = viewOf(records)
-  /** The offset in the batch of the window's first byte. */
+  /** The batch offset of the window's first byte. */
   let start = 0
   host.inputs.push({
     readBlocks: () => false,

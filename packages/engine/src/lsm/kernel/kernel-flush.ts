@@ -10,20 +10,22 @@ import { streamedBytesMin } from '../table/table-builder.js'
 import { type KernelInput, KernelOutput } from './kernel-output.js'
 import { bytesAfterKeys, sortInKernel } from './kernel-sort.js'
 
-/** The kernel gets so many records at a time, or fewer if they have `windowBytes`. */
+/** Maximum number of records copied into the kernel at a time. A window ends earlier once it holds `windowBytes`. */
 const windowRecords = 64
 const windowBytes = 64 << 10
 
+/** Returns the flush steps that verify, sort and write the records in the WebAssembly kernel. */
 export const kernelFlush = (kernel: Kernel): FlushSteps => ({
   areFramesValid: (segment, salt, end) => areFramesValid(kernel, segment, salt, end),
   write(flush, output) {
     const { job, segment, offsets, rangeTombstones } = flush
-    // A flush drops no tombstone, and lets nothing expire.
+    // A flush drops neither tombstones nor expired records.
     const rules = { snapshots: job.snapshots, rangeTombstones, now: 0, droppableSequenceMax: -1 }
     const host = new KernelOutput(kernel, output, job.tables, rules)
     const records = new SegmentRun(kernel, flush)
     host.inputs.push(records)
-    // Only a segment that was cut off has no room for a seal.
+    // The kernel's sort reads past the end of each key. The segment's seal normally provides those bytes, so only a
+    // truncated segment must be sorted in JavaScript.
     if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
       sortRecords(segment, offsets)
     else sortInKernel(kernel, segment, offsets)
@@ -32,23 +34,29 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
   },
 })
 
-/** Copies sorted records into the kernel, a few at a time. So a flush needs no second copy of its memtable. */
+/**
+ * Copies a segment's sorted records into the kernel a few at a time, so that a flush needs no second copy of the
+ * memtable.
+ */
 class SegmentRun implements KernelInput {
   readonly #kernel: Kernel
   readonly #flush: Flush
   readonly #window: number
-  /** The place in the run of the window's first record. */
+  /** Index in `offsets` of the window's first record. */
   #first = 0
   #prefetched = 0
 
   constructor(kernel: Kernel, flush: Flush) {
     this.#kernel = kernel
     this.#flush = flush
-    // The last record begins within `windowBytes`.
+    // The window's last record starts within `windowBytes`, but may extend beyond it.
     this.#window = kernel.code.allocate(windowBytes + 2 * streamedBytesMin)
   }
 
-  /** Has the kernel write the records of one window. Returns the place of the next one. */
+  /**
+   * Copies one window of records, starting at index `first`, and has the kernel write them. Returns the index of the
+   * next record.
+   */
   addFrom(first: number): number {
     const { segment, offsets } = this.#flush
     const { bytes, view } = segment
@@ -71,7 +79,7 @@ class SegmentRun implements KernelInput {
     return next
   }
 
-  /** The loop does nothing else, so that the processor waits for many cache misses at the same time. */
+  /** Pulls the records into the CPU cache. The loop does nothing else, so that its cache misses overlap. */
   #prefetch(first: number, last: number): void {
     const { job, segment, offsets } = this.#flush
     const { bytes } = segment
@@ -81,7 +89,7 @@ class SegmentRun implements KernelInput {
       const record = offsets[i]!
       touched ^= bytes[record]! ^ bytes[Math.min(record + 64, lastOffset)]! ^ bytes[Math.min(record + 128, lastOffset)]!
     }
-    // The result is stored, or else the compiler would remove the reads.
+    // Store the result, or the compiler would eliminate the reads.
     this.#prefetched ^= touched
   }
 
@@ -98,7 +106,7 @@ class SegmentRun implements KernelInput {
     return new CorruptionError(this.#flush.job.segment, this.#offsetOf(at), reason)
   }
 
-  /** The offset in the segment of an address in the window, behind the first byte of some record. */
+  /** Converts an address in the window to a segment offset. The address must not be the first byte of a record. */
   #offsetOf(at: number): number {
     const { view } = this.#kernel
     let index = this.#first

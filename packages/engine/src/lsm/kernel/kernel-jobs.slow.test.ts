@@ -52,7 +52,7 @@ function errorOf(run: () => unknown) {
   }
 }
 
-/** Where each block of a table begins, and where the last one ends. */
+/** Returns the start offset of each block in a table, followed by the end offset of the last block. */
 function blockOffsets(storage: Storage, number: number) {
   const reader = openTable(storage, pathOf(number), number, new BlockCache(0))
   const { index, blocks } = reader.contents
@@ -86,7 +86,7 @@ test.each(seeds(600, 40))('the kernel writes the same bytes as JavaScript: seed 
       tables.push(...expectSameTables(storage, jobs.flush()))
     const job = jobs.compaction(tables)
     if (round === 2 && random.chance(0.5)) job.inputs.at(-1)!.sequenceShift = 2 ** 33
-    // A compaction in pieces leaves records in two levels.
+    // Duplicate an input, because subcompactions can leave the same records in two levels.
     if (random.chance(0.1)) job.inputs.push(job.inputs[0]!)
     tables = expectSameTables(storage, job)
   }

@@ -8,11 +8,11 @@ import { buildInKernel } from './kernel-build.js'
 import { kernelFlush } from './kernel-flush.js'
 import { mergeInKernel } from './kernel-merge.js'
 
-/** `runFlush` in the kernel, or in JavaScript if that is not possible. */
+/** Runs a flush job in the WebAssembly kernel, falling back to JavaScript. */
 export const flush = (storage: Storage, job: FlushJob): WrittenTable[] =>
   withKernel((kernel) => markByKernel(runFlush(storage, job, kernelFlush(kernel)))) ?? runFlush(storage, job)
 
-/** The same for `runCompaction`. */
+/** Runs a compaction job in the WebAssembly kernel, falling back to JavaScript. */
 export const compact = (storage: Storage, job: CompactJob, stopping?: Int32Array): WrittenTable[] =>
   withKernel((kernel) =>
     markByKernel(
@@ -20,7 +20,7 @@ export const compact = (storage: Storage, job: CompactJob, stopping?: Int32Array
     ),
   ) ?? runCompaction(storage, job, stopping)
 
-/** The same for `runBuild`. */
+/** Runs an ingest's build job in the WebAssembly kernel, falling back to JavaScript. */
 export const build = (storage: Storage, job: BuildJob): WrittenTable[] =>
   withKernel((kernel) => markByKernel(runBuild(storage, job, (_, output) => buildInKernel(kernel, job, output)))) ??
   runBuild(storage, job)

@@ -6,9 +6,13 @@ import type { TableContents } from '../table/table-cursor.js'
 import { KernelOutput } from './kernel-output.js'
 import { TableRun } from './table-run.js'
 
-/** V8 optimizes a function of WebAssembly only for its next call. */
+/**
+ * Number of records to merge per kernel call. The merge must return regularly, because V8 switches to optimised
+ * WebAssembly code only on a function's next call.
+ */
 const recordsPerCall = 4096
 
+/** Merges a compaction's inputs into `output` in the WebAssembly kernel. */
 export function mergeInKernel(kernel: Kernel, compaction: Compaction, output: TableOutput): void {
   const { job, rangeTombstones, droppableSequenceMax } = compaction
   const { code } = kernel
@@ -28,7 +32,10 @@ export function mergeInKernel(kernel: Kernel, compaction: Compaction, output: Ta
   code.endOutput()
 }
 
-/** Chains the tables to as few runs as possible. So a level costs the memory and the comparisons of one table. */
+/**
+ * Chains non-overlapping tables into as few sorted runs as possible, so that an entire level needs only the memory and
+ * key comparisons of one table.
+ */
 function sortedRuns(tables: readonly TableContents[]): TableContents[][] {
   const smallest = ({ sections }: TableContents): Uint8Array => sections.properties.smallestKey
   const runs: TableContents[][] = []

@@ -9,30 +9,36 @@ import type { TableOptions } from '../table/table-format.js'
 import { chooseDictionary } from '../table/value-dictionary.js'
 import { checkInKernel } from './table-run.js'
 
-/** Where the kernel's records come from. See `KernelHost` for the arguments. */
+/**
+ * A source of records for the kernel. The methods serve `readBlocks`, `noteLongValue` and `refuse` of `KernelHost`,
+ * which documents the arguments.
+ */
 export interface KernelInput {
   readBlocks(): boolean
   longValue(at: number, size: number): Uint8Array
   damaged(at: number, reason: string): Error
 }
 
-/** Which records are written. */
+/** The inputs that decide which record versions the kernel keeps. */
 export interface VersionRules {
   readonly snapshots: readonly number[]
   readonly rangeTombstones: RangeTombstones
-  /** See `CompactJob`. */
+  /** The time against which expiry is evaluated. With 0, nothing has expired. */
   readonly now: number
-  /** See `Compaction`. */
+  /** Tombstones and expired records with a sequence up to this value are dropped. */
   readonly droppableSequenceMax: number
 }
 
-/** By the numbers of kernel/host.ts. */
+/** Error messages, indexed by the fault codes in packages/engine/kernel/host.ts. */
 const faults = [
   'a record is out of order',
   'a field of a record is beyond its limit',
   'a compressed value is malformed',
 ]
-/** In the order of kernel/table-counts.ts. `olderVersions` and `derivedKeys` follow. */
+/**
+ * The table properties that the kernel reports, in the order of packages/engine/kernel/table-counts.ts. They are
+ * followed by `olderVersions` and `derivedKeys`.
+ */
 const countFields = [
   'entries',
   'tombstones',
@@ -44,9 +50,13 @@ const countFields = [
   'baseStamp',
 ] as const
 
-/** Serves the kernel during one job: writes the blocks that it makes to the tables of an output. */
+/**
+ * Implements the kernel's callbacks for one flush, compaction or build job. It forwards input requests to `inputs`, and
+ * writes the blocks that the kernel encodes to the tables of a `TableOutput`. The constructor installs it as the
+ * kernel's host.
+ */
 export class KernelOutput implements KernelHost {
-  /** By the number of their run. */
+  /** The job's record sources, indexed by run number. */
   readonly inputs: KernelInput[] = []
   readonly #kernel: Kernel
   readonly #output: TableOutput
@@ -75,7 +85,7 @@ export class KernelOutput implements KernelHost {
     code.beginOutput(blockBytes, bloomBitsPerKey, compression === 'lz4', derived, ...kernel.copyIn(derivedKeys.lt))
   }
 
-  /** The same for the same array, and never 0. */
+  /** Returns a nonzero id for a dictionary. The same array always gets the same id. */
   dictionaryId(dictionary: Uint8Array): number {
     const ids = this.#dictionaryIds
     if (!ids.has(dictionary)) ids.set(dictionary, ids.size + 1)

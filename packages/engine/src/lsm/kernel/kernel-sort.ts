@@ -3,17 +3,21 @@ import type { Kernel } from '../../kernel/kernel.js'
 import { keyLengthAt, recordHeaderBytes } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
 
-// kernel/sort.ts describes the items.
+// Layout of a sort item. See packages/engine/kernel/sort.ts.
 const itemBytes = 12
 const offsetAt = 8
 const wordBytes = 7
+/** Number of bytes that the sort may read past the end of a key. */
 export const bytesAfterKeys = 8
 
-/** As `sortRecords`. The offsets must be ascending, and `bytesAfterKeys` must follow each key. */
+/**
+ * Sorts record offsets like `sortRecords`, but in the WebAssembly kernel. `offsets` must be ascending, and the segment
+ * must have `bytesAfterKeys` readable bytes after each key.
+ */
 export function sortInKernel(kernel: Kernel, segment: SegmentBytes, offsets: Uint32Array): void {
   const items = kernel.code.beginSort(offsets.length)
   const { view, code } = kernel
-  // The sort is stable, so the newest version of a key stays first.
+  // Reverse the offsets so that the newest version of each key comes first. The stable sort preserves that order.
   storeOffsets(offsets.reverse(), view, items)
   for (let groups = 1, depth = 0; groups > 0; groups = code.sortGroups(), depth += wordBytes)
     for (let at = code.tiedGroups(), end = at + 8 * groups; at < end; at += 8)
@@ -29,13 +33,14 @@ function loadOffsets(offsets: Uint32Array, memory: DataView, items: number): voi
   for (let i = 0; i < offsets.length; i++) offsets[i] = memory.getUint32(items + itemBytes * i + offsetAt, true)
 }
 
-/** The records of so many items are fetched together. */
+/** Size of the group of sort items whose records are prefetched together. */
 const stepBytes = 64 * itemBytes
 
 function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataView, start: number, end: number): void {
   for (let from = start; from < end; from += stepBytes) {
     const to = Math.min(from + stepBytes, end)
-    // Records lie in order at first. Later they are scattered: a loop that only reads them waits for many at a time.
+    // Prefetch the records in a loop of their own, so that the cache misses overlap. This is unnecessary at depth 0,
+    // where the records are still in memory order.
     for (let item = depth === 0 ? to : from; item < to; item += itemBytes) {
       const record = memory.getInt32(item + offsetAt, true)
       memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesAfterKeys]!)
@@ -45,11 +50,11 @@ function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataVi
   }
 }
 
-/** By the number of a key's bytes in a word: which bits of its upper and lower half they take. */
+/** Masks for the key bytes in the upper and lower half of a sort word, indexed by the number of remaining key bytes. */
 const upperMasks = Int32Array.of(0, -1 << 24, -1 << 16, -1 << 8, -1, -1, -1, -1, -1)
 const lowerMasks = Int32Array.of(0, 0, 0, 0, 0, -1 << 24, -1 << 16, -1 << 8, -1 << 8)
 
-/** Gives the items the bytes of their keys from `depth` on. */
+/** Stores the next key bytes, starting at `depth`, in the sort word of each item. */
 function storeWords(segment: DataView, depth: number, memory: DataView, start: number, end: number): void {
   for (let item = start; item < end; item += itemBytes) {
     const record = memory.getInt32(item + offsetAt, true)

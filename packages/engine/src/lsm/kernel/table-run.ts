@@ -9,12 +9,16 @@ import { BlockScratch } from '../table/table-blocks.js'
 import { streamedBytesMin } from '../table/table-builder.js'
 import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
 
-/** So much of a table is copied into the kernel at a time. The windows of all runs should fit into the second-level cache. */
+/**
+ * Number of table bytes copied into the kernel at a time. The windows of all runs should fit into the L2 cache
+ * together.
+ */
 const windowBytes = 64 << 10
 
 /**
- * Copies a window of blocks into the kernel, and returns the block after the last sound one. If that is `first`, it is
- * damaged or larger than a window. JavaScript reads such a block, and names what is wrong with it.
+ * Copies a window of blocks into the kernel, and returns the number of the block after the last intact one. A result of
+ * `first` means that this block is corrupt or larger than a window. The caller then reads it in JavaScript, which
+ * reports any corruption in detail.
  */
 function copyWindow(
   kernel: Kernel,
@@ -29,7 +33,10 @@ function copyWindow(
   return end === first ? first : blocks.copyToKernel(first, end, kernel, at, scratch)
 }
 
-/** Checks every block of a table. Throws `CorruptionError`. `beforeRead` gets the offset up to which it reads next. */
+/**
+ * Verifies every block of a table in the kernel, and throws `CorruptionError` on failure. Before each read,
+ * `beforeRead` receives the file offset up to which that read may extend.
+ */
 export function checkInKernel(
   kernel: Kernel,
   table: TableContents,
@@ -46,7 +53,10 @@ export function checkInKernel(
   }
 }
 
-/** A `KernelInput`: tables in key order that do not overlap. The kernel gets only blocks that have passed all checks. */
+/**
+ * The `KernelInput` of a compaction: a sorted run of non-overlapping tables. Only fully verified blocks are passed to
+ * the merge.
+ */
 export class TableRun {
   readonly #kernel: Kernel
   readonly #compaction: Compaction
@@ -54,11 +64,11 @@ export class TableRun {
   readonly #dictionaryId: (dictionary: Uint8Array) => number
   readonly #window: KernelBuffer
   readonly #dictionary: KernelBuffer
-  /** The last block that JavaScript has read. */
+  /** The last block that was read in JavaScript rather than as part of a window. */
   readonly #blockRef = newBlockRef()
   #table: TableContents | undefined
   #scratch!: BlockScratch
-  /** The blocks from `#first` up to `#end` lie at `#at` in the kernel. */
+  /** The kernel holds blocks `[#first, #end)` of the current table at address `#at`. */
   #first = 0
   #end = 0
   #at = 0
@@ -107,7 +117,10 @@ export class TableRun {
     return true
   }
 
-  /** False: the block is damaged, and may be skipped. */
+  /**
+   * Reads one block in JavaScript and copies it into the kernel. Returns false if the block is corrupt but may be
+   * skipped.
+   */
   #copySingleBlock(table: TableContents, block: number): boolean {
     const blockRef = this.#blockRef
     try {
@@ -137,7 +150,10 @@ export class TableRun {
   }
 }
 
-/** The end of a block, or the start of its last value if that is long. */
+/**
+ * Returns the end offset of a block, or the start of its last value if that value has at least `streamedBytesMin`
+ * bytes.
+ */
 function endWithoutLongValue({ bytes, view, start }: BlockRef): number {
   const count = view.getUint16(start, true)
   const last = new RecordView()

@@ -2,18 +2,18 @@ import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { type KeyInterval, successor } from '../../scan-range.js'
 
-/** The keys from `lower` up to, but without, `upper`. */
+/** A key range `[lower, upper)` that contains only deleted or expired keys. */
 export interface EmptyRange {
   readonly lower: Uint8Array
   readonly upper: Uint8Array
-  /** Estimates how many deleted or expired keys a scan would meet in it. */
+  /** Estimated number of deleted or expired keys that a scan of the range would have to skip. */
   readonly keys: number
 }
 
 const rangesMax = 1024
 const none: readonly EmptyRange[] = []
 
-/** Index of the first range whose bound is greater than the key. */
+/** Returns the index of the first range whose `bound` is greater than the key. */
 function firstAbove(
   ranges: readonly EmptyRange[],
   bound: 'lower' | 'upper',
@@ -31,7 +31,7 @@ function firstAbove(
   return low
 }
 
-/** The range that holds the key, or else the next one in the direction of the scan. */
+/** Returns the range that contains the key, or else the next range in the scan's direction. */
 export function nextEmptyRange(
   ranges: readonly EmptyRange[],
   key: Uint8Array,
@@ -41,7 +41,7 @@ export function nextEmptyRange(
   return ranges[reverse ? firstAbove(ranges, 'lower', key, 0, length) - 1 : firstAbove(ranges, 'upper', key, 0, length)]
 }
 
-/** The part of a scan's interval, from where the scan began, into which nothing was put since. */
+/** Tracks the leading part of a paused scan's key range that has received no put since the scan first paused. */
 export class UnwrittenKeys {
   #lower: Uint8Array | undefined
   #upper: Uint8Array | undefined
@@ -70,32 +70,43 @@ export class UnwrittenKeys {
 }
 
 /**
- * Ranges in which a scan met only deleted and expired keys, so that later scans can jump over them. Without this, reading
- * the first record of a queue would walk over every record that was ever taken from it.
+ * A cache of key ranges in which a scan found only deleted and expired keys, so that later scans can seek past them.
+ * Without it, reading the head of a queue would step over every record that was ever dequeued.
  *
- * A range is empty for every read of the newest state until a record is put into it.
+ * `LsmReads` adds the ranges that its scans report, and `MemtableLog` reports every put. A range stays empty for reads
+ * of the latest state until a record is put into it.
  */
 export class EmptyRanges {
-  /** In key order, without overlap. The array never changes: a scan keeps the one that it began with. */
+  /**
+   * The ranges, in key order and without overlap. The array is copied on write, so a scan can keep the array that it
+   * started with.
+   */
   #ranges = none
+  /** The latest sequence at which a range was found empty. Reads at an older sequence cannot use the ranges. */
   #sequence = 0
-  /** When the ranges were found. A scan that was made earlier may see records that have expired since. */
+  /**
+   * The latest time at which a range was found empty. An earlier scan cannot use the ranges, because it may see records
+   * that have expired since.
+   */
   #now = 0
-  /** Smaller ranges are not kept: walking over so few keys costs little. */
+  /** Minimum number of dead keys in a cached range. Stepping over fewer keys is cheap. */
   readonly keysMin: number
-  /** Of one scan that lets writers run while it passes deleted keys. What it finds counts only where nothing was put meanwhile. */
+  /**
+   * Tracks the puts that happen while one scan is paused among dead keys. That scan may add an empty range only where
+   * nothing was put meanwhile.
+   */
   unwritten: UnwrittenKeys | undefined
 
   constructor(keysMin: number) {
     this.keysMin = keysMin
   }
 
-  /** Returns the ranges, in key order, that are empty for a read of this sequence at this time. */
+  /** Returns the ranges, in key order, that are empty for a read at the given sequence and time. */
   at(sequenceMax: number, now: number): readonly EmptyRange[] {
     return sequenceMax >= this.#sequence && now >= this.#now ? this.#ranges : none
   }
 
-  /** Adds a range that is empty from `sequence` and `now` on. */
+  /** Adds a range that is empty as of `sequence` and `now`, merging it with any ranges that it overlaps or touches. */
   add(range: EmptyRange, sequence: number, now: number): void {
     let { lower, upper, keys } = range
     const ranges = this.#ranges
@@ -112,7 +123,7 @@ export class EmptyRanges {
     this.#now = Math.max(now, this.#now)
   }
 
-  /** Call it for each key that is put. */
+  /** Removes a key from the empty ranges, splitting the range that contains it. Call this for every put. */
   exclude(source: Uint8Array, start: number, end: number): void {
     this.unwritten?.exclude(source, start, end)
     const ranges = this.#ranges
@@ -133,8 +144,8 @@ export class EmptyRanges {
   }
 
   /**
-   * Of too many ranges, the quarter with the fewest keys is dropped. The estimates of the others decay, since compactions
-   * remove their keys: otherwise old ranges would keep new ones out for ever.
+   * Replaces the cached ranges. Above `rangesMax`, it evicts the quarter with the fewest keys and decays the estimates
+   * of the rest, since compactions remove their keys. Without decay, old ranges would keep new ones out permanently.
    */
   #replace(ranges: readonly EmptyRange[]): void {
     this.#ranges = ranges

@@ -2,13 +2,14 @@ import { compareSlices } from '../../bytes/bytes.js'
 import { type RecordCursor, seekBefore } from '../record-cursor.js'
 
 /**
- * Merges sorted runs, in one direction: forward by key ascending and newest first, or the exact reverse. The runs are
- * in a binary heap, so a step costs O(log runs). If the next record is from the same run, it costs two comparisons.
+ * A merging iterator over sorted runs, used by scans and by JavaScript compactions. It moves in one direction: forward
+ * (ascending keys, newest version first) or the exact reverse. The runs are kept in a binary heap, so a step costs
+ * O(log runs), or two comparisons if the next record is from the same run.
  */
 export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
   readonly #sources: readonly Cursor[]
   readonly #sign: 1 | -1
-  /** Valid sources; the first has the current record. */
+  /** Heap of the sources that are not exhausted. The root holds the current record. */
   readonly #heap: Cursor[] = []
 
   constructor(sources: readonly Cursor[], direction: 'forward' | 'reverse') {
@@ -16,19 +17,19 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     this.#sign = direction === 'forward' ? 1 : -1
   }
 
-  /** The current record, borrowed until `next`; `undefined` at the end. */
+  /** The cursor at the current record, which is valid until `next`, or `undefined` at the end. */
   get current(): Cursor | undefined {
     return this.#heap[0]
   }
 
-  /** Whether all records that are left are of one run. */
+  /** Whether all remaining records come from a single run. */
   get isSingle(): boolean {
     return this.#heap.length === 1
   }
 
   /**
-   * Forward: moves to the first record >= `bound`. Reverse: to the last one < `bound`. Without a bound: to the first or
-   * last one of all.
+   * Seeks to the first record >= `bound`, or in reverse to the last record < `bound`. Without a bound, seeks to the
+   * very first or last record.
    */
   start(bound: Uint8Array | undefined): void {
     this.#heap.length = 0
@@ -43,7 +44,10 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     for (let i = (this.#heap.length >>> 1) - 1; i >= 0; i--) this.#siftDown(i)
   }
 
-  /** `skipsVersions`, forward only: older versions of the current key may be left out. */
+  /**
+   * Advances to the next record. `skipsVersions`, which is for forward merges only, allows skipping older versions of
+   * the current key.
+   */
   next(skipsVersions = false): void {
     const top = this.#heap[0]!
     if (skipsVersions && top.nextKey !== undefined) top.nextKey()
@@ -52,7 +56,10 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
     this.#fixHeap(top)
   }
 
-  /** As `next`, in reverse only: versions of the current key may be left out, but not the newest one up to `sequenceMax`. */
+  /**
+   * Advances a reverse merge. It may skip versions of the current key, but never the newest version up to
+   * `sequenceMax`.
+   */
   nextVisible(sequenceMax: number): void {
     const top = this.#heap[0]!
     if (top.previousVisible === undefined) top.previous()

@@ -1,25 +1,30 @@
 import { compareSlices, sharedLength, u32At } from '../../bytes/bytes.js'
 import { type RecordCursor, seekBefore } from '../record-cursor.js'
 
-/** The start of the prefix of the latest range, to compare four bytes at a time. */
+/**
+ * The leading bytes of the range's common prefix, as 32-bit words for fast comparison. All `RangeMerge` instances share
+ * this array.
+ */
 const prefixWords = new Int32Array(16)
 
 /**
- * Merges the records of a narrow range. A cursor drops out when it leaves the range, so few are left, and their keys are compared
- * only after the prefix of the range. The versions of a key follow each other, in any order. Only the latest one
- * that was made may be used.
+ * A merging iterator for the narrow key range of an index query. Cursors are dropped as they leave the range, so few
+ * remain, and key comparisons skip the range's common prefix. The versions of a key are adjacent, but in no particular
+ * order.
+ *
+ * Only the most recently created instance may be used, because all instances share `prefixWords`.
  */
 export class RangeMerge {
-  /** All keys of the range share so many bytes. */
+  /** Length of the prefix that all keys in the range share. */
   readonly prefixLength: number
   readonly #wordCount: number
   readonly #lower: Uint8Array
   readonly #upper: Uint8Array
   readonly #reverse: boolean
-  /** In the order of their keys, the next one last. */
+  /** The cursors that are within the range, sorted so that the last one holds the current record. */
   readonly #cursors: RecordCursor[] = []
 
-  /** `lower` is less than `upper`. */
+  /** `lower` must be less than `upper`. */
   constructor(lower: Uint8Array, upper: Uint8Array, reverse: boolean) {
     this.#lower = lower
     this.#upper = upper

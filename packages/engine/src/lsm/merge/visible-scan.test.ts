@@ -17,7 +17,7 @@ interface Version {
 const bytesOf = (key: readonly number[]) => Uint8Array.from(key)
 const byOrder = (a: Version, b: Version) => compareBytes(bytesOf(a.key), bytesOf(b.key)) || b.sequence - a.sequence
 
-/** A cursor over an array. Each step overwrites the memory of the record before. */
+/** A cursor over an array. Each step overwrites the previous record's memory. */
 class ArrayCursor extends RecordView implements RecordCursor {
   valid = false
   readonly #versions: readonly Version[]

@@ -12,38 +12,47 @@ export interface VisibleScanOptions<T extends object> {
   range: KeyInterval
   reverse: boolean
   limit: number
-  /** Makes what the scan yields of the record at a cursor. Forward, the cursor does not move before the next step. */
+  /**
+   * Converts the cursor's record to the value that the scan yields. In a forward scan, the cursor stays at that record
+   * until the next step.
+   */
   mapRecord: (record: RecordCursor) => T
-  /** Newer records are not seen. */
+  /** Records with a higher sequence are invisible to the scan. */
   sequenceMax: number
-  /** Records that expire at or before this are not seen. */
+  /** Records that expire at or before this time are invisible to the scan. */
   now: number
-  /** Learns of the records that expire. Absent: `now` is all that counts. */
+  /**
+   * The store's clock, which evaluates expiry so that an expired record stays expired. If absent, expiry times are only
+   * compared with `now`.
+   */
   clock?: Pick<StoreClock, 'hasExpired'>
-  /** Called once, at the end or on an early `break`. */
+  /** Releases the scan's resources. Called once, at the end of the scan or on an early `break`. */
   release: () => void
-  /** Whether the record lies in a range that was deleted after it. Absent: no range was deleted. */
+  /** Whether a newer range tombstone covers the record. Absent if there are no range tombstones. */
   isDeleted?: ((record: RecordFields) => boolean) | undefined
-  /** Ranges in key order that have no visible record. The scan jumps over them. */
+  /** Ranges, in key order, that are known to contain no visible record. The scan seeks past them. */
   empty: readonly EmptyRange[]
-  /** Called for each range in which the scan met only keys that are not visible: at least `emptyKeysMin`, or two of `empty`. */
+  /**
+   * Called for each range in which the scan found only invisible keys, if it skipped at least `emptyKeysMin` keys or
+   * two ranges of `empty` there.
+   */
   onEmpty: (range: EmptyRange) => void
   emptyKeysMin: number
-  /** Gets each deleted or expired key that the scan steps over. */
+  /** Receives each deleted or expired key that the scan steps over. */
   skipped?: { add(key: Uint8Array, length: number): void }
   /** Called when `prepareStep` returns false. */
   onPause?: () => void
-  /** The scan jumps over `derivedKeys`. */
+  /** Whether the scan skips the `derivedKeys` range, which holds history and index entries. */
   hidesDerived?: boolean
 }
 
-/** `prepareStep` passes so many records that are not visible. */
+/** Maximum number of invisible records that one `prepareStep` call skips. */
 export const skippedPerStep = 2048
-/** In place of a number of records: a count that goes down from it never reaches 0. */
+/** A skip limit that means unlimited: counting down from -1 never reaches 0. */
 const unlimited = -1
 const paused: unique symbol = Symbol('paused')
 
-/** For `mapRecord`: lends each record in the same object. */
+/** Returns a `mapRecord` function that reuses one `BorrowedEntry` object for all records. */
 export function borrowedEntryMapper(reverse: boolean, keysOnly: boolean): (record: RecordCursor) => BorrowedEntry {
   const borrowed = newBorrowed()
   if (!reverse) return (record) => record.fillBorrowedEntry(borrowed, keysOnly)
@@ -54,36 +63,54 @@ export function borrowedEntryMapper(reverse: boolean, keysOnly: boolean): (recor
   }
 }
 
-/** Makes what a user sees from a merge of all runs: the newest record of each key, unless it is deleted or expired. */
+/**
+ * The user-facing iterator over a `MergeCursor`: it yields the newest version of each key up to `sequenceMax`, unless
+ * that version is deleted or expired. `LsmReads` creates one per scan.
+ *
+ * It seeks past known empty ranges, and reports the new ones that it finds. `prepareStep` skips dead records in bounded
+ * steps, so that the caller can yield to the event loop.
+ */
 export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   readonly #merge: MergeCursor
   readonly #options: VisibleScanOptions<T>
   #remaining: number
   #result: IteratorResult<T, undefined> = { done: true, value: undefined }
-  /** The result of the next step, if `prepareStep` has found it. */
+  /** The next result if `prepareStep` has already found it, and otherwise `paused`. */
   #pending: T | undefined | typeof paused = paused
-  /** How many more records `prepareStep` passes before it pauses. Visible records in between do not raise it. */
+  /**
+   * Number of records that `prepareStep` may still skip before it pauses. Finding a visible record does not reset this
+   * count.
+   */
   #skipsLeft = skippedPerStep
   #started = false
   #released = false
-  /** Forward: whether the merge is still at the record of the last step, which may be lent. */
+  /** In a forward scan, whether the merge is still at the last yielded record, which the caller may be borrowing. */
   #needsAdvance = false
   /**
-   * Forward: whether the last record and the current one are of the same run, the only one that is left. Then the run
-   * tells whether both have the same key, which is cheaper than to remember each key.
+   * In a forward scan, whether the previous and current records both come from the only remaining run. That run then
+   * reports whether a key repeats, which is cheaper than copying each key.
    */
   #sameRun = false
-  /** Forward: whether the newest version that the scan sees of the last record's key has passed. */
+  /**
+   * In a forward scan, whether the current key's newest version up to `sequenceMax` has been processed, so that its
+   * remaining versions are skipped.
+   */
   #isKeyResolved = false
-  /** Key of the last record that counted. Forward, with `#sameRun`: of the last one that was not visible. */
+  /**
+   * A copy of the last processed key. In a forward scan with `#sameRun`, visible keys are usually not copied, so this
+   * may be an earlier key.
+   */
   #key = new Uint8Array(256)
   #keyLength = -1
-  /** Number of keys since the last visible one, and the first of them. */
+  /** Number of invisible keys skipped since the last visible key. `#skippedFrom` is the first of them. */
   #skipped = 0
   #skippedFrom: Uint8Array = noBytes
   /** Number of empty ranges that the scan has jumped over since the last visible key. */
   #jumps = 0
-  /** None of `options.empty` lies between the scan and this one. The scan may have passed it. `undefined`: none is ahead. */
+  /**
+   * The closest range of `options.empty` that may still lie ahead, or `undefined` if none does. It is updated lazily,
+   * so the scan may already have passed it.
+   */
   #nextEmpty: EmptyRange | undefined
 
   constructor(merge: MergeCursor, options: VisibleScanOptions<T>) {
@@ -99,7 +126,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#pending = paused
     if (entry === undefined) return this.return()
     this.#remaining--
-    // A borrowed record is the same object at each step, and needs no new result.
+    // A borrowed record is the same object at each step, so the result object can be reused too.
     if (this.#result.value !== entry) this.#result = { done: false, value: entry }
     return this.#result
   }
@@ -123,7 +150,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return { done: true, value: undefined }
   }
 
-  /** Releases the memtables and tables that it reads. */
+  /** Releases the memtables and tables that the scan reads. */
   release(): void {
     if (this.#released) return
     this.#released = true
@@ -174,7 +201,10 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return paused
   }
 
-  /** In reverse, the oldest record of a key comes first, so the last one up to `sequenceMax` counts. */
+  /**
+   * Finds the next visible record in reverse. A key's versions arrive oldest first, so the last version up to
+   * `sequenceMax` wins.
+   */
   #stepReverse(skippedMax: number): T | undefined | typeof paused {
     const { range, sequenceMax, mapRecord } = this.#options
     for (let left = skippedMax; left !== 0; left--) {
@@ -196,11 +226,11 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return paused
   }
 
-  /** The last key is not visible. If it lies in an empty range, jumps to the end of that. */
+  /** Skips the current key, which is invisible. If the key lies in a known empty range, seeks past that range. */
   #skip(): void {
     const { reverse, hidesDerived } = this.#options
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
-      // These are not reported as empty: other scans read them.
+      // Do not report the derived keys as an empty range, because other scans read them.
       this.#skipped = 0
       this.#jumps = 0
       this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
@@ -232,7 +262,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return compareSlices(this.#key, 0, this.#keyLength, bound, 0, bound.length) < 0 === reverse
   }
 
-  /** Reports the keys between the last visible one and the current one as empty. */
+  /** Reports the keys that were skipped since the last visible key as an empty range. */
   #reportEmptyRange(): void {
     const keys = this.#skipped
     if (keys === 0) return
@@ -240,7 +270,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#skipped = 0
     this.#jumps = 0
     const { reverse, onEmpty, emptyKeysMin } = this.#options
-    // A put splits an empty range. Once its key is deleted again, this joins the parts.
+    // Also report a short range that spans two known empty ranges. That rejoins a range that a put had split, once the
+    // key is deleted again.
     if (keys < emptyKeysMin && jumps < 2) return
     const from = keptCopy(this.#skippedFrom, 0, this.#skippedFrom.length)
     const to = keptCopy(this.#key, 0, this.#keyLength)

@@ -2,9 +2,9 @@ import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { noRangeTombstones, type RangeFragment, RangeTombstones } from './range-tombstones.js'
 
 /**
- * How range tombstones lie at the end of a table's properties. For each fragment: lower length u32 | upper length u32
- * (2^32 - 1: no upper bound) | number of sequences u32 | lower | upper | sequences, 8 bytes each. All are
- * little-endian. Without range tombstones there are no bytes.
+ * Size of a fragment's header in the range tombstone section, which ends a table's properties. Each fragment is encoded
+ * little-endian as: lower length u32 | upper length u32 (2^32 - 1 if unbounded) | number of sequences u32 | lower |
+ * upper | sequences, 8 bytes each. Without range tombstones, the section is empty.
  */
 const headBytes = 12
 const unbounded = 0xffff_ffff
@@ -33,7 +33,7 @@ export function encodeRangeTombstones({ fragments }: RangeTombstones): Uint8Arra
   return bytes
 }
 
-/** Returns `undefined` for bytes that `encodeRangeTombstones` does not make. */
+/** Decodes the output of `encodeRangeTombstones`. Returns `undefined` if the bytes are malformed. */
 export function decodeRangeTombstones(bytes: Uint8Array): RangeTombstones | undefined {
   if (bytes.length === 0) return noRangeTombstones
   const view = viewOf(bytes)

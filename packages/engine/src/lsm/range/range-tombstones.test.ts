@@ -18,7 +18,10 @@ const snapshots = fc.uniqueArray(fc.nat(14), { maxLength: 4 }).map((all) => all.
 const bound = (index: number | undefined) => (index === undefined ? undefined : key(letters[index]!))
 const covers = ({ from, to }: Deletion, i: number) => i >= from && (to === undefined || i < to)
 
-/** The deletion at index i has sequence i + 1. */
+/**
+ * Returns the sequence of the newest deletion up to `max` that covers key `i`, or 0. Deletions get sequences 1, 2, 3
+ * and so on.
+ */
 const newest = (deletions: readonly Deletion[], i: number, max: number) =>
   deletions.reduce((found, each, at) => (covers(each, i) && at + 1 <= max ? at + 1 : found), 0)
 

@@ -1,20 +1,20 @@
 import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import type { KeyInterval } from '../../scan-range.js'
 
-/** A block that cannot be read, and the bounds of the records that it may have. */
+/** An unreadable block, described by the bounds of the keys and sequences that it may contain. */
 export interface DamagedBlock {
   readonly span: KeyInterval & { readonly lower: Uint8Array }
-  /** Bounds of the sequences in the table. */
+  /** The table's smallest sequence. `newest` is its largest. */
   readonly oldest: number
   readonly newest: number
 }
 
-/** The keys in `[lower, upper)` and the deletions that cover all of them. */
+/** The key range `[lower, upper)` and the range tombstones that cover all of it. */
 export interface RangeFragment {
   readonly lower: Uint8Array
-  /** `undefined`: there is no upper bound. */
+  /** Exclusive upper bound, or `undefined` if unbounded. */
   readonly upper: Uint8Array | undefined
-  /** Newest first; at least one. */
+  /** Sequences of the covering range tombstones, newest first. Never empty. */
   readonly sequences: readonly number[]
 }
 
@@ -24,7 +24,10 @@ export function isSnapshotBetween(snapshots: readonly number[], older: number, n
   return next !== undefined && next < newer
 }
 
-/** Returns those of the sequences (newest first) that are the newest for some snapshot, or for a read without one. */
+/**
+ * Filters `sequences` (newest first) to those that are the newest visible to some snapshot or to a read of the latest
+ * state.
+ */
 export function visibleSequences(sequences: readonly number[], snapshots: readonly number[]): readonly number[] {
   const visible = sequences.filter(
     (sequence, i) => i === 0 || isSnapshotBetween(snapshots, sequence, sequences[i - 1]!),
@@ -33,14 +36,16 @@ export function visibleSequences(sequences: readonly number[], snapshots: readon
 }
 
 /**
- * Deleted ranges, cut into fragments where they overlap. Fragments are in key order and do not overlap, so a lookup is
- * one binary search (RocksDB's fragmented range tombstones). An instance never changes: a read that takes more than one
- * call keeps the one it began with.
+ * An immutable set of range tombstones, fragmented as in RocksDB: overlapping ranges are split into disjoint fragments
+ * in key order, so a lookup is one binary search.
+ *
+ * Each memtable and table has its own set, and `MemtableLog` and `Version` keep merged sets for reads. A read that
+ * spans several calls keeps the instance that it started with.
  */
 export class RangeTombstones {
   readonly fragments: readonly RangeFragment[]
 
-  /** In key order, without overlap. */
+  /** `fragments` must be in key order and must not overlap. */
   constructor(fragments: readonly RangeFragment[]) {
     this.fragments = fragments
   }
@@ -49,12 +54,12 @@ export class RangeTombstones {
     return this.fragments.length === 0
   }
 
-  /** Sequence of the newest deletion; 0: there is none. */
+  /** Sequence of the newest range tombstone, or 0 if there is none. */
   get largestSequence(): number {
     return this.fragments.reduce((latest, { sequences }) => Math.max(latest, sequences[0]!), 0)
   }
 
-  /** Merges several into one, without deletions that no read can see any more. */
+  /** Merges several sets into one, dropping tombstones that newer ones hide from every reader. */
   static merged(parts: readonly RangeTombstones[], snapshots: readonly number[]): RangeTombstones {
     const nonEmpty = parts.filter(({ isEmpty }) => !isEmpty)
     if (nonEmpty.length === 0) return noRangeTombstones
@@ -63,8 +68,8 @@ export class RangeTombstones {
   }
 
   /**
-   * Returns these ranges with one more deletion, which must be newer than all of them. Costs a copy of the list and the
-   * work on the fragments that it covers.
+   * Returns a copy with one more range tombstone, which must be newer than all existing ones. It copies the fragment
+   * list, but refragments only the part that the new range overlaps.
    */
   with(
     lower: Uint8Array,
@@ -81,7 +86,9 @@ export class RangeTombstones {
     return new RangeTombstones([...all.slice(0, first), ...fragments, ...all.slice(end)])
   }
 
-  /** Sequence of the newest deletion up to `sequenceMax` that covers the key; 0 for none. */
+  /**
+   * Returns the sequence of the newest range tombstone up to `sequenceMax` that covers the key, or 0 if there is none.
+   */
   newestCovering(source: Uint8Array, start: number, end: number, sequenceMax: number): number {
     const fragment = this.#covering(source, start, end)
     if (fragment === undefined) return 0
@@ -89,7 +96,7 @@ export class RangeTombstones {
     return 0
   }
 
-  /** Whether a record is deleted for every read that could see it: at each snapshot, and without one. */
+  /** Whether a range tombstone hides the record from all readers: every snapshot, and reads of the latest state. */
   hides(source: Uint8Array, start: number, end: number, sequence: number, snapshots: readonly number[]): boolean {
     const sequences = this.#covering(source, start, end)?.sequences
     const next = sequences?.findLast((deletion) => deletion > sequence)
@@ -97,7 +104,8 @@ export class RangeTombstones {
   }
 
   /**
-   * Returns the ranges without the deletions up to `sequence`. Call it if no records are left that these could delete.
+   * Returns a copy without the range tombstones up to `sequence`. Use it only when no records remain that those
+   * tombstones could cover.
    */
   withoutUpTo(sequence: number): RangeTombstones {
     const left = this.fragments.map(({ lower, upper, sequences }) => ({
@@ -108,7 +116,7 @@ export class RangeTombstones {
     return new RangeTombstones(coalesce(left.filter(({ sequences }) => sequences.length > 0)))
   }
 
-  /** Returns the parts that lie in `[lower, upper)`; `undefined` is no bound. */
+  /** Returns the range tombstones truncated to `[lower, upper)`. An `undefined` bound means unbounded. */
   within(lower: Uint8Array | undefined, upper: Uint8Array | undefined): RangeTombstones {
     const parts: RangeFragment[] = []
     for (const fragment of this.fragments) {
@@ -120,8 +128,8 @@ export class RangeTombstones {
   }
 
   /**
-   * Whether every record with a key from `lower` up to `upper` and a sequence from `oldest` to `newest` is deleted for
-   * all reads. The key `upper` is included if `isUpperInclusive`; `undefined` is no bound.
+   * Whether the range tombstones hide, from all readers, every record with a key from `lower` to `upper` and a sequence
+   * from `oldest` to `newest`. `upper` is included if `isUpperInclusive`, and `undefined` means unbounded.
    */
   coversAll(
     { lower, upper, isUpperInclusive }: { lower: Uint8Array; upper: Uint8Array | undefined; isUpperInclusive: boolean },
@@ -144,7 +152,7 @@ export class RangeTombstones {
     return false
   }
 
-  /** Whether all records of a damaged block are deleted for all reads. */
+  /** Whether the range tombstones hide every record that a corrupt block may contain from all readers. */
   coversBlock({ span, oldest, newest }: DamagedBlock, snapshots: readonly number[]): boolean {
     return this.coversAll({ ...span, isUpperInclusive: false }, oldest, newest, snapshots)
   }
@@ -197,7 +205,7 @@ function firstEndingAfter(fragments: readonly RangeFragment[], source: Uint8Arra
   return low
 }
 
-/** Cuts ranges that may overlap into fragments that do not. */
+/** Splits possibly overlapping ranges into disjoint fragments. */
 function fragmentRanges(ranges: readonly RangeFragment[]): RangeFragment[] {
   const bounds = ranges.flatMap(({ lower, upper }) => (upper === undefined ? [lower] : [lower, upper]))
   const boundaries = bounds
@@ -228,7 +236,7 @@ function boundaryIndex(boundaries: readonly Uint8Array[], bound: Uint8Array): nu
   return low
 }
 
-/** Joins adjacent fragments that the same deletions cover. */
+/** Joins adjacent fragments that are covered by the same range tombstones. */
 function coalesce(fragments: readonly RangeFragment[]): RangeFragment[] {
   const result: RangeFragment[] = []
   for (const fragment of fragments) {

@@ -1,7 +1,7 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import type { LostKeys, LostRange } from '../../store-healing.js'
 
-/** Sorts the ranges, and joins those that overlap. */
+/** Sorts the lost key ranges and merges the overlapping ones. */
 export function lostKeysOf(lost: readonly LostRange[]): LostKeys {
   const ranges: { gte: Uint8Array; lte: Uint8Array }[] = []
   for (const { gte, lte } of lost.toSorted((a, b) => compareBytes(a.gte, b.gte))) {

@@ -22,7 +22,7 @@ export interface LsmHealingDeps {
   readonly runners: StoreRunners
   /** Throws if the store is closed. */
   readonly checkOpen: () => void
-  /** Called before and after damage is discarded. */
+  /** Called before and after corrupt records are discarded, so that the store can rebuild its secondary indexes. */
   readonly mayLoseRecords: () => void
 }
 
@@ -34,15 +34,21 @@ interface LiveFile {
   readonly job: VerifyJob
 }
 
-/** Finds and removes damage while an LSM store is open. */
+/**
+ * Implements `StoreHealing`, the online repair of an open LSM store. It forwards corruption reports from reads, flushes
+ * and compactions to `onDamage`, and verifies files on request.
+ *
+ * Corrupt data is discarded only when the caller asks for it: a corrupt table is then replaced by a copy of its intact
+ * blocks, and a corrupt segment is flushed without its bad frames.
+ */
 export class LsmHealing implements StoreHealing {
   onDamage: StoreHealing['onDamage']
   readonly #deps: LsmHealingDeps
-  /** The tables of whose damage `onDamage` has heard, until it is discarded. */
+  /** Tables that were reported to `onDamage` and whose corruption has not been discarded yet. */
   readonly #damagedTables = new Set<number>()
-  /** `onDamage` has heard of damage outside of the tables, which may affect any key. */
+  /** Whether corruption was reported outside the tables, where it may affect any key. */
   #hasUnboundedDamage = false
-  /** The keys of discarded blocks, until a caller has been told. */
+  /** Key ranges of the discarded blocks, kept until they are returned to a caller. */
   #lost: LostRange[] = []
   readonly #report = (error: Error, isInLog = false): boolean => {
     if (this.onDamage === undefined) return false
@@ -83,9 +89,9 @@ export class LsmHealing implements StoreHealing {
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
       const damage = await this.#damageOf(file, this.#deps.runners.onDemand)
-      // A read may have met the same damage, and had the table replaced meanwhile.
+      // Do not report a table that has been replaced meanwhile, as happens when a read hits the same corruption.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
-        // Plain reads trust the mapped blocks that were checked before.
+        // Force reverification, because plain reads skip the checksums of mapped blocks that were verified earlier.
         this.#deps.versionSet.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }
@@ -96,11 +102,11 @@ export class LsmHealing implements StoreHealing {
   async discardDamaged(): Promise<void> {
     const { healer } = this.#deps.runners
     this.#deps.mayLoseRecords()
-    // Tables that are written meanwhile have only records whose checksums were checked.
+    // Tables that are written during this loop need no check, because they contain only verified records.
     for (const file of this.#liveFiles())
       if (file.job.tables.length > 0 && (await this.#damageOf(file, healer)) !== undefined)
         await this.#replace(file.number)
-    // If the next step fails, it may have dropped records of the log.
+    // Set this flag first: the next step may drop log records of any key and then fail.
     this.#hasUnboundedDamage = true
     await this.discardDamagedLog()
     this.#clearDamage()
@@ -109,12 +115,12 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
     const { live, checkOpen, mayLoseRecords } = this.#deps
     checkOpen()
-    // The loop also gets what is heard meanwhile.
+    // The loop also visits tables that are reported while it runs.
     for (const number of this.#damagedTables) {
       mayLoseRecords()
       await this.#replace(number)
       mayLoseRecords()
-      // The old file is removed later, by a thread with a low priority.
+      // Wait only for the manifest fsync. A low-priority thread deletes the old file later.
       await live.sync()
     }
     if (this.#hasUnboundedDamage || this.#damagedTables.size === 0) return undefined
@@ -138,7 +144,7 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedLog(): Promise<void> {
     const { log, background, live } = this.#deps
     this.#deps.mayLoseRecords()
-    // The header of an empty segment may be damaged too.
+    // Replace the active segment even if it is empty, because its header may be corrupt.
     if (log.active.isEmpty && log.active.number !== 0) log.makeRoom(0)
     else log.rotate()
     await background.flushReadable()
@@ -170,7 +176,10 @@ export class LsmHealing implements StoreHealing {
     return [...segments, ...tables]
   }
 
-  /** A file that is gone was read by a flush or a compaction. Other files may be removed meanwhile, unlike in `verify`. */
+  /**
+   * Verifies one file, and returns its first corruption error. Skips a file that has become obsolete, since a flush or
+   * compaction has read it. Unlike `verify`, this defers file deletions only while this one file is checked.
+   */
   async #damageOf({ isLive, job }: LiveFile, runner: JobRunner): Promise<Error | undefined> {
     const { live, checkOpen } = this.#deps
     checkOpen()

@@ -36,15 +36,14 @@ export interface RepairOptions {
 }
 
 /**
- * Makes a damaged directory usable again, with everything that has a valid checksum.
+ * Offline repair: makes a corrupt directory usable again, keeping everything that has a valid checksum.
  *
- * - The readable blocks of a damaged table go to a new table at the same level.
- * - A damaged segment, and every later one, is written anew from its readable frames. So their order stays.
- * - Without a complete manifest all tables found are used. Their levels are not known, so those that overlap are merged
- *   into one run, where the newest record of a key wins.
+ * - The readable blocks of a corrupt table are copied to a new table at the same level.
+ * - A corrupt segment and all later segments are rewritten from their readable frames, which preserves their order.
+ * - Without a complete manifest, all tables found are used. Their levels are unknown, so overlapping tables are merged
+ *   into one run, in which the newest record of each key wins.
  *
- * Crash windows: nothing is removed or moved before the new manifest is in force. After a crash until then, repair
- * starts from the beginning.
+ * No file is deleted or moved until the new manifest is installed. After a crash before that point, repair starts over.
  */
 export async function repairDirectory(
   storage: Storage,
@@ -59,14 +58,15 @@ export async function repairDirectory(
   }
 }
 
-/** The same for a caller that holds the lock of the directory. */
+/** Like `repairDirectory`, for a caller that already holds the directory lock. */
 export function repairLocked(storage: Storage, directory: string, options: RepairOptions): Promise<RepairReport> {
   refuseUnfinished(storage, directory)
-  // Without its key, each encrypted file would seem damaged.
+  // Fail if the store is encrypted and no key was given, because every encrypted file would appear corrupt.
   if (storage.encryptedOn === undefined) checkKeys(storage, directory, undefined, true)
   return new Repair(forSalvage(storage), directory, options).run()
 }
 
+/** The state of one offline repair. See `repairDirectory`. */
 class Repair {
   readonly #storage: Storage
   readonly #directory: string
@@ -75,9 +75,9 @@ class Repair {
   readonly #isManifestComplete: boolean
   readonly #dropped: ReadonlySet<number>
   readonly #report: RepairReport
-  /** Damaged files, to be moved away. */
+  /** Corrupt files, which will be moved to `lost/`. */
   readonly #lost: string[] = []
-  /** Undamaged files whose content is in new files now. */
+  /** Intact files whose contents have been copied to new files, and which will be deleted. */
   readonly #replaced: string[] = []
 
   constructor(storage: Storage, directory: string, options: RepairOptions) {
@@ -138,7 +138,7 @@ class Repair {
     return this.#isManifestComplete ? tables : this.#mergeTables(tables)
   }
 
-  /** Returns the metadata of a table; `undefined` if it is damaged. */
+  /** Verifies a table and returns its metadata, or `undefined` if the table is corrupt. */
   #checkTable(number: number, sequenceShift: number): TableMeta | undefined {
     const path = tablePath(this.#directory, number)
     const listed = this.#state.tables.get(number)
@@ -152,7 +152,7 @@ class Repair {
         const smallestSequence = summary.smallestSequence + sequenceShift
         const largestSequence = summary.largestSequence + sequenceShift
         const shift = sequenceShift === 0 ? {} : { sequenceShift }
-        // The keys of a summary may be views of the mapping: copy them.
+        // Copy the summary's keys, which may be views of the mapping.
         const smallestKey = new Uint8Array(summary.smallestKey)
         const largestKey = new Uint8Array(summary.largestKey)
         const meta = { ...listed, ...tableSummary(summary), smallestKey, largestKey, smallestSequence, largestSequence }
@@ -180,7 +180,7 @@ class Repair {
     return written && { ...written, level: this.#state.tables.get(number)?.level ?? 0 }
   }
 
-  /** Merges tables that overlap, as their levels are not known. Then all of them fit in the last level. */
+  /** Merges overlapping tables, whose levels are unknown, so that all tables can be placed in the last level. */
   #mergeTables(tables: readonly TableMeta[]): TableMeta[] {
     const { tables: options, tableBytes } = this.#options
     const level = levelCount - 1
@@ -212,8 +212,8 @@ class Repair {
   }
 
   /**
-   * An ingested table has sequence 0 in its file; its real one is in the manifest. Without the manifest, it counts as
-   * newer than all files with smaller numbers.
+   * Assigns sequences to ingested tables, whose files store sequence 0 and whose real sequence was lost with the
+   * manifest. Each is treated as newer than all tables with smaller file numbers.
    */
   #withSequences(tables: readonly TableMeta[]): TableMeta[] {
     let newest = 0
@@ -242,7 +242,7 @@ class Repair {
     const found = this.#withoutCopies(
       numbers.map((number) => this.#checkSegment(number)).filter((segment) => segment !== undefined),
     )
-    // The next open would drop all segments after one without a seal.
+    // Also rewrite from the first unsealed segment, because the next open would drop all segments after it.
     const torn = found.findIndex(({ sealed }, i) => !sealed && i < found.length - 1)
     const damaged = found.findIndex(({ damaged }) => damaged)
     const first = Math.min(torn === -1 ? found.length : torn, damaged === -1 ? found.length : damaged)
@@ -256,8 +256,8 @@ class Repair {
   }
 
   /**
-   * Without a manifest, copies that an interrupted repair has made are found too. They would hide newer records, because
-   * reads expect the newest record of a key in the newest segment.
+   * Filters out the segment copies made by an interrupted repair, which are found when there is no manifest. Such
+   * copies would hide newer records, because reads expect a key's newest record in the newest segment.
    */
   #withoutCopies<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
     segments: readonly S[],
@@ -379,7 +379,7 @@ function copyRecord(memtable: Memtable, record: RecordView): void {
   )
 }
 
-/** Groups tables that overlap. No key lies in two groups. */
+/** Groups overlapping tables, so that no key belongs to two groups. */
 function overlappingGroups(tables: readonly TableMeta[]): TableMeta[][] {
   const groups: TableMeta[][] = []
   for (const table of [...tables].sort((a, b) => Buffer.compare(spanOf(a).lower, spanOf(b).lower))) {
@@ -390,7 +390,7 @@ function overlappingGroups(tables: readonly TableMeta[]): TableMeta[][] {
   return groups
 }
 
-/** The fields of a table's summary that the manifest has too. */
+/** Returns the fields of a table's summary that the manifest also stores. */
 function tableSummary(summary: TableMeta | Omit<TableMeta, 'number' | 'level'>) {
   const { fileBytes, entries, tombstones, keyBytes, valueBytes, soonestExpiry, digest, rangeSpan } = summary
   const counts = { fileBytes, entries, tombstones, keyBytes, valueBytes, soonestExpiry, digest }

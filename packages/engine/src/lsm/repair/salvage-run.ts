@@ -7,7 +7,7 @@ import type { SalvageJob, SalvageResult } from '../lsm-jobs.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { salvageOpenTable, salvageTable } from './table-salvage.js'
 
-/** Copies what is readable of a damaged table to a new one. */
+/** Runs a salvage job: copies the readable records of a corrupt table to a new table. */
 export function runSalvage(storage: Storage, { input, outline, output, tables }: SalvageJob): SalvageResult {
   const file = forSalvage(storage).open(input.path)
   try {

@@ -24,17 +24,17 @@ import { readPart, readSection } from '../table/table-sections.js'
 import { ValueDecoder } from '../table/value-decoder.js'
 import { dictionaryBytesMax } from '../table/value-dictionary.js'
 
-/** What can still be read of a table. */
+/** The readable contents of a corrupt table. */
 export interface SalvagedTable {
-  /** Range tombstones; none if the properties are damaged. */
+  /** The table's range tombstones, or an empty set if its properties are corrupt. */
   rangeTombstones: RangeTombstones
   records: Iterable<RecordView>
 }
 
 /**
- * Reads the records of every block with a valid checksum, in order. With a readable index, damaged blocks are skipped.
- * Without one, blocks are found by their own structure and checksum. If the dictionary is
- * damaged, records whose values need it are lost. Takes memory for the whole table, unless it is mapped.
+ * Reads the records of every block with a valid checksum, in order. If the index is readable, it locates the blocks.
+ * Otherwise blocks are recognised by their structure and checksum. If the dictionary is corrupt, the records whose
+ * values need it are lost. The entire table is read into memory unless it is mapped.
  */
 export function salvageTable(file: ReadFile, number: number, sequenceShift: number): SalvagedTable {
   const bytes = readPart(file, 0, file.size)
@@ -57,7 +57,9 @@ export function salvageTable(file: ReadFile, number: number, sequenceShift: numb
   }
 }
 
-/** Reads the records of every sound block of a table that is open, and adds the keys of each other block to `lost`. */
+/**
+ * Yields the records of every intact block of an open table, and adds the key range of each corrupt block to `lost`.
+ */
 export function* salvageOpenTable(
   file: ReadFile,
   number: number,
@@ -75,14 +77,14 @@ function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }:
   const { bytes, commonPrefix, separatorStarts, separatorEnds, flags } = index
   const separator = (block: number): Uint8Array =>
     Buffer.concat([commonPrefix, bytes.subarray(separatorStarts[block], separatorEnds[block])])
-  // The next separator is included: the versions of one key may lie on both sides of it.
+  // The range includes the next separator, because the versions of one key may lie on both sides of it.
   return {
     gte: new Uint8Array(block === 0 ? smallestKey : separator(block)),
     lte: new Uint8Array(block + 1 === flags.length ? largestKey : separator(block + 1)),
   }
 }
 
-/** Without `baseStamp` the times of writing and versions are lost. */
+/** Decodes the records of the intact blocks. Without `baseStamp`, the records lose their write times and versions. */
 function* recordsOf(
   blocks: Iterable<Uint8Array | undefined>,
   dictionary: Uint8Array | undefined,
@@ -125,7 +127,7 @@ const readIndex = (file: ReadFile, footer: Footer, checksum: PartChecksum, start
 const readProperties = (file: ReadFile, footer: Footer, checksum: PartChecksum) =>
   decodeProperties(readSection(file, footer.properties, partProperties, checksum, 'properties'), file.size)
 
-/** Yields `undefined` for a damaged block. */
+/** Yields each block that the index lists, or `undefined` in place of a corrupt block. */
 function* indexedBlocks(
   bytes: Uint8Array,
   checksum: PartChecksum,
@@ -138,7 +140,10 @@ function* indexedBlocks(
   }
 }
 
-/** After a damaged block, tries each offset until a block begins there. */
+/**
+ * Yields the intact blocks without using the index. After a corrupt block, it tries every byte offset until a valid
+ * block starts.
+ */
 function* walkBlocks(bytes: Uint8Array, checksum: PartChecksum, firstStart: number): Generator<Uint8Array> {
   for (let start = firstStart; start < bytes.length; ) {
     const length = blockLength(bytes, start)
@@ -148,7 +153,10 @@ function* walkBlocks(bytes: Uint8Array, checksum: PartChecksum, firstStart: numb
   }
 }
 
-/** Returns the length of the block at `start`, which ends with its last record; `undefined` if it is malformed. */
+/**
+ * Returns the length of the block at `start`, derived from the end of its last record, or `undefined` if the block is
+ * malformed.
+ */
 function blockLength(bytes: Uint8Array, start: number): number | undefined {
   const count = (bytes[start] ?? 0) | ((bytes[start + 1] ?? 0) << 8)
   const offsetBytes = bytes[start + 2]
@@ -165,8 +173,8 @@ function blockLength(bytes: Uint8Array, start: number): number | undefined {
 }
 
 /**
- * Finds the size of the dictionary when the properties are damaged: the first length whose checksum equals the four
- * bytes after it. Returns 0 if there is none.
+ * Finds the dictionary's size when the properties are corrupt: the first length whose checksum equals the four bytes
+ * that follow. Returns 0 if no length matches.
  */
 function findDictionary(bytes: Uint8Array, checksum: PartChecksum): number {
   const lengthMax = Math.min(dictionaryBytesMax, bytes.length - checksumBytes - headerBytes)
@@ -198,7 +206,7 @@ function checksumMatches(
   return checksum.of(kind, start, bytes.subarray(start, start + length)) === stored
 }
 
-/** Returns `undefined` if the block is damaged. */
+/** Returns the block's bytes, or `undefined` if its checksum or structure is invalid. */
 function openBlock(bytes: Uint8Array, checksum: PartChecksum, start: number, length: number): Uint8Array | undefined {
   if (length <= 0 || !checksumMatches(bytes, checksum, partBlock, start, length)) return undefined
   const block = bytes.subarray(start, start + length)

@@ -3,7 +3,7 @@ import { type DamageGuard, TableCursor } from '../table/table-cursor.js'
 import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
-/** A cursor over all tables of one sorted level, of which there is at least one. */
+/** A cursor over the concatenated tables of one sorted level, which must not be empty. */
 export class LevelCursor extends TableCursor {
   readonly #tables: readonly LiveTable[]
   #at = 0

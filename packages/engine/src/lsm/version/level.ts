@@ -5,7 +5,10 @@ import type { RangeTombstones } from '../range/range-tombstones.js'
 import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
-/** A reader's memory grows a little with its reads, so each `memoryBytes` asks this many of them again. */
+/**
+ * Number of readers whose memory use each `memoryBytes` call refreshes. A reader's memory grows slightly as it serves
+ * reads.
+ */
 const recountedMax = 16
 
 const newestFirst = ({ meta: a }: LiveTable, { meta: b }: LiveTable): number =>
@@ -13,28 +16,31 @@ const newestFirst = ({ meta: a }: LiveTable, { meta: b }: LiveTable): number =>
 const byKey = (a: LiveTable, b: LiveTable): number => compareBytes(a.meta.smallestKey, b.meta.smallestKey)
 
 /**
- * The immutable tables of one level, and their totals. Versions share the levels in which they do not differ, so neither a
- * flush nor a call of `stats` visits the thousands of tables of the last level.
+ * The immutable, reference-counted table list of one level, with precomputed totals. Versions share unchanged levels,
+ * so neither a flush nor a `stats` call has to visit the thousands of tables in the last level.
  */
 export class Level {
-  /** In level 0 they may overlap, and the newest comes first. Below, they are sorted by key and do not overlap. */
+  /**
+   * The level's tables. In level 0 they may overlap and are ordered newest first. In deeper levels they are disjoint
+   * and sorted by key.
+   */
   readonly tables: readonly LiveTable[]
   readonly metas: readonly TableMeta[]
-  /** Of the tables that have deleted ranges. */
+  /** The range tombstones of each table that has any. */
   readonly rangeTombstones: RangeTombstones[] = []
   readonly bytes: number = 0
-  /** Of the tables that are read with pread. */
+  /** Total size of the unmapped tables, which are read with `pread`. */
   readonly unmappedBytes: number = 0
-  /** Each tombstone is taken to delete a key of another table. */
+  /** Estimated number of keys that the level adds, assuming that each tombstone deletes a key in another table. */
   readonly keysEstimate: number = 0
   readonly largestSequence: number = 0
   readonly #isSorted: boolean
-  /** For each table, the bytes of those before it. */
+  /** For each table, the total size of the tables before it. */
   readonly #bytesBefore: number[] = []
   readonly #memory: number[] = []
   #memoryBytes = 0
   #recounted = 0
-  /** The tables from here on were warm when `anyCold` looked. */
+  /** `anyCold` has found all tables from this index onwards to be warm, and does not check them again. */
   #warmFrom: number
   #references = 0
 
@@ -66,7 +72,7 @@ export class Level {
     if (--this.#references === 0) for (const table of this.tables) table.release()
   }
 
-  /** Whether reads of some table may often wait for the disk. */
+  /** Whether some table is cold (unmapped or not yet read), so that its reads may often wait for the disk. */
   get anyCold(): boolean {
     while (this.#warmFrom > 0 && !this.tables[this.#warmFrom - 1]!.reader.anyCold) this.#warmFrom--
     return this.#warmFrom > 0

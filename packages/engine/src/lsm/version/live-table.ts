@@ -1,7 +1,7 @@
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { TableReader } from '../table/table-reader.js'
 
-/** The reader of an open table. It is closed when the last version that has it is released. */
+/** A reference-counted table reader, which is closed when the last version that contains the table is released. */
 class SharedReader {
   readonly reader: TableReader
   #references = 0
@@ -19,7 +19,10 @@ class SharedReader {
   }
 }
 
-/** V8 may give each result of a spread its own hidden class, which slows the policies' loops over all tables tenfold. */
+/**
+ * Copies table metadata into an object with a fixed shape. V8 may give each result of a spread its own hidden class,
+ * which makes the compaction policies' loops over all tables ten times slower.
+ */
 const withUniformShape = (meta: TableMeta): TableMeta =>
   ({
     number: meta.number,
@@ -44,7 +47,7 @@ const withUniformShape = (meta: TableMeta): TableMeta =>
     checked: meta.checked,
   }) satisfies Record<keyof TableMeta, unknown>
 
-/** An open table and its level. */
+/** An open table with its metadata, including its level. */
 export class LiveTable {
   readonly meta: TableMeta
   readonly reader: TableReader
@@ -56,7 +59,7 @@ export class LiveTable {
     this.reader = this.#shared.reader
   }
 
-  /** The same table at another level. */
+  /** Returns a `LiveTable` with new metadata that shares this table's reader, as needed for a trivial move. */
   withMeta(meta: TableMeta): LiveTable {
     return new LiveTable(meta, this.#shared)
   }

@@ -2,9 +2,12 @@ import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import { copyBytes } from '../../bytes/copy-bytes.js'
 import { buildLayers, KeyLayers } from '../../bytes/key-layers.js'
 
-/** One lookup adds at most this many tables to an unfinished search structure. */
+/** Maximum number of tables that one lookup adds to the search structure while it is being built. */
 const tablesPerStep = 128
-/** The layers hold only this prefix of each bound. Keys that share it are compared in full. */
+/**
+ * Number of leading bytes of each bound that the search layers store. Keys that tie on this prefix are compared in
+ * full.
+ */
 const prefixBytes = 128
 
 interface Table<Reader = unknown> {
@@ -22,14 +25,16 @@ interface Table<Reader = unknown> {
 export class TableSearch<Reader> {
   readonly #level0: readonly Reader[]
   readonly #runs: readonly (readonly Table<Reader>[])[]
-  /** The tables of all runs, ordered by their largest key. */
+  /** The tables of all runs, ordered by their largest key, which serves as an interval's upper bound. */
   readonly #bounds: Table[] = []
-  /** For the interval that ends with each bound, and for the keys after the last one. */
+  /**
+   * The candidate tables of each interval: one list per entry of `#bounds`, plus one for keys beyond the last bound.
+   */
   readonly #candidates: (readonly Reader[])[] = []
   readonly #building: Generator<undefined, KeyLayers>
   #layers: KeyLayers | undefined
 
-  /** `levels`: as in `Version`. */
+  /** `levels` must be ordered as in `Version`: level 0 newest first, and deeper levels by key. */
   constructor(levels: readonly (readonly Table<Reader>[])[]) {
     this.#level0 = Array.from(levels[0]!, ({ reader }) => reader)
     this.#runs = levels.slice(1).filter((tables) => tables.length > 0)
@@ -51,18 +56,21 @@ export class TableSearch<Reader> {
     return this.#readersAt(positions, key)
   }
 
-  /** Level 0, and the table at each run's position unless it begins after `key`. */
+  /**
+   * Returns the readers of all level 0 tables, and of the table at each run's position unless that table starts after
+   * `key`.
+   */
   #readersAt(positions: readonly number[], key: Uint8Array): readonly Reader[] {
     const readers = this.#level0.slice()
     for (let run = 0; run < positions.length; run++) {
       const table = this.#runs[run]![positions[run]!]
       if (table !== undefined && compareBytes(table.meta.smallestKey, key) <= 0) readers.push(table.reader)
     }
-    // The copy has no spare capacity.
+    // Copy the array to drop its unused capacity.
     return readers.slice()
   }
 
-  /** The run whose table at its position ends first. */
+  /** Returns the run whose current table has the smallest upper bound. */
   #nextRun(positions: readonly number[]): number {
     let next = 0
     let smallest: Uint8Array | undefined

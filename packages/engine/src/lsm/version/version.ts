@@ -17,7 +17,9 @@ export const levelCount = 7
 
 let areCursorsSettled = false
 
-/** Once, with the first table of the process. */
+/**
+ * Fixes V8's object layout of the cursor classes, once per thread, when the first table is opened. See `settleLayout`.
+ */
 function settleCursorLayout(table: LiveTable): void {
   if (areCursorsSettled) return
   areCursorsSettled = true
@@ -25,31 +27,33 @@ function settleCursorLayout(table: LiveTable): void {
 }
 
 /**
- * An immutable set of tables. Tables of level 0 may overlap, and the newest comes first. In each level below, they are
- * sorted by key and do not overlap. A read that takes more than one call retains the version, which keeps its tables
- * open until it is released.
+ * An immutable, reference-counted set of tables, as in LevelDB. `VersionSet` creates a new version whenever the tables
+ * change. Level 0 tables may overlap and are ordered newest first. In each deeper level, tables are disjoint and sorted
+ * by key.
+ *
+ * A read that spans several calls retains the version, which keeps its tables open until the read releases it.
  */
 export class Version {
   readonly levels: readonly Level[]
-  /** The tables of each part. */
+  /** The tables of each level. */
   readonly tablesByLevel: readonly (readonly LiveTable[])[]
-  /** `tablesByLevel` as the policies take them. */
+  /** The table metadata of each level, in the form that the compaction policies take. */
   readonly metasByLevel: readonly (readonly TableMeta[])[]
   readonly search: TableSearch<TableReader>
-  /** Deleted ranges of all tables. */
+  /** The merged range tombstones of all tables. */
   readonly rangeTombstones: RangeTombstones
-  /** Whether some table is read with pread. */
+  /** Whether some table is unmapped, and so is read with `pread`. */
   readonly anyUnmapped: boolean
   readonly bytes: number
   readonly largestSequence: number
-  /** The levels that were cold when `anyCold` last looked. */
+  /** The levels that `anyCold` has not yet found to be warm. */
   readonly #cold: Level[]
   #cachedCursors: readonly RecordCursor[] | undefined
   #references = 1
 
   /**
-   * Has the tables of `base`, with `added` and without `removed`. Keeps only deleted ranges that some read can see.
-   * `snapshots` are the snapshot sequences, ascending.
+   * Creates a version with the tables of `base`, plus `added` and minus `removed`. It keeps only the range tombstones
+   * that some reader can see. `snapshots` are the ascending snapshot sequences.
    */
   constructor(
     base: Version | undefined,
@@ -94,7 +98,7 @@ export class Version {
     for (const level of this.tablesByLevel) yield* level
   }
 
-  /** The table at this place of `tables()`. */
+  /** Returns the table at `index` in the order of `tables()`. */
   tableAt(index: number): LiveTable | undefined {
     for (const level of this.tablesByLevel) {
       if (index < level.length) return level[index]
@@ -104,8 +108,9 @@ export class Version {
   }
 
   /**
-   * Finds the newest record of a key, tombstones included: in level 0 from the newest table on, then in one table of
-   * each level. The caller has to look at deleted ranges. `skipsOldestFilter` is for plain reads only.
+   * Finds a key's newest record up to `sequenceMax`, including point tombstones. Searches level 0 from newest to
+   * oldest, then one table per deeper level. The caller must check range tombstones. `skipsOldestFilter` is for plain
+   * reads only.
    */
   find(
     hash: number,
@@ -122,14 +127,14 @@ export class Version {
     return filtered < tables.length && tables[filtered]!.findLikely(hash, source, start, end, sequenceMax, target)
   }
 
-  /** Whether reads of some table may often wait for the disk. */
+  /** Whether some table is cold (unmapped or not yet read), so that its reads may often wait for the disk. */
   get anyCold(): boolean {
     const cold = this.#cold
     while (cold.length > 0 && !cold[cold.length - 1]!.anyCold) cold.pop()
     return cold.length > 0
   }
 
-  /** Whether a cold table may hold the key. It reads neither the filter nor the index of a warm table. */
+  /** Whether a cold table may contain the key. The filters and indexes of warm tables are not read. */
   mayBeCold(source: Uint8Array, start: number, end: number): boolean {
     const tables = this.search.candidates(source, start, end)
     let hash = -1
@@ -141,12 +146,12 @@ export class Version {
     return false
   }
 
-  /** Bytes of the tables that hold the range, give or take a block at each of its ends in each table. */
+  /** Returns the number of table bytes in the range, accurate to one block at each end of the range per table. */
   approximateSize(interval: KeyInterval): number {
     return this.levels.reduce((sum, level) => sum + level.approximateSize(interval), 0)
   }
 
-  /** Returns cursors that together have all records. */
+  /** Returns cursors that together cover all records: one per level 0 table, and one per deeper level. */
   cursors(guard?: DamageGuard, pattern: AccessPattern = 'sequential'): RecordCursor[] {
     const cursors: RecordCursor[] = this.tablesByLevel[0]!.map((table) => table.reader.cursor(pattern, guard))
     for (const level of this.tablesByLevel.slice(1))
@@ -154,7 +159,10 @@ export class Version {
     return cursors
   }
 
-  /** As `cursors`, for a short read that ends before the next one begins. They do not read ahead, and keep no file open. */
+  /**
+   * Like `cursors`, but returns shared cursors for a short read that ends before the next read starts. These cursors do
+   * not read ahead, and keep no file open.
+   */
   cachedCursors(): readonly RecordCursor[] {
     this.#cachedCursors ??= this.cursors(undefined, 'random')
     return this.#cachedCursors
