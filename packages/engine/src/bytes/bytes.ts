@@ -1,4 +1,4 @@
-/** Compares two slices bytewise. Below some 30 bytes this loop is faster than `Buffer.compare`. */
+/** Compares two slices bytewise. For slices shorter than about 30 bytes, this loop is faster than `Buffer.compare`. */
 export function compareSlices(
   a: Uint8Array,
   aStart: number,
@@ -15,7 +15,7 @@ export function compareSlices(
   return aEnd - aStart - (bEnd - bStart)
 }
 
-/** How many bytes two slices share at their start. */
+/** Returns the length of the common prefix of two slices. */
 export function sharedLength(
   a: Uint8Array,
   aStart: number,
@@ -39,13 +39,13 @@ export function prefixSuccessor(prefix: Uint8Array): Uint8Array | undefined {
   let length = prefix.length
   while (length > 0 && prefix[length - 1] === 0xff) length--
   if (length === 0) return undefined
-  // Not prefix.slice(): that of a Buffer is a view, and writing to it would change the caller's prefix.
+  // Avoid `prefix.slice()`: on a Buffer it returns a view, so the increment would modify the caller's prefix.
   const successor = new Uint8Array(prefix.subarray(0, length))
   successor[length - 1]!++
   return successor
 }
 
-/** Whether two slices are equal. Cheaper than comparing them, since most unequal ones differ in length. */
+/** Whether two slices are equal. Cheaper than `compareSlices`, since most unequal slices differ in length. */
 export function sameSlices(
   a: Uint8Array,
   aStart: number,
@@ -63,11 +63,11 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Little-endian, and without the cost of a `DataView`. */
+/** Reads a little-endian u32 without the cost of creating a `DataView`. */
 export const u32At = (bytes: Uint8Array, at: number): number =>
   (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 
-/** Returns where the number ends. */
+/** Writes a little-endian u32, and returns the offset after it. */
 export function writeU32(bytes: Uint8Array, at: number, value: number): number {
   bytes[at] = value
   bytes[at + 1] = value >>> 8

@@ -1,11 +1,11 @@
 import { crc32 as nativeCrc32 } from 'node:zlib'
 
 /**
- * CRC-32 (IEEE 802.3, the one of zlib) of a slice, made for records of some hundred bytes.
+ * CRC-32 (IEEE 802.3, as in zlib) of a slice, optimised for records of a few hundred bytes.
  *
- * The algorithm is slicing-by-16 (Kounavis and Berry, 2005); words are read through a DataView. It takes 38 ns for 40
- * bytes and 96 ns for 140. The `crc-32` package takes 114 and 147 ns, `zlib.crc32` 163 and 207 ns, because both need a
- * new view for each call. For long slices `zlib.crc32` is faster, and takes over. See
+ * The algorithm is slicing-by-16 (Kounavis and Berry, 2005), reading words through a DataView. It takes 38 ns for 40
+ * bytes and 96 ns for 140. The `crc-32` package takes 114 and 147 ns, and `zlib.crc32` 163 and 207 ns, because both
+ * need a new view for each call. Long slices go to `zlib.crc32`, which is faster for them. See
  * docs/design.md#the-hot-path-does-not-use-the-usual-libraries.
  */
 const tables = makeTables()
@@ -22,7 +22,7 @@ function makeTables(): Int32Array {
   return result
 }
 
-/** `seed`: the CRC of the bytes before this slice, or 0. The result is unsigned. */
+/** Returns the unsigned CRC-32 of `bytes[start, end)`. `seed` is the CRC of the preceding bytes, or 0. */
 export function crc32(bytes: Uint8Array, view: DataView, start: number, end: number, seed: number): number {
   if (end - start >= nativeBytesMin) return nativeCrc32(bytes.subarray(start, end), seed >>> 0)
   const t = tables

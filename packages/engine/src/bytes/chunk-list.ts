@@ -1,16 +1,16 @@
 import { Buffer } from 'node:buffer'
 
-/** Shorter chunks are joined. From this size on, Node gives a buffer its own memory. */
+/** Chunks shorter than this are concatenated. Node allocates buffers of this size and larger outside its pool. */
 export const joinedChunkBytes = 4096
 
 /**
- * Appends a chunk of a stream to a list, and joins short chunks. Each `Buffer` costs hundreds of bytes, and the sender
- * chooses where a stream is cut. With this, the list has about one entry for each 4 KiB at most.
+ * Appends a stream chunk to a list, concatenating short chunks so that the list has at most about one entry per 4 KiB.
+ * This bounds memory use: each `Buffer` has hundreds of bytes of overhead, and the sender controls the chunk sizes.
  */
 export function pushChunk(chunks: Buffer[], chunk: Buffer): void {
   let first = chunks.length
   let bytes = chunk.length
-  // Only chunks of a similar size are joined, so each byte is copied a few times and not once for each later chunk.
+  // Concatenate only chunks of similar size, so that each byte is copied a few times rather than once per later chunk.
   while (first > 0 && chunks[first - 1]!.length < joinedChunkBytes && chunks[first - 1]!.length <= 2 * bytes)
     bytes += chunks[--first]!.length
   if (first < chunks.length) chunks.push(Buffer.concat([...chunks.splice(first), chunk], bytes))

@@ -1,9 +1,9 @@
-// The global `Buffer` is a getter, which costs 20 ns for each use.
+// Import `Buffer`, because the global is a getter that takes 20 ns per access.
 import { Buffer } from 'node:buffer'
 
 export const noBytes = new Uint8Array(0)
 
-/** For fewer bytes a loop is faster than the native copy, which needs a view of the source. */
+/** Minimum length for a native copy, which must create a view of the source. A loop is faster for shorter slices. */
 const nativeBytesMin = 64
 
 /** Copies `source[start, end)` to `target[at]`. Returns the offset after the copy. */
@@ -16,13 +16,14 @@ export function copyBytes(source: Uint8Array, start: number, end: number, target
   return at + end - start
 }
 
-/** How many bytes after its end `copyWide` may overwrite in the target. */
+/** Number of bytes past the end of the copy that `copyWide` may overwrite in the target. */
 export const wideBytes = 16
 
 /**
- * Copies `source[start, end)`, sixteen bytes at a time. It is the fastest copy of up to some hundred bytes, as it needs
- * no object for the slice. It may overwrite up to `wideBytes` after the end of the copy. `sourceLength` is that of all of
- * `source`: asking the view for it takes 10 ns in Node 20.
+ * Copies `source[start, end)` to `target[at]`, 16 bytes at a time. This is the fastest copy for up to a few hundred
+ * bytes, because it allocates no view of the slice. It may overwrite up to `wideBytes` past the end of the copy. The
+ * caller passes the total length of `source` as `sourceLength`, because reading it from the view takes 10 ns in Node
+ * 20.
  */
 export function copyWide(
   source: DataView,
@@ -43,24 +44,24 @@ export function copyWide(
     target.setInt32(at + 8, c, true)
     target.setInt32(at + 12, d, true)
   }
-  // Near the end of the source.
+  // Copy the rest bytewise, since a 16-byte read would run past the end of the source.
   while (start < end) target.setUint8(at++, source.getUint8(start++))
 }
 
-/** Longer slices are copied faster by Node. */
+/** Maximum length for `copyWords`. Node's native copy is faster for longer slices. */
 const wordwiseBytesMax = 512
-/** A copier keeps its last source alive, but no longer one than this. */
+/** Maximum size of a source buffer that a `SliceCopier` caches, and so keeps from being garbage-collected. */
 const retainedSourceBytesMax = 1 << 20
 
 /**
- * As `copyBytes`, for many slices of the same source, one after another: from the second one on, it needs no object for a
- * slice. Source and target must not overlap.
+ * A faster `copyBytes` for consecutive copies from the same source. It caches a view of the source, so that further
+ * copies allocate no view of the slice. Source and target must not overlap.
  */
 export class SliceCopier {
   #source: Uint8Array = noBytes
   #view: DataView | undefined
 
-  /** `view` is of all of `target`. */
+  /** Copies `source[start, end)` to `target[at]`. `view` must cover all of `target`. */
   copy(source: Uint8Array, start: number, end: number, target: Uint8Array, view: DataView, at: number): void {
     const length = end - start
     if (length < wideBytes || length > wordwiseBytesMax) copyBytes(source, start, end, target, at)
@@ -77,7 +78,10 @@ export class SliceCopier {
   }
 }
 
-/** At least sixteen bytes. The last sixteen may overlap those before, so that nothing after the end is touched. */
+/**
+ * Copies at least 16 bytes, in 16-byte steps. The last step may overlap the previous one, so that nothing past the end
+ * is overwritten.
+ */
 function copyWords(source: DataView, start: number, end: number, target: DataView, at: number): void {
   const shift = at - start
   const last = end - wideBytes
@@ -94,10 +98,13 @@ function copyWords(source: DataView, start: number, end: number, target: DataVie
   }
 }
 
-/** For more bytes the native copy is faster than `copyWide`. */
+/** Maximum length for `copyWide`. The native copy is faster for longer slices. */
 const wideCopyBytesMax = 384
 
-/** As `copyBytes`, and as `copyWide` where that is faster. `sourceView` is over all of `source`, if the caller has one. */
+/**
+ * Like `copyBytes`, but uses `copyWide` where that is faster, and may then overwrite `wideBytes` past the end of the
+ * copy. `sourceView`, if given, must cover all of `source`.
+ */
 export function copyWithViews(
   source: Uint8Array,
   sourceView: DataView | undefined,
@@ -112,31 +119,39 @@ export function copyWithViews(
   return at + end - start
 }
 
-/**
- * Memory for copies that callers own. Several share one allocation, so a small copy may keep these 8 KiB alive, as one
- * of Node's own pool does.
- */
+/** Default size of a slab in `OwnedMemory`. A small copy may keep its entire slab alive, as with Node's buffer pool. */
 const slabBytes = 8192
-/** Copies begin at multiples of this, so that a caller can make a Float64Array of one. */
+/** Alignment of copies in a slab, so that a caller can create a Float64Array over a copy. */
 const alignment = 8
-/** What `Buffer.from(memory, start, length)` calls in the end; its checks take twice as long as the rest. */
+/**
+ * Node's internal Buffer constructor. `Buffer.from(memory, start, length)` calls it too, but its argument checks take
+ * twice as long as the construction.
+ */
 export const FastBuffer = (Buffer as unknown as { [Symbol.species]: new (...args: unknown[]) => Buffer })[
   Symbol.species
 ]
 
+/**
+ * A slab allocator for copies that the caller may keep. Small copies share one slab, which is never reused, and is
+ * garbage-collected when no copy refers to it.
+ */
 export class OwnedMemory {
+  /** The current slab, which `view` also covers. `reserve` may replace both. */
   bytes: Uint8Array = noBytes
   view: DataView = new DataView(noBytes.buffer)
   #memory: ArrayBufferLike = noBytes.buffer
   #next = 0
   readonly #slabBytes: number
 
-  /** `bytes`: of each allocation. */
+  /** `bytes` is the size of each slab. */
   constructor(bytes = slabBytes) {
     this.#slabBytes = bytes
   }
 
-  /** Returns where in `bytes` to write the copy. Up to `wideBytes` after its end may be overwritten too. */
+  /**
+   * Reserves `length` bytes, and returns their offset in `bytes`. The caller may also overwrite up to `wideBytes` past
+   * their end.
+   */
   reserve(length: number): number {
     const at = this.#next
     const next = (at + length + alignment - 1) & -alignment
@@ -151,11 +166,12 @@ export class OwnedMemory {
     return 0
   }
 
+  /** Returns a reserved range as a Buffer. Call it before the next `reserve`, which may replace the slab. */
   take(at: number, length: number): Uint8Array {
     return new FastBuffer(this.#memory, at, length)
   }
 
-  /** A long copy has memory of its own. */
+  /** Returns a copy of `source[start, end)`. A copy longer than half a slab gets its own allocation. */
   copy(source: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start
     if (length > this.#slabBytes / 2) {
@@ -169,25 +185,25 @@ export class OwnedMemory {
   }
 }
 
-/** The longest copy for which `reserve` may be called. */
+/** Maximum length that may be passed to `ownedMemory.reserve`. */
 export const ownedTogetherMax = slabBytes / 2
 
 export const ownedMemory = new OwnedMemory()
 
-/** A copy for the caller. */
+/** Returns a copy of `source[start, end)` that the caller may keep. Small copies share a slab. */
 export function ownedCopy(source: Uint8Array, start: number, end: number): Uint8Array {
   return ownedMemory.copy(source, start, end)
 }
 
 /**
- * A copy that is kept for long. It has its own memory: one from Node's buffer pool would keep the whole pool alive.
- * (`slice` of a Buffer would not copy.)
+ * Returns a copy for long-term retention, in its own allocation. A pooled copy would keep the entire pool alive, and
+ * `slice` on a Buffer would not copy at all.
  */
 export function keptCopy(source: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(source.subarray(start, end))
 }
 
-/** As `keptCopy`, but a Buffer. */
+/** Like `keptCopy`, but returns a Buffer. */
 export function keptBuffer(source: Uint8Array, start: number, end: number): Uint8Array {
   return new FastBuffer(source.subarray(start, end))
 }

@@ -1,6 +1,6 @@
 /**
- * The hash of a key: MurmurHash3 x86_32 (Austin Appleby, public domain) with seed 0. Memtable indexes, bloom filters,
- * the lookup in a block and the keydir use it. It is part of the table and hint formats, so it must never change.
+ * Hashes a key with MurmurHash3 x86_32 (Austin Appleby, public domain) and seed 0. Memtable indexes, Bloom filters,
+ * block lookups and the keydir use this hash. It is part of the table and hint file formats, so it must never change.
  */
 export function hashKey(bytes: Uint8Array, start: number, end: number): number {
   let hash = 0

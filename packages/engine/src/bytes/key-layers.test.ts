@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { SeededRandom } from '../testing/seeded-random.js'
 import { buildLayers, KeyLayers } from './key-layers.js'
 
-/** Keys are strings with one character for each byte. Returns where the layers place a key. */
+/** Returns a search function over `keys`, which are strings with one character per byte. */
 function searchIn(keys: readonly string[]): (key: string) => { less: number; tied: number } {
   let at = 0
   const ends = Uint32Array.from(keys, (key) => (at += key.length))

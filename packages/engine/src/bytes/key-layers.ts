@@ -1,21 +1,26 @@
 import { sharedLength } from './bytes.js'
 
 /*
- * A search in sorted keys that share long prefixes in groups, as the entries of an index do. A layer leaves out what all its keys
- * share, and has their next six bytes as numbers, called words. Keys with the same word get a layer of their own. So a search reads
- * each byte of the sought key once, and otherwise compares numbers that lie side by side.
+ * A trie-like search structure for sorted keys in which groups share long prefixes, as index entries do.
+ *
+ * Each trie node, called a *layer*, skips the common prefix of its keys and stores their next six bytes as numbers,
+ * called *words*. Keys with the same word get a child layer. A search therefore reads each byte of the search key once,
+ * and otherwise compares only numbers that are contiguous in memory.
  */
 
 const wordBytes = 6
-/** So few keys with the same word get no layer. */
+/** Keys with the same word get a child layer only if there are more of them than this. */
 const tiedMax = 2
-/** These two bound the work and the memory for each key, however long it is. */
+/** Limits on the nesting depth and on a layer's prefix length, which bound the time and memory spent on long keys. */
 const depthMax = 8
 const prefixBytesMax = 256
-/** The search first finds a group of 16 words, by a copy of its first one. These copies stay in the processor's cache. */
+/**
+ * A layer's words form groups of 16. A search first selects a group from a separate array of each group's first word,
+ * which is small enough to stay in the CPU cache.
+ */
 const groupShift = 4
 
-// The numbers of a layer in `BuiltLayers.heads`.
+// Field offsets within a layer's header in `BuiltLayers.heads`.
 const firstKeyAt = 0
 const keyCountAt = 1
 const firstWordAt = 2
@@ -31,17 +36,20 @@ export interface SortedKeys {
   readonly ends: Uint32Array
 }
 
-/** Plain data, so another thread can build it. */
+/** The arrays of a `KeyLayers`. They are plain data, so that a worker thread can build them. */
 export interface BuiltLayers {
   readonly heads: Int32Array
-  /** The different words of each layer, ascending, and then infinity. */
+  /** Each layer's distinct words in ascending order, followed by infinity as a sentinel. */
   readonly words: Float64Array
   readonly groups: Float64Array
-  /** Two numbers for each word: its first key, and where the head of its layer is, or 0. */
+  /** Two numbers per word: the index of its first key, and the offset of its child layer in `heads` (0 if none). */
   readonly links: Int32Array
 }
 
-/** Padded with zeros. So a lesser word means a lesser key, and equal words decide nothing. */
+/**
+ * Reads six bytes as a big-endian number, padded with zeros. A smaller word implies a smaller key, but equal words do
+ * not imply equal keys.
+ */
 function wordOf(bytes: Uint8Array, at: number, end: number): number {
   if (at + wordBytes <= end) {
     const high = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
@@ -58,7 +66,7 @@ export function buildLayers({ bytes, starts, ends }: SortedKeys): BuiltLayers {
   const groups: number[] = []
   const links: number[] = []
 
-  /** Of the keys from `from` up to `to`, after their first `skippedBytes` bytes. */
+  /** Returns the common prefix of the keys `[from, to)`, ignoring their first `skippedBytes` bytes. */
   function sharedPrefix(from: number, to: number, skippedBytes: number): Uint8Array {
     if (from === to) return bytes.subarray(0, 0)
     const first = starts[from]! + skippedBytes
@@ -101,7 +109,10 @@ export function buildLayers({ bytes, starts, ends }: SortedKeys): BuiltLayers {
   }
 }
 
-/** The last of `count` places from `first` on whose number is less than `word`, or else `first`. No branch depends on the numbers. */
+/**
+ * Branchless binary search in `numbers[first, first + count)`. Returns the index of the last number below `word`, or
+ * `first` if there is none.
+ */
 function lastBelow(numbers: Float64Array, first: number, count: number, word: number): number {
   let at = first
   for (let left = count; left > 1; ) {
@@ -112,14 +123,17 @@ function lastBelow(numbers: Float64Array, first: number, count: number, word: nu
   return at
 }
 
-/** `KeyLayers.groupOf` in steps. The searches for several keys take turns, so that their cache misses overlap. */
+/**
+ * A stepwise version of `KeyLayers.groupOf`. The caller interleaves the searches for several keys, so that their cache
+ * misses overlap.
+ */
 export class GroupSearch {
   groups: Float64Array = new Float64Array(1)
   word = Number.NaN
   at = 0
   left = 0
 
-  /** Halves the range. Returns 0 if the search had ended before. */
+  /** Halves the search range. Returns 0 if the search had already finished. */
   step(): number {
     const half = this.left >> 1
     this.at = (this.at + Math.imul(half, +(this.groups[this.at + half]! < this.word))) | 0
@@ -132,14 +146,22 @@ export class GroupSearch {
   }
 }
 
+/**
+ * Finds a key's position among immutable sorted keys, using the arrays from `buildLayers`. Table block indexes, sorted
+ * memtable runs and the table search of a version use it. It does not store entire keys, so the caller must compare any
+ * `tied` keys itself.
+ */
 export class KeyLayers {
-  /** After `find`: so many keys from its result on may be less, equal or greater. The caller compares them. Mostly none. */
+  /**
+   * Number of keys, starting at the last result of `find`, that the caller must still compare with the search key.
+   * Usually 0.
+   */
   tied = 0
   readonly #heads: Int32Array
   readonly #words: Float64Array
   readonly #groups: Float64Array
   readonly #links: Int32Array
-  // Of the first layer. Reading them from `#heads` would cost two more cache misses.
+  // Fields of the root layer, cached because reading them from `#heads` would cause two more cache misses.
   readonly #prefixLength: number
   readonly #groupCount: number
 
@@ -156,7 +178,7 @@ export class KeyLayers {
     return this.#heads.byteLength + this.#words.byteLength + this.#groups.byteLength + this.#links.byteLength
   }
 
-  /** The position of the group of words that `find` searches in the first layer. */
+  /** Returns the index of the first word in the root layer's group that `find` would search for this key. */
   groupOf(source: Uint8Array, start: number, end: number): number {
     const word = wordOf(source, start + this.#prefixLength, end)
     return lastBelow(this.#groups, 0, this.#groupCount, word) << groupShift
@@ -170,8 +192,8 @@ export class KeyLayers {
   }
 
   /**
-   * Brings a group into the processor's cache, and with it the part of `pairs`, which has two numbers for each key and two
-   * more. The result means nothing.
+   * Prefetches a group of words into the CPU cache, together with the matching part of `pairs`, which holds two numbers
+   * per key plus two at the end. The return value is meaningless.
    */
   touch(group: number, pairs: Uint32Array): number {
     const words = this.#words
@@ -184,7 +206,10 @@ export class KeyLayers {
     return read ^ pairs[2 * links[2 * group]!]! ^ pairs[2 * links[2 * middle]!]! ^ pairs[2 * links[2 * last]!]!
   }
 
-  /** How many keys are surely less than `source[start, end)`. Those after the `tied` ones are greater. `group`: from `groupOf`. */
+  /**
+   * Returns the number of keys known to be less than `source[start, end)`. The next `tied` keys are undecided, and all
+   * later keys are greater. `group` is an optional precomputed result of `groupOf`.
+   */
   find(source: Uint8Array, start: number, end: number, group = -1): number {
     const heads = this.#heads
     const words = this.#words
@@ -207,7 +232,7 @@ export class KeyLayers {
           : (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
       let position = lastBelow(words, firstWord + groupStart, Math.min(1 << groupShift, wordCount - groupStart), word)
       position += +(words[position]! < word)
-      // If each key has its own word, that saves a cache miss.
+      // If all keys have distinct words, compute the key index directly, which avoids a cache miss in `links`.
       if (words[position] !== word)
         return wordCount === keyCount ? firstKey + position - firstWord : links[2 * position]!
       head = links[2 * position + 1]!

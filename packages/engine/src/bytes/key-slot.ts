@@ -1,7 +1,9 @@
 /** Number of slots, as in Redis Cluster. */
 export const slotCount = 16_384
 
-/** For CRC-16/XMODEM, four bytes a step: `tables[256 k + b]` is what byte `b` contributes when `k` bytes follow it. */
+/**
+ * Slicing-by-4 tables for CRC-16/XMODEM: `tables[256 k + b]` is the contribution of byte `b` when `k` bytes follow it.
+ */
 const tables = makeTables()
 
 function makeTables(): Uint16Array {
@@ -34,8 +36,8 @@ const openBrace = 0x7b
 const closeBrace = 0x7d
 
 /**
- * The slot of a key, as the Redis Cluster specification defines it: CRC16 modulo 16384 of the key's hash tag (the bytes
- * between its first `{` and the next `}`, if there are any), or else of the whole key.
+ * Returns a key's slot as the Redis Cluster specification defines it: CRC16 modulo 16384 of the key's hash tag (the
+ * bytes between its first `{` and the next `}`, if not empty), or else of the entire key.
  */
 export function slotOfKey(bytes: Uint8Array, start: number, end: number): number {
   for (let i = start; i < end; i++) {
@@ -49,7 +51,7 @@ export function slotOfKey(bytes: Uint8Array, start: number, end: number): number
   return crc16(bytes, start, end) & (slotCount - 1)
 }
 
-/** The slot of all keys with this prefix, if the prefix contains a whole hash tag; else `undefined`. */
+/** Returns the slot shared by all keys with this prefix, or `undefined` if the prefix contains no complete hash tag. */
 export function slotOfPrefix(prefix: Uint8Array): number | undefined {
   const tagStart = prefix.indexOf(openBrace) + 1
   const tagEnd = tagStart === 0 ? -1 : prefix.indexOf(closeBrace, tagStart)

@@ -1,4 +1,7 @@
-/** Longer strings do not use the shared memory, so that one large value does not keep it large. */
+/**
+ * Maximum string length for `Utf8Scratch`, in UTF-16 code units, so that one large value cannot inflate its buffer
+ * permanently.
+ */
 const unitsMax = 64 << 10
 
 /** Decodes a part of a buffer without creating a view. Undocumented, but present in all versions of Node. */
@@ -10,12 +13,12 @@ export function textOf(bytes: Uint8Array, start: number, end: number): string {
   return utf8Slice.call(bytes, start, end)
 }
 
-/** Encodes keys and values into memory that the next call reuses. */
+/** A reusable buffer for encoding string keys and values as UTF-8. Each use overwrites the previous contents. */
 export class Utf8Scratch {
   #bytes = Buffer.allocUnsafeSlow(4096)
   bytes: Uint8Array = this.#bytes
 
-  /** Makes room for strings of this length. `false`: they are too long. */
+  /** Ensures capacity for strings totalling `units` UTF-16 code units. Returns `false` if that exceeds the limit. */
   reserve(units: number): boolean {
     if (units > unitsMax) return false
     if (3 * units > this.#bytes.length) {
@@ -25,7 +28,7 @@ export class Utf8Scratch {
     return true
   }
 
-  /** Returns the end of the encoded text. */
+  /** Encodes `text` at offset `start`, and returns the end offset. */
   write(text: string, start: number): number {
     return start + this.#bytes.write(text, start)
   }

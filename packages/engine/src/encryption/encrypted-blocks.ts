@@ -4,13 +4,17 @@ import { type EncryptionOptions, keyRingOf } from '../key-ring.js'
 import { checkKeyIsGiven, headerBytes, keyIdsIn, newHeader, openHeader, partOverhead } from './encrypted-file-format.js'
 
 /*
- * For a file beside a store that is a list of blocks, none of them empty. Encrypted, it is a list of blocks again: the header, a
- * part for each block with its number as the offset, and a part without content, so that a cut is noticed.
+ * Encryption for auxiliary files, such as `BUCKETS`, that consist of non-empty blocks. The encrypted file is also a
+ * list of blocks: the header, one encrypted part per block with the block number as its offset, and a final empty part,
+ * which makes truncation detectable.
  */
 
 type Blocks = AsyncIterable<Uint8Array>
 
-/** `name`: of the kind of file. Without `encryption` the blocks stay as they are. */
+/**
+ * Encrypts a stream of blocks, or passes it through if `encryption` is `undefined`. `name` identifies the kind of file,
+ * and is an input to the key derivation.
+ */
 export async function* encryptBlocks(blocks: Blocks, name: string, encryption: EncryptionOptions | undefined): Blocks {
   if (encryption === undefined) return yield* blocks
   const [header, cipher] = newHeader({ keys: keyRingOf(encryption), newCipher: newAesGcm }, name)
@@ -29,11 +33,14 @@ export async function* encryptBlocks(blocks: Blocks, name: string, encryption: E
   }
 }
 
-/** The id of the key, from the first block. `undefined`: the blocks are plain. */
+/** Returns the key id from a file's first block, or `undefined` if the file is not encrypted. */
 export const keyIdOfBlocks = (first: Uint8Array): string | undefined =>
   first.length === headerBytes ? keyIdsIn(first)[0] : undefined
 
-/** Throws `WrongKeyError` as a store does, and `CorruptionError`. `path` is for them. */
+/**
+ * Decrypts the output of `encryptBlocks`. Throws `WrongKeyError` if the keys do not match the file, and
+ * `CorruptionError` if it is corrupt or truncated. `path` is used only in errors.
+ */
 export async function* decryptBlocks(
   blocks: Blocks,
   name: string,

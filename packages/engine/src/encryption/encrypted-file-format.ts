@@ -5,12 +5,13 @@ import { type AesGcm, type NewAesGcm, nonceBytes, tagBytes } from '../io/aes-gcm
 import type { KeyRing } from '../key-ring.js'
 
 /**
- * An encrypted file holds the bytes of a plain one. docs/engine/encrypted-file-format.md describes it.
+ * An encrypted file wraps the bytes of a plaintext file in *parts*, each of which is one AES-GCM message. See
+ * docs/engine/encrypted-file-format.md.
  *
  *   header, twice: magic u64 | version u32 | capacity u32 | key id 8 | random 32 | check 16
  *   part:          offset u32 | length u32 | count u32 | ciphertext | tag 16
  *
- * The first 12 bytes of a part are its nonce, so the tag covers them too. The key is the file's own.
+ * The first 12 bytes of a part are its nonce, so the tag authenticates them too. Each file has its own derived key.
  */
 const magic = Buffer.from('CSKDENC\n')
 const version = 1
@@ -19,28 +20,31 @@ const keyIdAt = 16
 const randomAt = 24
 const checkAt = 56
 export const headerBytes = 2 * copyBytes
-/** What a part has besides its content. */
+/** Bytes that an encrypted part adds to its content. */
 export const partOverhead = nonceBytes + tagBytes
 
-/** The keys that may be used, and the cipher. */
+/** The user's encryption keys, and the AES-GCM implementation to use. */
 export interface Secrets {
   readonly keys: KeyRing
   readonly newCipher: NewAesGcm
 }
 
-/** The key of a file, and 16 bytes that show it to be right. `name`: a file cannot stand in for another one. */
+/**
+ * Derives a file's key and a 16-byte key check value from a header copy. The file name is an input, so that one file
+ * cannot be substituted for another.
+ */
 function derive(key: Uint8Array, copy: Uint8Array, name: string): { fileKey: Uint8Array; check: Uint8Array } {
   const info = Buffer.concat([copy.subarray(0, randomAt), Buffer.from(name)])
   const derived = new Uint8Array(hkdfSync('sha256', key, copy.subarray(randomAt, checkAt), info, 48))
   return { fileKey: derived.subarray(0, 32), check: derived.subarray(32) }
 }
 
-/** Seals and opens the parts of one file. */
+/** Encrypts (`seal`) and decrypts (`open`) the parts of one file. */
 export class PartCipher {
   readonly #cipher: AesGcm
   readonly #nonce = new Uint8Array(nonceBytes)
   readonly #nonceView = viewOf(this.#nonce)
-  /** Rises with each part, so a write that is repeated after a failure has another nonce. */
+  /** Nonce counter. It increases with each part, so that a retried write never reuses a nonce. */
   #count = randomInt(2 ** 32)
 
   constructor(newCipher: NewAesGcm, fileKey: Uint8Array) {
@@ -48,7 +52,10 @@ export class PartCipher {
     fileKey.fill(0)
   }
 
-  /** Writes `length + partOverhead` bytes at `stored[at]`. `offset`: of the content in the plain file. */
+  /**
+   * Encrypts one part into `length + partOverhead` bytes at `stored[at]`. `offset` is the content's offset in the
+   * plaintext file.
+   */
   seal(offset: number, source: Uint8Array, start: number, length: number, stored: Uint8Array, at: number): void {
     const nonce = this.#nonce
     this.#nonceView.setUint32(0, offset, true)
@@ -59,7 +66,10 @@ export class PartCipher {
     this.#cipher.seal(nonce, source, start, length, stored, at + nonceBytes)
   }
 
-  /** False: at `stored[at]` there is no such part of this file. Then the bytes at `target[start]` must not be used. */
+  /**
+   * Decrypts the part at `stored[at]` into `target[start]`. Returns `false` if its offset, length or tag does not
+   * match, in which case the output must not be used.
+   */
   open(offset: number, length: number, stored: Uint8Array, at: number, target: Uint8Array, start: number): boolean {
     const nonce = this.#nonce
     for (let i = 0; i < nonceBytes; i++) nonce[i] = stored[at + i]!
@@ -73,7 +83,10 @@ export class PartCipher {
   }
 }
 
-/** Begins a file with the first key. `capacity`: of a segment; otherwise 0. */
+/**
+ * Creates the header and cipher for a new file, using the first key. `capacity` is a segment's plaintext capacity, or 0
+ * for other files.
+ */
 export function newHeader({ keys, newCipher }: Secrets, name: string, capacity = 0): [Uint8Array, PartCipher] {
   const { id, key } = keys[0]!
   const copy = Buffer.alloc(copyBytes)
@@ -94,17 +107,23 @@ const copiesOf = (header: Uint8Array): Buffer[] =>
 
 const keyIdOf = (copy: Buffer): string => copy.toString('hex', keyIdAt, randomAt)
 
-/** The ids that the copies of a header name. None: it is no header. Two: one copy is damaged. */
+/**
+ * Returns the distinct key ids in a header's two copies. No id means that this is not an encryption header, and two ids
+ * mean that one copy is corrupt.
+ */
 export const keyIdsIn = (header: Uint8Array): string[] => [...new Set(copiesOf(header).map(keyIdOf))]
 
 export interface OpenedHeader {
   readonly cipher: PartCipher
   readonly capacity: number
-  /** False: one copy is damaged. */
+  /** Whether both header copies are intact. */
   readonly isIntact: boolean
 }
 
-/** `undefined`: both copies are damaged, or of a file with another name. Throws if they agree on a key that is not given. */
+/**
+ * Validates a header and returns the file's cipher, or `undefined` if both copies are corrupt or belong to a file with
+ * another name. Throws `WrongKeyError` if both copies name the same key and it is not in `keys`.
+ */
 export function openHeader(
   { keys, newCipher }: Secrets,
   header: Uint8Array,
@@ -126,7 +145,10 @@ export function openHeader(
   return undefined
 }
 
-/** Throws if the header names only keys that are not given. Without any key, each header is refused. */
+/**
+ * Throws `WrongKeyError` if both header copies name the same key and it is not in `keys`. If `keys` is `undefined`, it
+ * throws for any encryption header.
+ */
 export function checkKeyIsGiven(keys: KeyRing | undefined, header: Uint8Array, path: string): void {
   const ids = copiesOf(header).map(keyIdOf)
   if (keys === undefined && ids.length > 0) throw WrongKeyError.missing(path, ids[0])
@@ -138,5 +160,7 @@ export function checkKeyIsGiven(keys: KeyRing | undefined, header: Uint8Array, p
     )
 }
 
-/** Stands in a plain file for bytes that cannot be decrypted. No header, frame or edit is valid with it. */
+/**
+ * Filler that readers return for bytes that cannot be decrypted. It never forms a valid header, frame or manifest edit.
+ */
 export const damagedByte = 0xff

@@ -13,7 +13,7 @@ import { manifestGate } from './encrypted-names.js'
 
 const partsStart = manifestGate.length + headerBytes
 
-/** Each append is one part. */
+/** Writes an encrypted manifest. Each `append` call becomes one encrypted part. */
 export class EncryptedManifestWriter implements AppendFile {
   length = 0
   readonly #file: AppendFile
@@ -52,7 +52,10 @@ export class EncryptedManifestWriter implements AppendFile {
   }
 }
 
-/** The parts up to the first one that is torn or damaged. What follows reads as bytes that are no edit. */
+/**
+ * Decrypts a manifest up to its first torn or corrupt part. The remainder is returned as `damagedByte`, which is never
+ * a valid edit.
+ */
 export function decryptManifest(file: ReadFile, header: OpenedHeader | undefined): Uint8Array {
   const stored = new Uint8Array(file.size)
   file.read(stored, 0, stored.length, 0)

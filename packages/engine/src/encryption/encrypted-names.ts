@@ -5,27 +5,36 @@ import { parseFileName } from '../manifest/file-names.js'
 import { encodeManifestHeader, encryptedManifestVersion } from '../manifest/manifest-format.js'
 import { headerBytes, keyIdsIn } from './encrypted-file-format.js'
 
-/** A file that can have keys or values. The others of a store have a name of a file, a time, a process id, or zeros. */
+/**
+ * A file that can contain keys or values, and is therefore encrypted. A store's other files contain only a file name, a
+ * time, a process id or zeros.
+ */
 export interface EncryptableFile {
   readonly kind: 'table' | 'segment' | 'manifest'
-  /** As it was when the file was written. */
+  /** The file's original name, without a suffix added by a repair or rewrite. */
   readonly name: string
 }
 
-/** A repair may add a number to a name, and a rewrite writes to a temporary one. */
+/**
+ * Classifies a file by its name, ignoring the number that a repair may append and the `.tmp` of a rewrite. Returns
+ * `undefined` for files that are never encrypted.
+ */
 export function encryptableFileOf(path: string): EncryptableFile | undefined {
   const name = basename(path).replace(/(?:\.\d+)?(?:\.tmp)?$/, '')
   const kind = parseFileName(name)?.kind
   return kind === 'table' || kind === 'segment' || kind === 'manifest' ? { kind, name } : undefined
 }
 
-/** An encrypted manifest begins as one of a later version would. So releases without encryption refuse the store. */
+/**
+ * The plaintext prefix of an encrypted manifest: a manifest header with a very high version, which makes releases
+ * without encryption reject the store.
+ */
 export const manifestGate = encodeManifestHeader(encryptedManifestVersion)
 
 export interface FileStart {
-  /** The bytes at the place of the header. */
+  /** The bytes at the offset where an encrypted file has its header. */
   readonly header: Uint8Array
-  /** It begins as a file of its kind does without encryption. */
+  /** Whether the file starts with the magic of an unencrypted file. */
   readonly isPlain: boolean
 }
 
@@ -35,12 +44,12 @@ export function readStart(file: ReadFile, { kind }: EncryptableFile): FileStart 
   file.read(bytes, 0, Math.min(bytes.length, file.size), 0)
   const header = bytes.subarray(at)
   const hasPlainMagic = /^(?:CSKDLOG|CASKSST|CSKDMAN)/.test(bytes.toString('latin1', 0, 7))
-  // A crash may have cut a manifest within the gate.
+  // A crash may have truncated an encrypted manifest in the middle of `manifestGate`.
   const hasGate = file.size < manifestGate.length || bytes.subarray(0, manifestGate.length).equals(manifestGate)
   return { header, isPlain: hasPlainMagic && !hasGate && keyIdsIn(header).length === 0 }
 }
 
-/** The header of a file. A plain file is refused: anybody could have written it. */
+/** Reads a file's encryption header. Throws for a plaintext file, because its content cannot be authenticated. */
 export function readHeader(file: ReadFile, encryptable: EncryptableFile): Uint8Array {
   const { header, isPlain } = readStart(file, encryptable)
   if (isPlain) throw WrongKeyError.plain(file.path)

@@ -13,38 +13,41 @@ import {
   watermarks,
 } from './segment-layout.js'
 
-/** Of one read of the file, unless a part is longer. */
+/** Size of one file read. A longer part is still read in one call. */
 const windowBytes = 64 << 10
-/** A read begins at a known part, at most about so far before the bytes that it wants. */
+/** Approximate distance between seek points, which bounds how far before the requested offset a read must start. */
 const seekPointBytes = 32 << 10
 const zeros = new Uint8Array(windowBytes)
 
-/** What follows a place where there is no valid part. */
+/** A range of the segment that contains no valid part. */
 interface Gap {
-  /** The bytes up to this offset read as damaged. */
+  /** Plaintext offset at which the gap ends. The bytes in the gap read as `damagedByte`. */
   readonly end: number
-  /** `undefined`: only zeros follow. */
+  /** The first valid part after the gap, or `undefined` if only zeros follow. */
   readonly next: PartPosition | undefined
 }
 
 /**
- * Reads an encrypted segment as the plain one. A frame that is torn or damaged reads as `damagedByte`, and the frames after it
- * are found again. So the rules of the log tell a torn tail from damage.
+ * Presents an encrypted segment as its plaintext. A torn or corrupt frame reads as `damagedByte`, and reading resumes
+ * at the next valid part. The log's usual recovery rules can therefore distinguish a torn tail from corruption.
  */
 export class EncryptedSegmentReader implements ReadFile {
   readonly size: number
   readonly mapping: undefined
   readonly #file: ReadFile
   readonly #header: OpenedHeader | undefined
-  /** Places where a part begins, ascending. */
+  /** Known start positions of parts, in ascending order. */
   readonly #seekPoints = [firstPartPosition()]
-  /** By their place in the file. */
+  /** Gaps found so far, keyed by their start offset in the encrypted file. */
   readonly #gaps = new Map<number, Gap>()
   #window = new Uint8Array(0)
   #view = viewOf(this.#window)
   #windowAt = 0
   #windowEnd = 0
-  /** The content of the last part that was not wanted whole. `#cachedAt` is its place in the file; 0: there is none. */
+  /**
+   * Plaintext of the most recently cached part, for reads that cover only some of it. `#cachedAt` is the part's file
+   * offset, or 0 if nothing is cached.
+   */
   #cachedPart = new Uint8Array(0)
   #cachedAt = 0
 
@@ -65,7 +68,10 @@ export class EncryptedSegmentReader implements ReadFile {
     this.readIntoZeros(target.subarray(start, start + length), offset)
   }
 
-  /** As `read`, but it does not touch the memory for bytes that were never written. */
+  /**
+   * Like `read`, for a zero-filled target. It skips the segment's unwritten ranges, so their memory pages stay
+   * untouched.
+   */
   readIntoZeros(target: Uint8Array, offset: number): void {
     const end = offset + target.length
     if (offset < framesStart) target.set(this.#firstPage().subarray(offset, end))
@@ -75,7 +81,7 @@ export class EncryptedSegmentReader implements ReadFile {
     ) {
       const length = this.#lengthAt(position)
       if (length > 0 && this.#readPart(position, length, target, offset)) {
-        // The seal. What follows it is left over from a frame that was torn.
+        // Stop at the seal. Any bytes after it are left over from a torn frame.
         if (length === frameHeaderBytes) return
         advancePastPart(position, length)
         continue
@@ -99,7 +105,10 @@ export class EncryptedSegmentReader implements ReadFile {
     return page
   }
 
-  /** The end of the parts that begin before `offset`, which is where a part at `offset` belongs. */
+  /**
+   * Returns the position after all parts that start before `offset`, which is where a part for `offset` would be
+   * written.
+   */
   positionOf(offset: number): PartPosition {
     for (let position = this.#positionBefore(offset); ; ) {
       if (position.offset >= offset) return position
@@ -114,8 +123,9 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * A part at or before `offset`. It passes parts without decrypting them while the next one begins where it should. That only
-   * finds the way: the tag of a part covers its offset.
+   * Returns the position of a part at or before `offset`. It skips parts without decrypting them, as long as each next
+   * part starts where expected. Trusting these headers is safe, because the tag authenticates a part's offset when it
+   * is read.
    */
   #positionBefore(offset: number): PartPosition {
     const seekPoints = this.#seekPoints
@@ -138,7 +148,7 @@ export class EncryptedSegmentReader implements ReadFile {
     return position
   }
 
-  /** What the part at this place says of its length. 0: there is none. */
+  /** Returns the content length from the part header at this position, or 0 if there is no plausible header. */
   #lengthAt({ offset, at }: PartPosition): number {
     if (at + partOverhead > this.#file.size) return 0
     const windowOffset = this.#load(at, 8)
@@ -147,7 +157,10 @@ export class EncryptedSegmentReader implements ReadFile {
     return fits && length >= frameHeaderBytes && this.#view.getUint32(windowOffset, true) === offset ? length : 0
   }
 
-  /** Decrypts what `target`, which begins at `offset`, has of the part. False: its tag is wrong. */
+  /**
+   * Decrypts the bytes of a part that overlap `target`, which starts at plaintext offset `offset`. Returns `false` if
+   * the tag is wrong.
+   */
   #readPart(position: PartPosition, length: number, target: Uint8Array, offset: number): boolean {
     const start = position.offset - offset
     if (start >= 0 && start + length <= target.length && position.at !== this.#cachedAt) {
@@ -173,7 +186,7 @@ export class EncryptedSegmentReader implements ReadFile {
     return this.#header?.cipher.open(offset, length, this.#window, windowOffset, target, start) === true
   }
 
-  /** Brings these bytes of the file into the window, and returns their position there. */
+  /** Loads a byte range of the file into the window buffer, and returns the range's offset in that buffer. */
   #load(at: number, length: number): number {
     if (at >= this.#windowAt && at + length <= this.#windowEnd) return at - this.#windowAt
     const readBytes = Math.min(Math.max(length, windowBytes), this.#file.size - at)
@@ -195,7 +208,10 @@ export class EncryptedSegmentReader implements ReadFile {
     return gap
   }
 
-  /** Tries each aligned place. A part lies further behind `from` than its frame does, by the overhead of the parts between. */
+  /**
+   * Scans every aligned offset after `from` for the next valid part. A candidate's distance from `from` in the file
+   * must exceed its distance in the plaintext by a multiple of `partOverhead`.
+   */
   #search(from: PartPosition): Gap {
     const { size } = this.#file
     let usedEnd = from.at
@@ -231,6 +247,9 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 }
 
-/** A buffer that has grown for a long part is given up after it. */
+/**
+ * Whether a buffer is long enough to reuse, and not oversized. A buffer that grew for one long part is replaced
+ * afterwards.
+ */
 const isReusable = (buffer: Uint8Array, length: number): boolean =>
   buffer.length >= length && buffer.length <= Math.max(length, 16 * windowBytes)

@@ -13,7 +13,7 @@ import {
   watermarks,
 } from './segment-layout.js'
 
-/** What a segment of an earlier process has. */
+/** The state needed to continue an encrypted segment that an earlier process wrote. */
 export interface ResumedSegment {
   readonly cipher: PartCipher
   readonly capacity: number
@@ -22,8 +22,8 @@ export interface ResumedSegment {
 }
 
 /**
- * A segment that is written. Its `bytes` are private memory. `commit` encrypts a frame into the file's mapping, so it needs no
- * system call either. Frames must be committed in order, one with each call.
+ * An encrypted segment that is open for writing. `bytes` is a private plaintext buffer, and `commit` encrypts a frame
+ * from it into the file's mapping, without a system call. Frames must be committed in order, one per call.
  */
 export class EncryptedSegment implements SegmentFile {
   readonly capacity: number
@@ -37,7 +37,7 @@ export class EncryptedSegment implements SegmentFile {
   #position = firstPartPosition()
   #isClosed = false
 
-  /** Without `resumed` the file is blank. */
+  /** If `resumed` is absent, `file` must be blank. */
   constructor(file: SegmentFile, secrets: Secrets, name: string, allocated: number, resumed?: ResumedSegment) {
     this.#file = file
     this.#secrets = secrets
@@ -58,7 +58,10 @@ export class EncryptedSegment implements SegmentFile {
     return this.#bytes
   }
 
-  /** As much more as the parts so far have added. If the next ones add more, `commit` allocates that. */
+  /**
+   * Allocates disk space up to plaintext offset `end`, plus the overhead of the parts written so far. If later parts
+   * need more space, `commit` allocates it.
+   */
   allocate(end: number): void {
     const { offset, at } = this.#position
     this.#file.allocate(Math.min(end + at - offset + 2 * partOverhead, this.#file.capacity))
@@ -81,7 +84,7 @@ export class EncryptedSegment implements SegmentFile {
     advancePastPart(this.#position, end - start)
   }
 
-  /** The seal of a segment that an earlier process has written. */
+  /** Seeks to the end of the existing frames, in order to seal a segment that an earlier process wrote. */
   #moveTo(offset: number): void {
     const position = this.#resumed?.positionOf(offset)
     if (position?.offset !== offset)
@@ -112,7 +115,7 @@ export class EncryptedSegment implements SegmentFile {
     const [header, cipher] = newHeader(this.#secrets, this.#name, this.capacity)
     this.#cipher?.close()
     this.#cipher = cipher
-    // In one copy: a process that dies leaves all of it, or nothing.
+    // Assemble the headers first and copy them in one step, so that a crash leaves all of them or none.
     const page = new Uint8Array(watermarks.end + shift)
     page.set(header)
     cipher.seal(0, bytes, 0, plainHeaderBytes, page, plainHeaderAt)
@@ -147,7 +150,10 @@ export class EncryptedSegment implements SegmentFile {
   }
 }
 
-/** A segment of an earlier process, decrypted into memory. `file` is open only for syncs. */
+/**
+ * Wraps the decrypted `bytes` of an earlier process's segment as a read-only `SegmentFile`. `file` is used only for
+ * fsync.
+ */
 export function decryptedSegment(file: SegmentFile, bytes: Uint8Array): SegmentFile {
   const refuse = () => {
     throw new TypeError(`${file.path} was opened for reading: commit to a segment made by createSegment`)

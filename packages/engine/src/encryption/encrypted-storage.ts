@@ -12,8 +12,11 @@ import { EncryptedTable, EncryptedTableWriter, tableBytesIn } from './encrypted-
 import { sealPartBytes, storedCapacityFor } from './segment-layout.js'
 
 /**
- * A storage that encrypts the tables, segments and manifests on `disk`, and shows them as the plain files. So nothing above it
- * knows of encryption, and a wrong tag is damage like any other. Without keys it is `disk` itself.
+ * Wraps `disk` in a `Storage` that encrypts tables, segments and manifests, and presents them as plaintext files.
+ * Returns `disk` itself if there are no keys.
+ *
+ * Opening a store, running a background job and repairing all go through this wrapper. The layers above it need no
+ * encryption logic, and see a wrong authentication tag as ordinary corruption.
  */
 export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCipher: NewAesGcm = newAesGcm): Storage {
   if (keys === undefined) return disk
@@ -46,7 +49,9 @@ export function withEncryption(disk: Storage, keys: KeyRing | undefined, newCiph
   }
 }
 
-/** The calls of `Storage` that touch the content of files. */
+/**
+ * Implements the `Storage` calls that depend on file contents. Files that are never encrypted go straight to `disk`.
+ */
 class EncryptedFiles {
   readonly #disk: Storage
   readonly #secrets: Secrets
@@ -56,7 +61,10 @@ class EncryptedFiles {
     this.#secrets = secrets
   }
 
-  /** Of a segment or a manifest it is that of the file, which is larger than what was written. */
+  /**
+   * Returns a table's plaintext size. For a segment or manifest it returns the size on disk, which includes the
+   * encryption overhead.
+   */
   size(path: string): number | undefined {
     const size = this.#disk.size(path)
     return size !== undefined && encryptableFileOf(path)?.kind === 'table' ? tableBytesIn(size) : size
@@ -70,7 +78,9 @@ class EncryptedFiles {
     return new Writer(this.#disk.create(path), this.#secrets, encryptable.name)
   }
 
-  /** Only cuts a segment, behind the frames that begin before `length`. */
+  /**
+   * Among encrypted files, this supports only truncating a segment, after the last frame that starts before `length`.
+   */
   append(path: string, length: number): AppendFile {
     const encryptable = encryptableFileOf(path)
     if (encryptable === undefined) return this.#disk.append(path, length)
@@ -130,10 +140,10 @@ class EncryptedFiles {
     const encryptable = encryptableFileOf(path)
     if (encryptable === undefined) return this.#disk.resumeSegment(path, allocated, alreadyAllocated)
     if (encryptable.kind !== 'segment') throw unsupported('open', path)
-    // With `alreadyAllocated`, it only gets space.
+    // A call with `alreadyAllocated` only allocates space, so it needs no cipher.
     const resumed = alreadyAllocated === undefined ? this.#resumed(path, encryptable) : undefined
     try {
-      // Allocating beyond it may write zeros, so it must cover all frames.
+      // The allocated range must cover all existing parts, because later allocations may write zeros beyond it.
       const stored = resumed === undefined ? allocated : resumed.positionOf(allocated).at + sealPartBytes
       const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), alreadyAllocated)
       return new EncryptedSegment(file, this.#secrets, encryptable.name, allocated, resumed)
@@ -143,7 +153,7 @@ class EncryptedFiles {
     }
   }
 
-  /** `undefined`: the segment is blank. */
+  /** Reads the state of an existing segment. Returns `undefined` if the segment is blank. */
   #resumed(path: string, encryptable: EncryptableFile): ResumedSegment | undefined {
     const [file, header] = this.#open(path, encryptable)
     if (header === undefined) {

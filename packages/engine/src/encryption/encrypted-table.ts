@@ -10,21 +10,27 @@ import {
   type Secrets,
 } from './encrypted-file-format.js'
 
-/** All parts of a table but the last have this size, so the place of each byte is known without an index. */
+/**
+ * Plaintext size of every part of a table except the last. The fixed size lets a reader locate any byte without an
+ * index.
+ */
 const partBytes = 4096
 const storedPartBytes = partBytes + partOverhead
-/** Of one read or write of the file. */
+/** Maximum number of parts per file read or write. */
 const partsMax = 256
-/** Of a table. They read as damaged if a copy of the header is. */
+/**
+ * Length of a table's magic. If a copy of the encryption header is corrupt, these bytes read as zeros, so that the
+ * table counts as corrupt.
+ */
 const magicBytes = 8
 
-/** Size of the table in a file of `storedBytes`. */
+/** Returns the plaintext size of a table whose encrypted file has `storedBytes`. */
 export function tableBytesIn(storedBytes: number): number {
   const body = Math.max(storedBytes - headerBytes, 0)
   return Math.floor(body / storedPartBytes) * partBytes + Math.max((body % storedPartBytes) - partOverhead, 0)
 }
 
-/* Used only within one synchronous call, so all tables of a thread share them. */
+/* Scratch buffers that all tables of a thread share. Each use is confined to one synchronous call. */
 let storedScratch: Uint8Array | undefined
 const plainScratch = new Uint8Array(partBytes)
 
@@ -33,15 +39,18 @@ function scratch(): Uint8Array {
   return storedScratch
 }
 
-/** The last part is written by the first sync, and nothing can follow it. After a failed write the file is of no use. */
+/**
+ * Writes an encrypted table in fixed-size parts. The first sync writes the final, shorter part. After that, or after a
+ * failed write, appends throw.
+ */
 export class EncryptedTableWriter implements AppendFile {
   length = 0
   readonly #file: AppendFile
   readonly #header: Uint8Array
   readonly #cipher: PartCipher
-  /** The bytes after the last whole part. */
+  /** Plaintext buffered after the last full part. */
   readonly #tail = new Uint8Array(partBytes)
-  /** Of the scratch: what is not written yet. */
+  /** Number of encrypted bytes in the scratch buffer that are not written yet. */
   #pending = 0
   #isEnded = false
 
@@ -116,8 +125,9 @@ export class EncryptedTableWriter implements AppendFile {
 }
 
 /**
- * A part with a wrong tag reads as random bytes, and `isForged` tells of it. So one read may span damaged and sound blocks,
- * as in a plain file, and only the damaged ones are refused.
+ * Presents an encrypted table as its plaintext. A part with a wrong tag reads as random bytes, and `isForged` reports
+ * it. One read can therefore span both corrupt and intact blocks, as in a plaintext file, and only the corrupt blocks
+ * are rejected.
  */
 export class EncryptedTable implements ReadFile {
   readonly size: number
@@ -125,7 +135,7 @@ export class EncryptedTable implements ReadFile {
   readonly readNow?: NonNullable<ReadFile['readNow']>
   readonly #file: ReadFile
   readonly #header: OpenedHeader | undefined
-  /** Numbers of the parts whose last read has found a wrong tag. */
+  /** Indexes of the parts whose tag was wrong when they were last read. */
   readonly #forged = new Set<number>()
   #isClosed = false
 
@@ -178,7 +188,10 @@ export class EncryptedTable implements ReadFile {
     return Math.min(headerBytes + Math.ceil(end / partBytes) * storedPartBytes, this.#file.size)
   }
 
-  /** `stored` begins with the part that has the byte `from`. */
+  /**
+   * Decrypts the plaintext range `[from, to)` into `target[start]`. `stored` starts with the part that contains byte
+   * `from`.
+   */
   #decrypt(stored: Uint8Array, from: number, to: number, target: Uint8Array, start: number): void {
     for (let part = Math.floor(from / partBytes), at = 0; part * partBytes < to; part++, at += storedPartBytes) {
       const offset = part * partBytes

@@ -36,7 +36,7 @@ function filesWith(disk: PowerCutStorage, directories: readonly string[], patter
   return paths.filter((path) => pattern.test(Buffer.from(disk.contentOf(path)).toString('latin1')))
 }
 
-/** The code of the error that opening, reading or verifying ends with; otherwise the content. */
+/** Opens, reads and verifies the store. Returns its contents, or the code of the first error. */
 async function readAll(disk: PowerCutStorage, events: StoreEvent[] = []): Promise<string | Map<string, string>> {
   try {
     await using store = await encrypted.open(disk, { ...options, readOnly: true, onEvent: (each) => events.push(each) })
@@ -52,7 +52,7 @@ async function readAll(disk: PowerCutStorage, events: StoreEvent[] = []): Promis
 
 test.each([true, false])('a key and a value are in no file after any storage call; mapped %s', async (mapped) => {
   const directories = ['/store', '/store/lost', '/copy', '/records']
-  // The manifest has keys as base64.
+  // The manifest stores keys as base64.
   const known = new RegExp(`known-key|known-value|${btoa('known-key')}`)
   const run = async (wrap: (disk: Storage) => Storage) => {
     const found = new Set<string>()
@@ -116,7 +116,8 @@ describe('a changed byte', async () => {
     expect(refused).toEqual(new Set(['.log', 'MANIFEST-']))
   })
 
-  // Adding the polynomial of CRC-32 leaves every checksum as it is, and a change of the ciphertext changes the same plain bits.
+  // XORing the CRC-32 polynomial into data preserves its checksum, and flipping ciphertext bits flips the same
+  // plaintext bits.
   const polynomial = [0x41, 0x06, 0x71, 0xdb, 0x01]
   const tamper = (disk: PowerCutStorage, name: string, at: number) => {
     for (const [i, bits] of polynomial.entries()) disk.contentOf(`/store/${name}`)[at + i]! ^= bits
@@ -161,7 +162,7 @@ describe('a changed byte', async () => {
     }
     const disk = copyOf(intact)
     const [segment] = encryptableFiles.findLast(([name]) => name.endsWith('.log'))!
-    // The length of the first part, without which the second one has to be searched.
+    // Corrupt the first part's length, so that the reader must search for the second part.
     disk.contentOf(`/store/${segment}`)[framesStart + 4]! ^= 8
     await repair(encryptedOn(disk))
     const found = (await readAll(disk)) as Map<string, string>
@@ -275,7 +276,7 @@ describe.each([
         new Set([ringOf(otherTestKey)[0]!.id]),
       )
       expect(filesWith(crashed, ['/store'], /of round/)).toEqual([])
-      // It seals the segment that the crashed process has left.
+      // This open seals the segment that the crashed process left.
       const store = await lsm.open(withNewKey(crashed), { ...options, durability: 'os' }, () => {})
       expect(contentOf(store)).toEqual(intact.model)
       store.putSync(bytes('new'), bytes('value'))

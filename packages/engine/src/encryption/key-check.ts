@@ -12,14 +12,14 @@ export interface ProbedFile extends EncryptableFile, FileStart {
   readonly bytes: number
 }
 
-/** The files of a directory that can have keys or values, manifests first. Those that vanish meanwhile are left out. */
+/** Yields a directory's encryptable files, manifests first. Files that are deleted during the iteration are skipped. */
 export function* encryptableFilesIn(
   disk: Storage,
   directory: string,
   kind?: EncryptableFile['kind'],
 ): Generator<ProbedFile> {
   const names = unlessMissing(() => disk.list(directory)) ?? []
-  // Sorted, so the names of manifests are the last ones.
+  // The names are sorted with manifests last, so reversing them puts manifests first.
   for (const name of names.reverse()) {
     const encryptable = encryptableFileOf(name)
     if (encryptable === undefined || name.endsWith('.tmp') || (kind ?? encryptable.kind) !== encryptable.kind) continue
@@ -37,8 +37,8 @@ export function* encryptableFilesIn(
 }
 
 /**
- * Throws a `WrongKeyError` unless these keys, or none, open the files of the directory. It takes no lock, and changes no
- * file. Without keys it looks only at manifests, unless `checksAllFiles` is set.
+ * Throws `WrongKeyError` if the directory's files do not match `keys`, where `undefined` means no encryption. It takes
+ * no lock and changes no file. Without keys it checks only manifests, unless `checksAllFiles` is set.
  */
 export function checkKeys(disk: Storage, directory: string, keys: KeyRing | undefined, checksAllFiles = false): void {
   const kind = keys === undefined && !checksAllFiles ? 'manifest' : undefined
@@ -48,12 +48,16 @@ export function checkKeys(disk: Storage, directory: string, keys: KeyRing | unde
       checkKeyIsGiven(keys, header, path)
     }
   } catch (error) {
-    // The open tells why it cannot read the manifest, and refuses an encrypted one too.
+    // When checking only manifests, ignore read errors: opening the store reports them, and also rejects an encrypted
+    // manifest.
     if (kind === undefined || error instanceof WrongKeyError) throw error
   }
 }
 
-/** For looking at one file, which may be plain although there are keys. Throws if it needs a key and there is none. */
+/**
+ * Returns the storage through which to inspect one file, which may be plaintext even though keys are given. Throws if
+ * the file is encrypted and its key is missing.
+ */
 export function storageOfFile(disk: Storage, path: string, keys: KeyRing | undefined): Storage {
   const encryptable = encryptableFileOf(path)
   if (encryptable === undefined) return disk

@@ -14,15 +14,18 @@ import { checkKeyIsGiven, keyIdsIn } from './encrypted-file-format.js'
 import { withEncryption } from './encrypted-storage.js'
 import { encryptableFilesIn, type ProbedFile } from './key-check.js'
 
-/** A file that can have keys or values. */
+/** A table, segment or manifest, with the id of the key that encrypts it. */
 export interface FileKey {
   readonly path: string
   readonly bytes: number
-  /** `undefined`: it is not encrypted. */
+  /** Id of the file's encryption key, or `undefined` if the file is not encrypted. */
   readonly keyId: string | undefined
 }
 
-/** Those in `lost/` too. Left out are files that are blank: a segment that was only prepared, or a file that was just created. */
+/**
+ * Yields the encryptable files in a directory and its `lost/` folder. It skips blank files, such as a preallocated
+ * segment or a newly created file.
+ */
 function* filesOf(disk: Storage, directory: string): Generator<ProbedFile> {
   for (const each of [directory, lostPath(directory)])
     for (const file of encryptableFilesIn(disk, each))
@@ -33,10 +36,12 @@ export const fileKeysIn = (disk: Storage, directory: string): FileKey[] =>
   Array.from(filesOf(disk, directory), ({ path, bytes, header }) => ({ path, bytes, keyId: keyIdsIn(header)[0] }))
 
 /**
- * Writes each file anew that is not encrypted with the first key, and returns these. The caller has the lock of the directory.
+ * Rewrites every file that is not encrypted with the first key, and returns the rewritten files. The caller must hold
+ * the directory's lock.
  *
- * Crash windows: a new file has the content of the old one, and replaces it by a rename. So after a crash each file is whole,
- * and the next run does the rest. The manifest is the first: from then on, nothing opens the store without a key.
+ * Crash safety: each new file has the same content as the old one, and replaces it by a rename. After a crash every
+ * file is therefore intact, and the next run rewrites the rest. The manifest is rewritten first, so that from then on
+ * the store cannot be opened without a key.
  */
 export async function rewriteFiles(
   disk: Storage,
@@ -71,7 +76,10 @@ export async function rewriteFiles(
   return rewritten
 }
 
-/** Each part ends with a valid frame, as if the frames were committed now. Torn and damaged bytes stay where they are. */
+/**
+ * Copies a segment into an encrypted file, with one part per valid frame. Torn and corrupt bytes keep their offsets,
+ * and are included in the next frame's part.
+ */
 function copySegment(source: Storage, from: string, target: Storage, to: string): void {
   const plain = readWhole(source, from)
   const segment = { bytes: plain, view: viewOf(plain) }

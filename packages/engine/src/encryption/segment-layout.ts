@@ -2,25 +2,30 @@ import { framesStart, sealBytes } from '../log/segment-format.js'
 import { headerBytes, partOverhead } from './encrypted-file-format.js'
 
 /*
- * Where an encrypted segment has the bytes of the plain one.
+ * Layout of an encrypted segment:
  *
- *   page 0: header | the plain header as a part | at 256: the watermarks, which are not encrypted
- *   4096:   a part for each frame. The next one follows after `partOverhead` bytes more than in the plain segment.
+ *   page 0: header | the plaintext header as a part | at 256: the watermarks, which are not encrypted
+ *   4096:   one part per frame. Each part shifts the following ones by `partOverhead` bytes.
  */
 
 export const plainHeaderBytes = 32
 export const plainHeaderAt = headerBytes
-/** The plain offsets of the watermarks, and how much further they lie in the file. */
+/** The range of the watermarks in the plaintext segment, and the `shift` to their offset in the encrypted file. */
 export const watermarks = { start: 64, end: 140, shift: 192 } as const
 
-/** The file always has space for the seal, so that a segment can be ended on a full disk. */
+/**
+ * Size of an encrypted seal. This much space is always kept allocated, so that a segment can be sealed on a full disk.
+ */
 export const sealPartBytes = sealBytes + partOverhead
 
-/** A frame has at least 32 bytes, so its part is less than twice as long. The rest of the file never gets disk space. */
+/**
+ * Returns the file size for a plaintext capacity. Doubling suffices, because a frame has at least 32 bytes, more than
+ * `partOverhead`. The unused rest of the file stays sparse.
+ */
 export const storedCapacityFor = (capacity: number): number => 2 * capacity
 export const capacityIn = (storedCapacity: number): number => Math.floor(storedCapacity / 2)
 
-/** A place between two parts: in the plain segment, and in the file. */
+/** A boundary between two parts: `offset` in the plaintext segment, and `at` in the encrypted file. */
 export interface PartPosition {
   offset: number
   at: number
@@ -28,7 +33,7 @@ export interface PartPosition {
 
 export const firstPartPosition = (): PartPosition => ({ offset: framesStart, at: framesStart })
 
-/** Moves a place behind the part that begins there. */
+/** Advances `position` past the part that starts there, whose content has `length` bytes. */
 export function advancePastPart(position: PartPosition, length: number): void {
   const aligned = (length + 7) & ~7
   position.offset += aligned

@@ -80,13 +80,13 @@ test('damage is marked, and the rest of the file is described', async () => {
   expect(() => [...inspectFile(join(directory, '000099.sst'))]).toThrow('ENOENT')
 })
 
-/** A store with merged data files and one that was a log segment. */
+/** Returns a Bitcask checkpoint with merged data files and a former log segment. */
 async function bitcaskStore(): Promise<string> {
   const directory = join(parent, 'copy')
   const store = await openStore(join(parent, 'store'), { store: 'bitcask' })
   store.putSync(bytes('kept'), bytes('value'), { tag: 3 })
   store.putSync(bytes('gone'), bytes('value'))
-  // Enough live records in both files that no merge begins by itself after the deletion.
+  // Put enough live records in both files that the delete triggers no automatic merge.
   for (let i = 0; i < 10; i++) store.putSync(bytes(`other ${i}`), bytes('value'))
   await store.compactRange()
   store.deleteSync(bytes('gone'))
@@ -133,7 +133,7 @@ test('a keydir snapshot: its data files, and the place of each key', async () =>
   expect(lines.slice(3)).toHaveLength(10)
   expect(lines[3]).toMatch(/slot \d+ fingerprint [0-9a-f]{6}: file \d+ at \d+/)
   expect([...inspectKeydir(disk, path, number + 1)].join('\n')).toContain('not the one that its name says')
-  // The same file on the real disk, first whole, then damaged.
+  // Inspect the same file on the real disk, first intact and then corrupted.
   const copy = join(parent, `${String(number).padStart(6, '0')}.keydir`)
   const content = Buffer.from(disk.contentOf(path))
   writeFileSync(copy, content)

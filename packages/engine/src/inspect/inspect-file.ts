@@ -15,9 +15,9 @@ import { inspectTable } from './inspect-table.js'
 import { hex, line } from './inspect-text.js'
 
 /**
- * Describes a file of a store in lines of text: offsets, fields and records. What does not match its checksum is marked
- * `DAMAGED`, and the file is read on as far as possible. The name of the file tells its format. No file is changed.
- * Offsets in an encrypted file are those of its content.
+ * Yields a text dump of one store file, line by line: offsets, fields and records. Data that fails its checksum is
+ * marked `DAMAGED`, and the dump continues where possible. The file name determines the format. The file is not
+ * modified. For an encrypted file, offsets refer to the plaintext.
  */
 export function* inspectFile(
   path: string,
@@ -25,7 +25,7 @@ export function* inspectFile(
 ): Generator<string> {
   const absolutePath = resolve(path)
   const storage = storageOfFile(openNodeStorage(options), absolutePath, keyRingOf(options.encryption))
-  // Repair may have added a number, as in `lost/000012.sst.1`.
+  // Strip the number that a repair may have appended, as in `lost/000012.sst.1`.
   const name = basename(absolutePath).replace(/^(\d+\.(?:sst|log|data|hint|keydir))\.\d+$/, '$1')
   const file = parseFileName(name)
   try {
@@ -66,7 +66,7 @@ function* inspectManifest(storage: Storage, path: string): Generator<string> {
     yield line(end, `DAMAGED: ${bytes.length - end} bytes are not a whole edit: a crash cut it off, or it is damaged`)
 }
 
-/** Throws `CorruptionError` if the hint is damaged anywhere: it has one checksum for all of it. */
+/** Dumps a Bitcask hint file. One checksum covers the entire file, so any corruption throws `CorruptionError`. */
 function* inspectHint(bytes: Uint8Array, path: string, number: number): Generator<string> {
   yield line(0, `hint ${number}, ${bytes.length} bytes`)
   const hint = new HintReader(bytes, undefined, path)

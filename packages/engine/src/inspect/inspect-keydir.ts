@@ -4,7 +4,7 @@ import type { Storage } from '../io/storage.js'
 import { hex, line } from './inspect-text.js'
 
 /**
- * Describes a keydir snapshot: its data files, and the place of each key. Throws `CorruptionError` if it is damaged.
+ * Dumps a keydir snapshot: its data files, and each key's file and offset. Throws `CorruptionError` if it is corrupt.
  */
 export function* inspectKeydir(storage: Storage, path: string, number: number): Generator<string> {
   yield line(0, `keydir ${number}, ${storage.size(path)} bytes`)

@@ -8,8 +8,8 @@ import { salvageFrames } from '../log/segment-salvage.js'
 import { hex, line, recordText } from './inspect-text.js'
 
 /**
- * Describes every frame that can be read, and the gaps between them. `merged`: a merge wrote the file, so that it must
- * be sealed. If files are not mapped, it reads the whole segment into memory.
+ * Dumps every readable frame of a segment, and the gaps between frames. `merged` marks a Bitcask merge output, which
+ * must be sealed. Without memory mapping, the entire segment is read into memory.
  */
 export function* inspectSegment(storage: Storage, path: string, number: number, merged = false): Generator<string> {
   const file = storage.openSegment(path)

@@ -5,7 +5,7 @@ import { TableReader } from '../lsm/table/table-reader.js'
 import { escaped, hex, line, recordText } from './inspect-text.js'
 
 /**
- * Describes a table, and every record that can be read. If files are not mapped, it reads the whole table into memory.
+ * Dumps a table's properties and every readable record. Without memory mapping, the entire table is read into memory.
  */
 export function* inspectTable(storage: Storage, path: string, number: number): Generator<string> {
   const file = storage.open(path)

@@ -3,7 +3,7 @@ import { kindDelete, kindDeleteRange, type RecordFields } from '../log/record.js
 
 const shownBytes = 80
 
-/** Bytes in quotes: printable ASCII as it is, other bytes escaped, at most 80 of them. */
+/** Formats up to 80 bytes as a quoted string, escaping all but printable ASCII. */
 export function escaped(bytes: Uint8Array, start = 0, end = bytes.length): string {
   let text = ''
   for (let i = start; i < Math.min(end, start + shownBytes); i++) {

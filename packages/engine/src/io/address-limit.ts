@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 
-/** The address space that this process may have (`ulimit -v`). `Infinity`: it has no limit, or none is known. */
+/** Returns this process's address space limit (`ulimit -v`), or `Infinity` if it is unlimited or unknown. */
 function addressLimitBytes(): number {
   if (process.platform !== 'linux') return Infinity
   try {
@@ -10,5 +10,8 @@ function addressLimitBytes(): number {
   }
 }
 
-/** V8 reserves up to 10 GiB of addresses for a WebAssembly instance, and ends the process if it lacks them for a new thread. */
+/**
+ * Whether the address space is limited to less than 1 TiB. V8 reserves up to 10 GiB per WebAssembly instance, and
+ * aborts the process if a new thread then finds no address space.
+ */
 export const areAddressesScarce = (): boolean => addressLimitBytes() < 2 ** 40

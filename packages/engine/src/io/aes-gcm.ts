@@ -7,9 +7,12 @@ export const tagBytes = 16
 
 /** AES-256-GCM with one key. A sealed message is the ciphertext, then the tag. Source and target must not overlap. */
 export interface AesGcm {
-  /** Writes `length + tagBytes` bytes at `target[at]`. */
+  /** Encrypts `length` bytes, and writes `length + tagBytes` bytes at `target[at]`. */
   seal(nonce: Uint8Array, source: Uint8Array, start: number, length: number, target: Uint8Array, at: number): void
-  /** `length`: without the tag. False: the tag is wrong, and the bytes at `target[at]` must not be used. */
+  /**
+   * Decrypts `length` bytes of ciphertext, which the tag follows. Returns `false` if the tag is wrong, in which case
+   * the output must not be used.
+   */
   open(nonce: Uint8Array, source: Uint8Array, start: number, length: number, target: Uint8Array, at: number): boolean
   close(): void
 }
@@ -19,7 +22,7 @@ export type NewAesGcm = (key: Uint8Array) => AesGcm
 const algorithm = 'aes-256-gcm'
 const options = { authTagLength: tagBytes }
 
-/** By `node:crypto`, which makes new objects for each message. */
+/** AES-GCM through `node:crypto`, which allocates new objects for each message. */
 export class PortableAesGcm implements AesGcm {
   readonly #key: KeyObject
 
@@ -53,10 +56,13 @@ export class PortableAesGcm implements AesGcm {
 
 const getTag = 0x10
 const setTag = 0x11
-/** OpenSSL counts bytes in an `int`. */
+/** Maximum message length, since OpenSSL takes lengths as an `int`. */
 const lengthMax = 2 ** 31 - 1
 
-/** Knows the address of the array that it was given last: asking for it takes longer than a short message. */
+/**
+ * Caches the native address of the most recent array, because looking it up takes longer than encrypting a short
+ * message.
+ */
 class AddressCache {
   readonly #ssl: OpenSsl
   #bytes: Uint8Array | undefined
@@ -66,7 +72,7 @@ class AddressCache {
     this.#ssl = ssl
   }
 
-  /** OpenSSL checks no bounds. */
+  /** Returns the address of `bytes[start]`. It checks the range, because OpenSSL does no bounds checks. */
   of(bytes: Uint8Array, start: number, length: number): number {
     if (!(start >= 0 && length >= 0 && length <= lengthMax && start + length <= bytes.length))
       throw new RangeError(`${length} bytes at ${start} are not within ${bytes.length} bytes`)
@@ -78,15 +84,15 @@ class AddressCache {
   }
 }
 
-/** By calls of OpenSSL with one context. It writes the same bytes as `PortableAesGcm`. */
+/** AES-GCM through direct OpenSSL calls that reuse one context. Its output is identical to that of `PortableAesGcm`. */
 class DirectAesGcm implements AesGcm {
   readonly #ssl: OpenSsl
-  /** 0: closed. */
+  /** Address of the OpenSSL cipher context, or 0 after `close`. */
   #context: number
   readonly #nonce: AddressCache
   readonly #source: AddressCache
   readonly #target: AddressCache
-  /** OpenSSL writes counts here, which are known anyway. */
+  /** Receives the output lengths that OpenSSL reports. They are known in advance, and never read. */
   readonly #count = new Uint8Array(8)
   readonly #countAddress: number
 
@@ -139,7 +145,10 @@ class DirectAesGcm implements AesGcm {
 const portable: NewAesGcm = (key) => new PortableAesGcm(key)
 let fastest: NewAesGcm | undefined
 
-/** Calls OpenSSL directly if koffi is there, and if that gives the results of `node:crypto`. */
+/**
+ * Creates a cipher. It calls OpenSSL directly if koffi is available and a self-test matches `node:crypto`, and
+ * otherwise uses `node:crypto`.
+ */
 export const newAesGcm: NewAesGcm = (key) => {
   fastest ??= direct() ?? portable
   return fastest(key)

@@ -3,8 +3,8 @@ import type { Storage } from './storage.js'
 const zeros = new Uint8Array(64 << 10)
 
 /**
- * Number of bytes from `from` to the last one that is not zero. Most of them may have no disk space, so they are not
- * read through a mapping: tmpfs then allocates the space, and ends the process by SIGBUS if it has none.
+ * Returns the number of bytes from `from` through the file's last non-zero byte. It avoids a mapping, because the file
+ * may be sparse: on tmpfs, reading a hole through a mapping allocates space, and raises SIGBUS if there is none.
  */
 export function bytesInUse(storage: Storage, path: string, from: number): number {
   const file = storage.open(path, false)

@@ -1,16 +1,19 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
 
-/** `f_type` of statfs(2) on Linux. */
+/** The `f_type` values that statfs(2) reports on Linux for copy-on-write file systems. */
 const copyOnWriteTypes = { btrfs: 0x9123683e, zfs: 0x2fc12fc1, bcachefs: 0xca451a4e }
 
-/** A kernel with 32 bits reports the type with a sign. */
+/**
+ * Whether an `f_type` is copy-on-write. It compares the low 32 bits, because a 32-bit kernel reports a signed value.
+ */
 export const isCopyOnWriteType = (type: bigint): boolean =>
   Object.values(copyOnWriteTypes).includes(Number(BigInt.asUintN(32, type)))
 
 /**
- * Whether a file here, which need not exist yet, gets new blocks for each write, even where space was allocated. On a full
- * disk a write to its mapping would end the process with SIGBUS, so it must be written by calls.
+ * Whether `path`, which need not exist yet, is on a copy-on-write file system. There, every write needs new blocks
+ * despite preallocation. Files must then be written with system calls, because a mapped write on a full disk would
+ * raise SIGBUS.
  */
 export function isCopyOnWrite(path: string): boolean {
   if (process.platform !== 'linux') return false

@@ -3,30 +3,35 @@ import { CaskadeError, CorruptionError } from '../errors.js'
 import { attempt, storageError } from './storage-error.js'
 import { unreadableMessage } from './unreadable.js'
 
-/** Node refuses counts above 2^31 - 1, and Linux moves at most 2^31 - 4096 bytes in a call. */
+/**
+ * Maximum bytes per read or write call. Node rejects lengths above 2^31 - 1, and Linux transfers at most 2^31 - 4096.
+ */
 const bytesPerCallMax = 2 ** 30
 
 /**
- * An open file. Reads and writes are complete or throw. After a failed sync every write and sync throws: the kernel
- * reports a lost write once, marks the pages clean, and lets the next sync succeed.
+ * Owns a file descriptor, on behalf of the file and lock implementations of the Node storage. Reads and writes either
+ * transfer all bytes or throw a `CaskadeError`.
+ *
+ * After a failed fsync, all further writes and syncs throw. The kernel reports a lost write only once and marks its
+ * pages clean, so a retried fsync would falsely succeed.
  */
 export class Descriptor {
   readonly path: string
   readonly fd: number
   #open = true
   #syncFailure: CaskadeError | undefined
-  /** The last `syncLater`. One runs at a time, so that a failure reaches all later ones. */
+  /** The most recent `syncLater`. These syncs run one at a time, so that all later ones see a failure. */
   #syncing: Promise<void> = Promise.resolve()
-  /** Syncs and reads that run off this thread. */
+  /** Number of asynchronous syncs and reads in flight. */
   #pending = 0
 
-  /** `flags` as of open(2); a file that is created has mode 0600. A symbolic link is refused. */
+  /** Opens a file with open(2) `flags`, without following a symbolic link. A new file gets mode 0600. */
   constructor(operation: string, path: string, flags: number) {
     this.path = path
     this.fd = attempt(operation, path, () => fs.openSync(path, flags | (fs.constants.O_NOFOLLOW ?? 0), 0o600))
   }
 
-  /** Throws after a failed sync. */
+  /** Throws if the file is closed or an fsync has failed. */
   checkWritable(): void {
     this.#check('write')
   }
@@ -35,7 +40,7 @@ export class Descriptor {
     return attempt('examine', this.path, () => fs.fstatSync(this.fd).size)
   }
 
-  /** Writes `bytes[start, end)` at `position` of the file. If it throws, part of it may be written. */
+  /** Writes `bytes[start, end)` at file offset `position`. A failed call may leave a partial write. */
   write(bytes: Uint8Array, start: number, end: number, position: number): void {
     this.checkWritable()
     try {
@@ -50,7 +55,7 @@ export class Descriptor {
     }
   }
 
-  /** Fills `target[start, start + length)` from `position` of the file. */
+  /** Fills `target[start, start + length)` from file offset `position`. */
   read(target: Uint8Array, start: number, length: number, position: number): void {
     this.#check('read')
     try {
@@ -65,7 +70,7 @@ export class Descriptor {
     }
   }
 
-  /** As `read`, off this thread. */
+  /** Like `read`, but runs in Node's thread pool. */
   async readLater(target: Uint8Array, start: number, length: number, position: number): Promise<void> {
     this.#check('read')
     this.#pending++
@@ -87,7 +92,7 @@ export class Descriptor {
     return new CorruptionError(this.path, position, unreadableMessage, { cause })
   }
 
-  /** Reads the bytes only to see that the disk can. Throws as `read` does. */
+  /** Checks that a byte range is readable by reading and discarding it. Throws the same errors as `read`. */
   probe(position: number, length: number): void {
     const chunk = Buffer.allocUnsafe(Math.min(length, 64 << 10))
     for (let done = 0; done < length; done += chunk.length)
@@ -106,7 +111,10 @@ export class Descriptor {
     attempt('truncate', this.path, () => fs.ftruncateSync(this.fd, length))
   }
 
-  /** Do not call while a `syncLater` is pending: the kernel reports a lost write to only one of two syncs. */
+  /**
+   * Runs a blocking fdatasync. Do not call it while a `syncLater` is in flight: the kernel would report a lost write to
+   * only one of the two.
+   */
   sync(): void {
     this.#check('sync')
     try {
@@ -133,12 +141,15 @@ export class Descriptor {
     if (!this.#open && this.#pending === 0) fs.close(this.fd, () => {})
   }
 
-  /** May be called twice. Pending syncs and reads finish first. `later`: off this thread, and errors are ignored. */
+  /**
+   * Closes the file once its pending syncs and reads have finished. A second call does nothing. With `later`, the close
+   * runs in the thread pool and ignores errors.
+   */
   close(later = false): void {
     if (!this.#open) return
     this.#open = false
-    // While a call is running, the file stays open. Otherwise the system could give its number to another file, and the
-    // call would use that one.
+    // Keep the descriptor open while calls are in flight. Otherwise the system could reuse its number, and those calls
+    // would access another file.
     if (this.#pending > 0) return
     if (later) fs.close(this.fd, () => {})
     else attempt('close', this.path, () => fs.closeSync(this.fd))

@@ -8,22 +8,23 @@ import type { LockMode, StorageLock } from './storage.js'
 import { attempt } from './storage-error.js'
 
 /**
- * Takes a flock(2) on an open file: `false` if another open file has it, `undefined` if this way of locking is missing
- * here.
+ * Tries to flock(2) a descriptor without blocking. Returns `true` on success, `false` if the lock is held elsewhere,
+ * and `undefined` if this method is unavailable.
  */
 export type LockMethod = (fd: number, mode: LockMode) => boolean | undefined
 
 /**
- * Locks a file by flock(2). The kernel releases the lock when the process dies, and not before: a stopped process keeps
- * it. The lock belongs to the open file. So a second open is refused in the same process too, and in its workers.
+ * Locks a file with flock(2). The kernel releases the lock when the process dies, whereas a suspended process keeps it.
+ * The lock belongs to the open file description, so a second open fails even in the same process or its workers.
  *
- * Node cannot call flock. But a child process inherits our open file: without FFI, the command `flock` (util-linux,
- * busybox) or perl locks it and exits, and the file stays locked.
+ * Node cannot call flock. Without FFI, a child process (`flock` from util-linux or BusyBox, or perl) inherits the
+ * descriptor, locks it and exits, which leaves the file locked.
  *
- * Rejected: an abstract unix socket (invisible in other network namespaces, and for programs that use flock); files
- * with a pid or a time stamp (a stopped owner loses them, and two processes that find an old one both take it).
+ * Rejected alternatives: an abstract Unix socket is invisible to other network namespaces and to programs that use
+ * flock. A pid or timestamp file can be taken from a suspended holder, and two processes can both claim a stale one.
  *
- * The file contains the owner's pid, for messages only. A lock on a removed file excludes no one: see `lockDirectory`.
+ * The file contains the holder's pid, for error messages only. A lock on a deleted file excludes no other process: see
+ * `lockDirectory`.
  */
 export function lockFile(path: string, mode: LockMode, methods: readonly LockMethod[]): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
@@ -39,7 +40,7 @@ export function lockFile(path: string, mode: LockMode, methods: readonly LockMet
   let held = true
   return {
     release: () => {
-      // Otherwise a later error message would name this process.
+      // Clear the pid, so that later error messages do not name this process.
       if (held && mode === 'exclusive') writeHolder(file, '')
       held = false
       file.close()
@@ -48,8 +49,8 @@ export function lockFile(path: string, mode: LockMode, methods: readonly LockMet
 }
 
 /**
- * Locks the directory of the lock file at `path`, and then the file. The lock on the directory holds when someone removes the
- * file. The lock on the file excludes releases up to 0.2.0 and other clients of a network file system.
+ * Locks the directory that contains the lock file at `path`, and then the file. The directory lock still holds if the
+ * file is deleted. The file lock excludes releases up to 0.2.0, and other clients of a network file system.
  */
 export function lockDirectory(path: string, mode: LockMode, methods: readonly LockMethod[]): StorageLock {
   const directory = tryLockDirectory(path, mode, methods)
@@ -70,11 +71,14 @@ export function lockDirectory(path: string, mode: LockMode, methods: readonly Lo
   }
 }
 
-/** `undefined`: the directory cannot be locked. File systems report that with many different error codes. */
+/**
+ * Locks the lock file's directory, or throws `LockedError` if it is held. Returns `undefined` after any other
+ * non-transient error, because file systems without directory locks report many different codes.
+ */
 function tryLockDirectory(path: string, mode: LockMode, methods: readonly LockMethod[]): Descriptor | undefined {
   let directory: Descriptor | undefined
   try {
-    // With the dot, the directory may be a symbolic link.
+    // The trailing `/.` allows the directory to be a symbolic link despite `O_NOFOLLOW`.
     directory = new Descriptor('lock', `${dirname(path)}/.`, fs.constants.O_RDONLY)
     if (tryLock(directory, mode, methods)) return directory
   } catch (error) {
@@ -119,8 +123,8 @@ const perlProgram =
   'exit 1 if $!{EWOULDBLOCK}; print STDERR $!; exit 2'
 
 /**
- * The command gets our open file as its descriptor 3, and exits with 0 (locked), 1 (another open file has the lock) or
- * another code (it has failed).
+ * Creates a lock method that runs an external command. The command inherits the file as descriptor 3, and exits with 0
+ * on success, 1 if the lock is held elsewhere, or another code on failure.
  */
 function lockByCommand(command: string, commandArguments: (mode: LockMode) => string[]): LockMethod {
   return (fd, mode) => {
@@ -157,14 +161,16 @@ export function writeHolder(file: Descriptor, text: string): void {
     const line = Buffer.from(text)
     file.write(line, 0, line.length, 0)
   } catch {
-    // A full disk. The lock is valid without the pid.
+    // Ignore errors such as a full disk: the lock is valid without the pid.
   }
 }
 
-/** `undefined`: the owner has not written it yet, or runs in another pid namespace. */
+/**
+ * Returns the lock holder's pid, or `undefined` if the holder has not written it yet or runs in another pid namespace.
+ */
 export function readHolder(file: Descriptor): number | undefined {
   const line = Buffer.alloc(32)
-  // One call of any length: the owner may truncate the file at this moment.
+  // Use a single read and accept a short result, because the holder may be truncating the file concurrently.
   attempt('read', file.path, () => fs.readSync(file.fd, line, 0, line.length, 0))
   const pid = Number.parseInt(line.toString('latin1'), 10)
   return pid > 0 && isAlive(pid) ? pid : undefined

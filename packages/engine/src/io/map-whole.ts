@@ -4,8 +4,8 @@ import type { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 
 /**
- * Maps a whole file. `undefined`: that is not possible, because the file is empty, its file system does not map files,
- * or the process can have no more mappings. The caller then reads this file without a mapping.
+ * Maps an entire file. Returns `undefined` if the file is empty, its file system does not support mapping, or the
+ * process has reached its mapping limit. The caller then falls back to system calls.
  */
 export function mapWhole(
   mmap: MmapModule,
@@ -22,7 +22,10 @@ export function mapWhole(
   }
 }
 
-/** Arrays that remain read zeros. Detaching them would slow all typed arrays: docs/design.md. */
+/**
+ * Unmaps a file without detaching its buffer, which would slow down all typed arrays (see docs/design.md). Remaining
+ * views read zeros.
+ */
 export function unmap(mapping: Mapping): void {
   mapping.close({ detach: false })
 }

@@ -1,18 +1,21 @@
 import { totalmem } from 'node:os'
 
-/** The default sizes of caches and buffers are for a process with at least so much memory. */
+/** Memory limit from which caches and buffers get their full default sizes. */
 const ampleBytes = 2 ** 31
 const shareMin = 1 / 32
 
 let limit: number | undefined
 
-/** The memory limit of the container or service that this process runs in, or else the memory of the machine. */
+/** Returns the memory limit of this process's container or service in bytes, or else the machine's total memory. */
 export function memoryLimitBytes(): number {
   limit ??= Math.min(totalmem() || Infinity, process.constrainedMemory?.() || Infinity)
   return limit
 }
 
-/** The size of a cache or buffer that has `bytes` where memory is ample. It is halved as often as the memory is. */
+/**
+ * Scales a default cache or buffer size to the memory limit. Returns `bytes` for a limit of at least 2 GiB, and
+ * otherwise halves it for each halving of the limit, down to 1/32.
+ */
 export function sizeForMemory(bytes: number, limitBytes: number = memoryLimitBytes()): number {
   return Math.floor(bytes * Math.max(shareMin, Math.min(1, 2 ** Math.floor(Math.log2(limitBytes / ampleBytes)))))
 }

@@ -3,6 +3,7 @@ import { CaskadeError } from '../errors.js'
 import { Descriptor } from './descriptor.js'
 import type { AppendFile } from './storage.js'
 
+/** An `AppendFile` that writes with pwrite, and truncates the partial data of a failed append. */
 export class NodeAppendFile implements AppendFile {
   readonly #file: Descriptor
   #length: number
@@ -65,12 +66,14 @@ export class NodeAppendFile implements AppendFile {
     this.#file.close()
   }
 
-  /** Removes what a failed write has left. If that fails too, the next append still starts at `length`. */
+  /**
+   * Truncates the partial data of a failed write. If truncation fails too, the next append still starts at `length`.
+   */
   #cutTail(): void {
     try {
       this.#file.truncate(this.#length)
     } catch {
-      // The caller gets the first error.
+      // Ignore this error, so that the caller gets the original write error.
     }
   }
 }

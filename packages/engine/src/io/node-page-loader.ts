@@ -6,16 +6,19 @@ import { mapWhole, unmap } from './map-whole.js'
 import type { MappedPages, PageLoader } from './storage.js'
 
 /**
- * The size of a huge page. No call covers more: it holds the process's `mmap_lock`, for which the main thread waits
+ * Bytes loaded per system call: one huge page. The call holds the process's `mmap_lock`, which blocks the main thread
  * whenever it maps or frees memory.
  */
 const stepBytes = 2 << 20
-/** Small pages are evicted this far ahead, before the kernel's readahead gets there. */
+/**
+ * How far ahead of the load position small pages are evicted, so that they are gone before the kernel's readahead
+ * arrives.
+ */
 const aheadBytes = 3 * stepBytes
 
 /**
- * See `PageLoader`. It reads the disk through a mapping of its own that asks for huge pages. With that advice on the
- * target, each later fault on an evicted page would block its thread for a read of 4 MiB.
+ * The `PageLoader` for real files. It reads from disk through a separate mapping that requests huge pages. Giving that
+ * advice on the target mapping would make each later fault on an evicted page block its thread for a 4 MiB read.
  */
 export class NodePageLoader implements PageLoader {
   readonly #mmap: MmapModule
@@ -50,20 +53,26 @@ export class NodePageLoader implements PageLoader {
     return this.#hasFailed
   }
 
-  /** Returns what `Mapping.populate` does. */
+  /**
+   * Reads a range into the page cache through the huge-page mapping. Returns `false` if a page is unreadable, and
+   * `undefined` if there is no such mapping or the system cannot populate it.
+   */
   #readHuge(start: number, length: number): boolean | undefined {
     const hugeMapping = this.#hugeMapping
     if (hugeMapping?.populate(0, 0) === undefined) return undefined
     this.#evictSmallPages(hugeMapping, Math.min(start + aheadBytes, this.#coldBytes))
     const isRead = hugeMapping.populate(start, length)
-    // Otherwise `close` would unmap all pages in one long call.
+    // Release each step's pages right away, or `close` would unmap all of them in one long call.
     hugeMapping.advise('dont-need', start, length)
-    // A page table that earlier faults have left in the target would prevent a huge entry.
+    // Release the target's pages too: a page table left by earlier faults would prevent a huge page entry.
     if (start + length <= this.#coldBytes) this.#mmap.releasePages(this.#target, start, length)
     return isRead
   }
 
-  /** One small page in the cache, as a client's read leaves it, prevents the huge page around it. */
+  /**
+   * Evicts partly cached 2 MiB ranges. A single cached small page, such as a client read leaves, prevents a huge page
+   * there.
+   */
   #evictSmallPages(hugeMapping: Mapping, end: number): void {
     for (; this.#evictedTo + stepBytes <= end; this.#evictedTo += stepBytes) {
       const { residentPages, pages } = hugeMapping.resident(this.#evictedTo, stepBytes)
@@ -73,7 +82,10 @@ export class NodePageLoader implements PageLoader {
     }
   }
 
-  /** While a huge page with one bad sector is in the cache, all of its 2 MiB are unreadable. */
+  /**
+   * After a read failure, drops the file from the page cache: a cached huge page with one bad sector makes all its 2
+   * MiB unreadable.
+   */
   #dropUnreadable(): void {
     if (this.#hasFailed) this.#mmap.dropCached(this.#file.fd, 0, this.#file.size())
   }

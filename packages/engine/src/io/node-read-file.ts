@@ -9,7 +9,10 @@ import type { MappedPages, ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
 import { checkReadable, pageBytes, readPastErrors } from './unreadable.js'
 
-/** Opens with a mapping where `mmap` is given and can do it, else with pread. A mapped file needs no descriptor. */
+/**
+ * Opens a file for reading: mapped if `mmap` is given and the mapping succeeds, and otherwise with pread. A mapped file
+ * holds no descriptor.
+ */
 export function openReadFile(path: string, mmap: MmapModule | undefined, readNow: ReadNow, salvages = false): ReadFile {
   const file = new Descriptor('open', path, fs.constants.O_RDONLY)
   try {
@@ -24,6 +27,9 @@ export function openReadFile(path: string, mmap: MmapModule | undefined, readNow
   }
 }
 
+/**
+ * A memory-mapped `ReadFile`. It loads each page with a call that can fail, so that a bad sector does not raise SIGBUS.
+ */
 class MappedReadFile implements ReadFile {
   readonly path: string
   readonly size: number
@@ -90,7 +96,7 @@ class MappedReadFile implements ReadFile {
     }
   }
 
-  /** For systems that cannot populate a mapping. */
+  /** Checks readability with pread, on systems that cannot populate a mapping. */
   #isReadableByCall(offset: number, length: number): boolean {
     if (this.isResident(offset, length)) return true
     let file: Descriptor | undefined
@@ -99,7 +105,7 @@ class MappedReadFile implements ReadFile {
       file.probe(offset, length)
       return true
     } catch (error) {
-      // A mapping still works if its file was removed, or no descriptor is free.
+      // Only corruption means unreadable. The mapping still works if the file was deleted or descriptors have run out.
       return !(error instanceof CorruptionError)
     } finally {
       file?.close()
@@ -151,7 +157,7 @@ export class PreadFile implements ReadFile {
   }
 
   advise(): void {
-    // Node has no posix_fadvise; the kernel's own readahead serves.
+    // Node has no posix_fadvise, so rely on the kernel's readahead.
   }
 
   close(): void {
@@ -159,7 +165,7 @@ export class PreadFile implements ReadFile {
   }
 }
 
-/** See `Storage.salvaging`. */
+/** A file whose unreadable pages read as 0xff instead of throwing. See `Storage.salvaging`. */
 class SalvagedFile extends PreadFile {
   override read(target: Uint8Array, start: number, length: number, offset: number): void {
     readPastErrors({ read: (...args) => super.read(...args) }, target, start, length, offset)

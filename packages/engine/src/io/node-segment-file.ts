@@ -11,20 +11,30 @@ import { attempt, storageError } from './storage-error.js'
 import { readPastErrors } from './unreadable.js'
 import { isUnsupported } from './unsupported.js'
 
-/** Unmapping so many bytes takes half a millisecond. */
+/** Bytes released per `releasePages` call, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
 
-/** The last close of a removed file frees its pages, which takes 0.1 ms for each MiB. From this size on, another thread does it. */
+/**
+ * A file with at least this many released bytes is closed in the thread pool, because the last close of a deleted file
+ * frees its pages, at 0.1 ms per MiB.
+ */
 const closedLaterBytesMin = 16 << 20
 
 /** The size of a huge page. */
 const hugeBytes = 2 << 20
-/** What the next huge page will be is decided so many bytes before it: few records are longer. */
+/**
+ * How many bytes ahead of each 2 MiB boundary the writer decides whether to use a huge page. Few records are longer.
+ */
 const hugeDecisionLeadBytes = 64 << 10
-/** A server uses huge pages only while it fills one in this time. On a virtual machine, the fault of one takes up to 10 ms. */
+/**
+ * A server uses huge pages only while it writes 2 MiB within this time, because a huge page fault takes up to 10 ms on
+ * a virtual machine.
+ */
 const hugeFillMsMax = 100
 
-/** `map` maps segments, if it is present. `fallocate` allocates disk space without writing zeros. */
+/**
+ * Optional native support: `map` for mapping segments, and `fallocate` for allocating disk space without writing zeros.
+ */
 interface SegmentSyscalls {
   readonly map: MmapModule | undefined
   readonly fallocate: MmapModule | undefined
@@ -42,14 +52,14 @@ export function createSegmentFile(
   const { O_RDWR, O_CREAT, O_EXCL } = fs.constants
   const file = new Descriptor('create', path, O_RDWR | O_CREAT | O_EXCL)
   try {
-    // The size first: space is allocated in whole memory pages, but not beyond the end of the file.
+    // Set the size first, because allocation is rounded up to memory pages but stops at the end of the file.
     if (canAllocateLater) file.truncate(capacity)
     const space = new AllocatedSpace(file, syscalls.fallocate)
     space.allocate(canAllocateLater ? Math.min(allocated ?? capacity, capacity) : capacity)
     return new NodeSegmentFile(file, capacity, space, syscalls.map, allocated === undefined)
   } catch (error) {
     file.close()
-    // An incomplete segment would take space and block the next attempt.
+    // Remove the incomplete segment, which would waste space and make a retry fail.
     fs.rmSync(path, { force: true })
     throw error
   }
@@ -92,20 +102,23 @@ export function openSegmentFile(
 
 function openToReadAndSync(path: string): Descriptor {
   try {
-    // Windows syncs only what is open for writing.
+    // Windows can sync only files that are open for writing.
     if (process.platform === 'win32') return new Descriptor('open', path, fs.constants.O_RDWR)
   } catch {
-    // A read-only store needs no sync.
+    // Fall back to read-only access: a read-only store needs no sync.
   }
   return new Descriptor('open', path, fs.constants.O_RDONLY)
 }
 
-/** macOS allocates only past the end of a file, so there all of it is allocated while it grows to its size. */
+/**
+ * Whether space can be allocated inside an existing file. macOS allocates only past the end of a file, so there a
+ * segment is fully allocated at creation.
+ */
 const canAllocateLater = process.platform !== 'darwin'
 
 /**
- * The part of a file that has disk blocks. Writing to a hole of a mapped file could fail later, as a signal that ends
- * the process.
+ * Tracks and extends the prefix of a file that has disk blocks. Writers must stay within it, because a mapped write
+ * into a hole raises SIGBUS on a full disk.
  */
 class AllocatedSpace {
   readonly #file: Descriptor
@@ -124,9 +137,9 @@ class AllocatedSpace {
   }
 
   /**
-   * As `allocate`, for a file that has records, where zeros could overwrite those that another thread is writing.
-   * `false`: there is no fallocate, so the file may have holes up to `end`. Then it must be written by calls: they can
-   * report a full disk.
+   * Like `allocate`, for a file that already has records. It never writes zeros, which could overwrite records that
+   * another thread is writing. Returns `false` if fallocate is unavailable. The file may then have holes before `end`,
+   * and must be written with system calls, which can report a full disk.
    */
   resume(end: number, alreadyAllocated = 0): boolean {
     this.end = alreadyAllocated
@@ -147,7 +160,10 @@ class AllocatedSpace {
     }
   }
 
-  /** Continues to the end of a memory page, as `fallocate` does. The largest pages have 64 KiB. */
+  /**
+   * Allocates by writing zeros. Like `fallocate`, it rounds up to a memory page, assuming the largest page size of 64
+   * KiB.
+   */
   #writeZeros(end: number): void {
     const pages = Math.ceil(end / 65_536) * 65_536
     const last = Math.max(end, Math.min(pages, this.#file.size()))
@@ -158,11 +174,14 @@ class AllocatedSpace {
   }
 }
 
-/** `bytes` are mapped, or read, on first use: allocating space does not need them. */
+/**
+ * The `SegmentFile` for real files. `bytes` is a mapping, or else a buffer that `commit` writes with pwrite. It is
+ * created on first use, because a caller that only allocates space does not need it.
+ */
 class NodeSegmentFile implements SegmentFile {
   readonly capacity: number
   readonly #file: Descriptor
-  /** Absent: opened for reading. */
+  /** The file's allocated space, or `undefined` if the file is open for reading only. */
   readonly #space: AllocatedSpace | undefined
   readonly #mmap: MmapModule | undefined
   readonly #isBulkWrite: boolean
@@ -171,7 +190,7 @@ class NodeSegmentFile implements SegmentFile {
   #closed = false
   #released = 0
   #nextHuge = hugeBytes
-  /** The decision on the page that is being written, and whether the file has been synced since. */
+  /** Whether the current 2 MiB range uses a huge page, and whether the file has been synced since that was decided. */
   #isHuge = false
   #isSynced = false
   #decidedAtMs = performance.now()
@@ -202,14 +221,17 @@ class NodeSegmentFile implements SegmentFile {
     return this.#space?.end ?? 0
   }
 
-  /** `salvages`: see `Storage.salvaging`. */
+  /**
+   * Maps or buffers the file, and returns `bytes`. With `salvages`, unreadable pages read as 0xff (see
+   * `Storage.salvaging`).
+   */
   load(salvages = false): Uint8Array {
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
     const mode = this.#space === undefined ? 'read' : 'write'
     this.#mapping = this.#mmap && mapWhole(this.#mmap, this.#file, this.capacity, mode)
-    // It is written front to back. Read-ahead would only load zeros and delay the writer.
+    // Disable readahead for a file being written: it would only load zeros and delay the writer.
     if (mode === 'write') this.#mapping?.advise('random')
-    // Later reads benefit too: the pages stay in the page cache as they are.
+    // Use huge pages for a bulk write. They stay in the page cache, so later reads benefit too.
     if (this.#isBulkWrite) this.#mapping?.advise('huge-pages')
     this.#bytes = this.#mapping?.bytes ?? attempt('buffer', this.path, () => new Uint8Array(this.capacity))
     if (mode === 'write') return this.#bytes
@@ -220,12 +242,12 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   /**
-   * Reads what has disk space and is not in memory by calls, so that an unreadable sector throws. Through the mapping it
-   * would end each process that replays the segment.
+   * Reads the allocated, non-resident ranges with pread, so that an unreadable sector throws. Through the mapping, that
+   * sector would kill every process that replays the segment.
    */
   #probe(mapping: Mapping): void {
     try {
-      // A copy-on-write file system may compress, so the number of its blocks says nothing.
+      // Probe the entire file on a copy-on-write file system, where compression makes the block count meaningless.
       const end = Math.min(
         this.capacity,
         isCopyOnWrite(this.path) ? Infinity : 512 * fs.fstatSync(this.#file.fd).blocks,
@@ -247,7 +269,7 @@ class NodeSegmentFile implements SegmentFile {
     space.allocate(end)
   }
 
-  /** What was written to a mapping is in the page cache already. */
+  /** Writes the range with pwrite, unless the file is mapped: mapped writes are already in the page cache. */
   commit(start: number, end: number): void {
     this.#writable()
     if (this.#mapping === undefined) this.#file.write(this.bytes, start, end, start)
@@ -256,8 +278,9 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   /**
-   * Linux provides a huge page much faster than 512 small ones. But each sync then writes all of it, so a file that is
-   * synced often has none. Nor does space that is not allocated: the disk may have none left for it.
+   * Decides whether the next 2 MiB use a huge page, which Linux provides much faster than 512 small pages. A recently
+   * synced file gets none, because each fsync writes the entire huge page. Unallocated space gets none either, because
+   * the disk may be full.
    */
   #beginHuge(written: number): void {
     const start = Math.max(this.#nextHuge, Math.ceil(written / hugeBytes) * hugeBytes)
@@ -294,7 +317,7 @@ class NodeSegmentFile implements SegmentFile {
     try {
       this.#mapping.advise('dont-need', this.#released, releaseStepBytes)
     } catch {
-      // It fails if the process has locked its memory. Then `close` releases the pages.
+      // The call fails if the process has locked its memory. `close` then releases the pages.
       return false
     }
     this.#released += releaseStepBytes
@@ -307,11 +330,14 @@ class NodeSegmentFile implements SegmentFile {
     const isLarge = this.#released >= closedLaterBytesMin
     if (this.#mapping !== undefined) unmap(this.#mapping)
     this.#mapping = undefined
-    // Closing a small file can wait for a busy disk too.
+    // A server closes even small files in the thread pool, because a close can block on a busy disk.
     this.#file.close(isLarge || isProcessDedicated())
   }
 
-  /** On Linux fdatasync covers what was stored through mappings; POSIX promises that only of msync. */
+  /**
+   * Calls msync before an fsync, as POSIX requires for mapped writes. Linux needs no msync, because its fdatasync
+   * covers them.
+   */
   #writeBack(): void {
     this.#isSynced = true
     if (process.platform === 'linux') return

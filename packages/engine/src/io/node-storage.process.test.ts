@@ -34,7 +34,7 @@ for (const { name, make } of bodies) storageSuite(name, make)
 const run = promisify(execFile)
 const child = fileURLToPath(new URL('../testing/node-storage-process.js', import.meta.url))
 
-/** A file system of 1 MiB, `undefined` where this process may not mount one. */
+/** Mount point of a 1 MiB file system, or `undefined` if this process is not allowed to mount one. */
 const tinyDisk = mountTinyDisk()
 afterAll(() => {
   if (!tinyDisk) return
@@ -53,7 +53,7 @@ function mountTinyDisk(): string | undefined {
   }
 }
 
-/** Whether system calls can be made to fail from outside. */
+/** Whether strace is available to inject system call failures. */
 const tracing = spawnSync('strace', ['-o', '/dev/null', 'true']).status === 0
 
 let directory: string
@@ -226,7 +226,7 @@ describe.each(bodies)('$name', ({ make }) => {
   })
 
   test('after a failed sync nothing more is written or synced', async () => {
-    // A device that takes writes but has no fdatasync (EINVAL).
+    // /dev/null accepts writes, but fails fdatasync with EINVAL.
     const file = make().append('/dev/null', 0)
     file.append(Buffer.from('x'))
     const [first, second] = await Promise.allSettled([file.syncLater(), file.syncLater()])
@@ -422,7 +422,7 @@ test('without koffi, files are not mapped, and locks work', async () => {
      storage.lock(process.argv[2] + '.lock', 'exclusive').release()
      console.log(storage.mapped, segment.capacity)`,
   )
-  // If pnpm has started this process, NODE_PATH leads to koffi.
+  // Clear NODE_PATH, through which a process started by pnpm would find koffi.
   const env = { ...process.env, NODE_PATH: '' }
   const { stdout } = await run(process.execPath, [join(bare, 'main.js'), path], { env })
   expect(stdout.trim()).toBe('false 4096')

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-// Not the global ones: with a test's fake timers, a timer that never ends would keep it from running all of them.
+// Import the real timers. With a test's fake globals, an endless interval would keep the test from running all timers
+// to completion.
 import { clearInterval, setInterval } from 'node:timers'
 import { isCopyOnWrite } from './copy-on-write.js'
 import { lockDirectory, lockMethods } from './file-lock.js'
@@ -21,15 +22,18 @@ import { lockFileOnWindows, releaseForRemoval } from './windows-lock.js'
 const isWindows = () => process.platform === 'win32'
 
 /**
- * Node's file system. With `mmap: 'auto'` files are mapped if FFI can be loaded. Otherwise they are read and written by
- * calls. The results are the same, but it is slower, and open segments take memory.
+ * Returns the `Storage` for the real file system. With `mmap: 'auto'`, files are memory-mapped if FFI can be loaded.
+ * Otherwise they use pread and pwrite, which gives the same results but is slower and buffers open segments in memory.
  */
 export function openNodeStorage(options: { mmap?: 'auto' | 'off' } = {}): Storage {
   const mmap = installedMmap()
   return nodeStorage(options.mmap === 'off' ? undefined : mmap, mmap)
 }
 
-/** `map`: maps files. `native`: locks and allocates. Tests pass them separately. */
+/**
+ * Builds the storage. `map` is used for mapping files, and `native` for locks and allocation, so that tests can disable
+ * them separately.
+ */
 export function nodeStorage(map: MmapModule | undefined, native: MmapModule | undefined, salvages = false): Storage {
   const readNow = nonBlockingReader(native)
   const methods = lockMethods(native)
@@ -87,7 +91,7 @@ function identify(path: string): string | undefined {
     const { dev, ino } = fs.statSync(path, { bigint: true })
     return `${dev}:${ino}`
   } catch (error) {
-    // ESTALE: another client of a network file system has removed it.
+    // ESTALE means that another client of a network file system has deleted the file.
     if (['ENOENT', 'ENOTDIR', 'ESTALE'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
     throw error
   }
@@ -124,8 +128,8 @@ function removeEmptyDirectory(path: string): void {
 }
 
 /**
- * EMLINK: the file has as many names as it can have. EPERM: a file system without links, or a kernel that forbids
- * this one.
+ * Error codes that mean a hard link is impossible. EMLINK: the file has reached its link limit. EPERM: the file system
+ * has no hard links, or the kernel forbids this link.
  */
 const cannotLink = ['EXDEV', 'EPERM', 'EMLINK']
 
@@ -154,17 +158,20 @@ function syncIfPresent(path: string): void {
   }
 }
 
-/** On Windows, some file systems and rights allow no sync of a directory. NTFS has changes of names in its own journal. */
+/**
+ * Errors ignored on Windows, where some file systems and permissions do not allow syncing a directory. NTFS journals
+ * name changes itself.
+ */
 const cannotSyncDirectory = ['EPERM', 'EACCES', 'EISDIR', 'EBUSY']
 
 function syncDirectory(directory: string): void {
   let fd: number | undefined
   try {
-    // Windows syncs only what is open for writing.
+    // Windows can sync only handles that are open for writing.
     fd = fs.openSync(directory, isWindows() ? fs.constants.O_RDWR : fs.constants.O_RDONLY)
     fs.fsyncSync(fd)
   } catch (error) {
-    // Some network and shared-folder file systems have no sync for directories.
+    // Some network and shared-folder file systems cannot sync directories.
     if (isUnsupported(error)) return
     if (!isWindows() || !cannotSyncDirectory.includes((error as NodeJS.ErrnoException).code ?? '')) throw error
   } finally {
@@ -172,7 +179,10 @@ function syncDirectory(directory: string): void {
   }
 }
 
-/** Not `recursive: true`: where a parent exists but takes no directories (/proc), Node's own loop never ends. */
+/**
+ * Creates a directory and its missing parents. It avoids `recursive: true`, because Node loops forever if a parent
+ * exists but cannot hold new directories, as in /proc.
+ */
 function makeDirectories(path: string): boolean {
   const exists = () => fs.statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false
   if (exists()) return false

@@ -13,7 +13,7 @@ test.skipIf(process.platform !== 'linux').each(['auto', 'off'] as const)(
     witness.set(2 ** 40 + 1)
     expect(witnesses.read(witness.id)).toBe(2 ** 40 + 1)
     witness.close()
-    // A file of the same name from somebody who does not know the id.
+    // Replace the witness with a file of the same name but without the secret.
     writeFileSync(path, Buffer.alloc(24))
     expect(witnesses.read(witness.id)).toBeUndefined()
     witnesses.remove(witness.id)

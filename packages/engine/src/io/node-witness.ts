@@ -5,22 +5,25 @@ import type { MmapModule } from './load-mmap.js'
 import type { SegmentFile, Witness, Witnesses } from './storage.js'
 
 /*
- * A witness lies in shared memory: the value as f64 | 16 secret bytes. Its id is its name and the secret, in hex.
- * Everybody can create names there, so a witness without the secret counts as absent.
- * It must never lie on a disk: after a power cut, an old value would confirm a log that has lost its end.
+ * A witness is a log's end position, kept in shared memory so that the next process can detect lost writes.
+ *
+ * Layout: value f64 | 16-byte secret. The id consists of the witness's name and the secret, in hex. Any user can create
+ * names in shared memory, so a witness with the wrong secret counts as absent.
+ *
+ * A witness must never be stored on disk: after a power loss, a stale value would confirm a log that has lost its tail.
  */
 const secretAt = 8
 const witnessBytes = 24
 const idPattern = /^([0-9a-f]{32})-([0-9a-f]{32})$/
 
-/** The shared memory of a system. Each call may throw. */
+/** Access to a platform's shared memory. Any call may throw. */
 interface WitnessMemory {
   create(name: string, secret: Uint8Array): Omit<Witness, 'id'>
   read(name: string): Buffer | undefined
   remove(name: string): void
 }
 
-/** For Linux. A system without /dev/shm gets no witnesses. */
+/** Stores witnesses as files in /dev/shm, as on Linux. A system without that directory has no witnesses. */
 export function fileWitnesses(createFile: (path: string, bytes: number) => SegmentFile): Witnesses {
   const pathOf = (name: string): string => `/dev/shm/caskade-${name}`
   return witnessesIn({
@@ -41,7 +44,7 @@ export function fileWitnesses(createFile: (path: string, bytes: number) => Segme
   })
 }
 
-/** For macOS, whose shared memory has no directory, and names of at most 31 characters. */
+/** Stores witnesses in POSIX shared memory, for macOS, which has no /dev/shm and limits names to 31 characters. */
 export function posixWitnesses(mmap: MmapModule): Witnesses {
   const objectOf = (name: string): string => `/caskade-${name.slice(0, 20)}`
   return witnessesIn({
@@ -73,7 +76,7 @@ function witnessesIn(memory: WitnessMemory): Witnesses {
     },
     remove(id) {
       const [, name] = idPattern.exec(id) ?? []
-      // The witness of another user stays until the machine stops.
+      // Ignore errors: another user's witness cannot be removed, and remains until the next reboot.
       if (name !== undefined) ignoringErrors(() => memory.remove(name))
     },
   }

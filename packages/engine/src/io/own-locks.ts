@@ -4,7 +4,10 @@ import type { StorageLock } from './storage.js'
 
 const registryKey = Symbol.for('caskade.ownLocks')
 
-/** The real path of the directory of each lock of this thread. It is global so that reloaded copies of this module share it. */
+/**
+ * Maps each lock that this thread holds to its directory's real path. The map is global, so that reloaded copies of
+ * this module share it.
+ */
 function ownLocks(): Map<StorageLock, string> {
   const global = globalThis as { [registryKey]?: Map<StorageLock, string> }
   global[registryKey] ??= new Map()
@@ -12,8 +15,8 @@ function ownLocks(): Map<StorageLock, string> {
 }
 
 /**
- * Takes a lock and remembers it, only so that a `LockedError` can name this process where the lock file does not: for
- * readers, after the file was removed, and on Windows.
+ * Acquires a lock and registers it, so that a `LockedError` can name this process even when the lock file has no pid:
+ * for shared locks, after the file was deleted, and on Windows.
  */
 export function trackLock(directory: string, acquire: () => StorageLock): StorageLock {
   const locks = ownLocks()

@@ -1,12 +1,12 @@
 import fs from 'node:fs'
 import { storageError } from './storage-error.js'
 
-/** No process has this descriptor, so a sync that is allowed fails with EBADF. */
+/** A descriptor number that is never in use, so that a permitted fsync on it fails with EBADF. */
 const unusedFd = 2 ** 31 - 1
 
 /**
- * Throws if Node's permission model forbids fsync, which depends on the version of Node. Without this check, a writer would
- * change files, and fail only at its first sync.
+ * Throws if Node's permission model forbids fsync, which depends on the Node version. Without this check, a writer
+ * would modify files and fail only at its first fsync.
  */
 export function checkSyncIsPermitted(directory: string): void {
   if (process.permission === undefined) return

@@ -1,19 +1,22 @@
 import type { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 
-/** Fills `target` from `position` of the file. False: that would wait for the disk. */
+/**
+ * A non-blocking read that fills `target` from file offset `position`. Returns `false` if it would have to wait for the
+ * disk.
+ */
 export type ReadNow = (file: Descriptor, target: Uint8Array, position: number) => boolean
 
-/** A read that takes longer has waited for the disk. One from the page cache takes some microseconds. */
+/** A read that takes longer than this is assumed to have gone to disk. A page cache hit takes a few microseconds. */
 const cachedReadMs = 0.05
-/** So many bytes may take one more `cachedReadMs`. */
+/** The threshold for a slow read grows by `cachedReadMs` per this many bytes. */
 const bytesPerReadTime = 64 << 10
-/** After a read that has waited, so many are refused. */
+/** Number of reads that are refused after a slow read. */
 const refusedAfterWait = 64
 
 /**
- * Asks the kernel, if the system can read without waiting. Otherwise it goes by the time of the reads before: then one in 65
- * reads from the disk blocks the thread.
+ * Creates a `ReadNow`. It uses the kernel's non-blocking reads if they are supported. Otherwise it infers cache misses
+ * from the duration of earlier reads, so one in 65 disk reads still blocks the thread.
  */
 export function nonBlockingReader(
   native: MmapModule | undefined,
@@ -26,7 +29,7 @@ export function nonBlockingReader(
       if (kernel !== undefined) return kernel.readCached(file.fd, target, position) === target.length
     } catch (error) {
       if (!(error instanceof kernel!.MmapError)) throw error
-      // A read that waits reports other errors.
+      // Treat other errors as a cache miss. The caller's blocking read will report them.
       if (error.code !== 'ENOSYS' && error.code !== 'EOPNOTSUPP') return false
       kernel = undefined
     }

@@ -1,8 +1,8 @@
 import type { Storage } from './storage.js'
 
 /**
- * The first `length` bytes of a file (default: all of it), in memory of their own. Never through a mapping: another
- * thread may cut the file behind `length` meanwhile, and touching a mapped page that is gone kills the process.
+ * Reads the first `length` bytes of a file, by default all of it, into a new buffer. It avoids a mapping, because
+ * another thread may truncate the file after `length`, and accessing a truncated page kills the process.
  */
 export function readWhole(storage: Storage, path: string, length?: number): Uint8Array {
   const file = storage.open(path, false)

@@ -16,7 +16,7 @@ const adviceByCode: Record<string, string> = {
   EIO: 'the device failed: look at the kernel log, then check the disk',
 }
 
-/** Failures that pass when space or descriptors are free again: background work is tried again after them. */
+/** Errors that clear once disk space or descriptors are freed. Background work is retried after them. */
 const transientFailures: Record<string, ErrorCode> = {
   ENOSPC: 'CASKADE_DISK_FULL',
   EDQUOT: 'CASKADE_DISK_FULL',
@@ -36,7 +36,7 @@ export function storageError(operation: string, path: string, cause: unknown): C
   )
 }
 
-/** Runs one operation on a file; its failure becomes a `CaskadeError`. */
+/** Runs a file operation, and converts any error to a `CaskadeError`. */
 export function attempt<T>(operation: string, path: string, action: () => T): T {
   try {
     return action()

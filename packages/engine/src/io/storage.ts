@@ -1,90 +1,106 @@
 /**
- * Everything that the engine needs of a file system. There are implementations for Node's files, mapped or not; and for
- * tests one that can lose whatever was not synced, and one whose calls fail on demand.
+ * The engine's file system interface, like RocksDB's `Env`. Stores and record logs do their file I/O through it. The
+ * implementations are the real file system (mapped or not), an encrypting wrapper, and two for tests, which simulate
+ * power loss and inject faults.
  *
  * Every error is a `CaskadeError` that names the file: `CASKADE_DISK_FULL` (ENOSPC, EDQUOT), `CASKADE_EXHAUSTED` (no
- * free file descriptor), `CASKADE_CORRUPTION` (EIO of a read), or `CASKADE_IO`.
- * Reads and writes are complete or throw. Only calls that wait for the disk are
- * asynchronous.
+ * free file descriptor), `CASKADE_CORRUPTION` (EIO on a read), or `CASKADE_IO`. Reads and writes either transfer all
+ * bytes or throw. Only calls that wait for the disk are asynchronous.
  */
 export interface Storage {
-  /** Files are mapped; otherwise read and written with pread and pwrite, with the same results. */
+  /** Whether files are memory-mapped. Otherwise they are accessed with pread and pwrite, with the same results. */
   readonly mapped: boolean
-  /** Present if this storage encrypts: the one that has the files as they are on disk. */
+  /** The underlying storage, which exposes the ciphertext. Present only if this storage encrypts. */
   readonly encryptedOn?: Storage
-  /** The same files, not mapped. Unreadable sectors read as bytes that match no checksum, so the rest can be saved. */
+  /**
+   * Returns an unmapped view of the same files for repair. Unreadable sectors read as bytes that fail every checksum,
+   * so the rest of a file can be salvaged.
+   */
   salvaging?(): Storage
-  /** The first `coldBytes` of the file may have to come from the disk, and may be evicted to get huge pages. */
+  /**
+   * Creates a loader that prefaults the mapping `target`. The file's first `coldBytes` may not be cached yet, and may
+   * be evicted in order to reload them as huge pages.
+   */
   pageLoader?(path: string, target: MappedPages, coldBytes: number): PageLoader | undefined
-  /** Creates the directory (mode 0700) and its missing parents, and syncs their names. False: it exists already. */
+  /**
+   * Creates a directory (mode 0700) and its missing parents, and fsyncs their directory entries. Returns `false` if it
+   * already exists.
+   */
   makeDirectory(path: string): boolean
-  /** Does nothing if there is none, or if it is not empty. */
+  /** Removes a directory. Does nothing if it is missing or not empty. */
   removeDirectory(path: string): void
   /**
-   * Bytes of the file system that a directory is on: all of them, and those that can still be written. `Infinity`:
-   * unknown. Never throws.
+   * Returns the total and available bytes of the directory's file system, or `Infinity` if they are unknown. Never
+   * throws.
    */
   space(directory: string): DiskBytes
   readonly witnesses: Witnesses
   /**
-   * Stands for the file that has this name now, and differs for one that takes its place. `undefined`: there is none, or
-   * no such directory.
+   * Returns an identity, such as the inode, that changes if the file at `path` is replaced. Returns `undefined` if the
+   * file or its directory does not exist.
    */
   identify(path: string): string | undefined
-  /** Calls `run` about once a second, until the returned function is called. That keeps no program alive. */
+  /**
+   * Calls `run` about once a second, until the returned function is called. The timer does not keep the process alive.
+   */
   everySecond(run: () => void): () => void
   /** Names in a directory, sorted. */
   list(directory: string): string[]
-  /** Bytes of a file, `undefined` when there is none. */
+  /** Returns a file's size in bytes, or `undefined` if it does not exist. */
   size(path: string): number | undefined
-  /** Does nothing if there is none. */
+  /** Deletes a file. Does nothing if it is missing. */
   remove(path: string): void
-  /** The same, off this thread: a large file takes the kernel some milliseconds. */
+  /** Like `remove`, but runs in the thread pool, because deleting a large file takes several milliseconds. */
   removeLater(path: string): Promise<void>
   rename(from: string, to: string): void
   /**
-   * Makes a hard link. False: not possible here (another file system, or one without links). `to` must not exist.
+   * Creates a hard link at `to`, which must not exist. Returns `false` if linking is impossible, as across file systems
+   * or on one without hard links.
    */
   link(from: string, to: string): boolean
-  /** fdatasync of a file, through a descriptor of its own. Does nothing if there is none. */
+  /** Runs fdatasync on a file through a separate descriptor. Does nothing if the file is missing. */
   syncFile(path: string): void
-  /** After it, creations, renames and removals in the directory survive a power cut. */
+  /** Fsyncs a directory, so that earlier creations, renames and deletions in it survive a power loss. */
   syncDirectory(directory: string): void
   /**
-   * Locks a file and its directory, at most until the process ends. Throws `LockedError` with the owner's pid. A `shared`
-   * lock excludes only exclusive ones. It does not create the file.
+   * Locks a file and its directory until the lock is released or the process exits. Throws `LockedError` with the
+   * holder's pid. A `shared` lock conflicts only with exclusive locks, and does not create the file.
    */
   lock(path: string, mode: LockMode): StorageLock
-  /** Creates a file (mode 0600; it must not exist) to be written once, front to back. */
+  /** Creates an append-only file with mode 0600. The file must not exist. */
   create(path: string): AppendFile
-  /** Opens a whole file for appending after its first `length` bytes; what follows them is cut off. */
+  /** Truncates an existing file to `length` bytes, and opens it for appending. */
   append(path: string, length: number): AppendFile
-  /** Opens a file that no longer changes. It is mapped if the storage maps files, unless `mapped` is false. */
+  /** Opens an immutable file for reading. It is mapped if the storage maps files, unless `mapped` is false. */
   open(path: string, mapped?: boolean): ReadFile
   /**
-   * Creates a segment of `capacity` zeros with disk space for the first `allocated` bytes. Without `allocated` there
-   * is space for all, and the caller writes it in one go and syncs once: it may use huge pages. A full disk throws
-   * here or in `SegmentFile.allocate`; it never ends the process by SIGBUS. For that, a segment on a copy-on-write
-   * file system is not mapped.
+   * Creates a zero-filled segment of `capacity` bytes, with disk space for the first `allocated` bytes. Omitting
+   * `allocated` allocates everything and allows huge pages, for a caller that writes in bulk and syncs once.
+   *
+   * A full disk throws here or in `SegmentFile.allocate`, and never raises SIGBUS. To ensure that, segments on a
+   * copy-on-write file system are not mapped.
    */
   createSegment(path: string, capacity: number, allocated?: number): SegmentFile
   /**
-   * Opens an existing segment for writing, with disk space for its first `allocated` bytes. The first `alreadyAllocated` bytes
-   * (default 0) have theirs already. If the file is not mapped, `bytes` does not have its earlier content.
+   * Opens an existing segment for writing, and allocates disk space up to `allocated`, skipping the first
+   * `alreadyAllocated` bytes (default 0). If the file is not mapped, `bytes` does not contain its existing content.
    */
   resumeSegment(path: string, allocated: number, alreadyAllocated?: number): SegmentFile
-  /** Opens an existing segment for reading at its full size, for recovery. `loads` false: only to sync it. */
+  /**
+   * Opens an entire existing segment for reading, as during recovery. Pass `false` for `loads` to open it only for
+   * syncing.
+   */
   openSegment(path: string, loads?: boolean): SegmentFile
 }
 
 /**
- * Numbers that outlive their process, but lie on no disk. A log keeps its end in one. So the next process can compare, and
- * need not trust that the system has kept what was not synced.
+ * Manages witnesses: numbers in shared memory that survive a process crash but not a reboot. A log stores its end
+ * position in one. The next process compares the recovered log with that position to detect lost unsynced writes.
  */
 export interface Witnesses {
-  /** `undefined`: this system has none. */
+  /** Creates a witness, or returns `undefined` if this system does not support them. */
   create(): Witness | undefined
-  /** The value that was set last. `undefined`: the witness is gone, for example with a restart of the machine. */
+  /** Returns the witness's last value, or `undefined` if the witness is gone, as after a reboot. */
   read(id: string): number | undefined
   remove(id: string): void
 }
@@ -111,25 +127,32 @@ export interface AppendFile {
   readonly length: number
   append(bytes: Uint8Array): void
   /**
-   * fdatasync, which blocks. After an error the caller must not try again: the kernel reports a lost write only once.
+   * Runs a blocking fdatasync. The caller must not retry after an error, because the kernel reports a lost write only
+   * once.
    */
   sync(): void
-  /** The same, off this thread. */
+  /** Like `sync`, but runs in the thread pool. */
   syncLater(): Promise<void>
   close(): void
 }
 
-/** The addresses of a mapped file, as plain data for another thread. The file must stay open while they are used. */
+/**
+ * The address range of a mapped file, as plain data that can be sent to another thread. The file must stay open while
+ * the range is in use.
+ */
 export interface MappedPages {
   readonly address: number
   readonly length: number
 }
 
-/** Takes the page faults of another thread's mapping, front to back. It needs Linux 5.14, and does nothing elsewhere. */
+/**
+ * Prefaults another thread's mapping sequentially, so that this other thread avoids page faults. It needs Linux 5.14 or
+ * later, and does nothing elsewhere.
+ */
 export interface PageLoader {
-  /** Loads the next few pages, and returns the offset of their end. */
+  /** Loads the next batch of pages, and returns its end offset. */
   loadNext(): number
-  /** The disk could not read a page. No later ones are loaded. */
+  /** Whether a page was unreadable. No further pages are loaded after that. */
   readonly hasFailed: boolean
   close(): void
 }
@@ -138,66 +161,75 @@ export interface ReadFile {
   readonly path: string
   readonly size: number
   /**
-   * The whole file, if it is mapped. Valid until `close`; never returned to a caller of the engine. Its `buffer` may have other
-   * files too: mind `byteOffset`, and post no part of it to a thread, which would copy them all.
+   * The file's contents if it is mapped. Valid until `close`, and never exposed outside the engine. Its `buffer` may be
+   * shared with other files, so respect `byteOffset`, and never post a view of it to a thread, which would copy all
+   * those files.
    */
   readonly mapping: Uint8Array | undefined
-  /** Copies `length` bytes from `offset` to `target[start]`; throws when the file is shorter. */
+  /** Copies `length` bytes from file offset `offset` to `target[start]`. Throws if the file is too short. */
   read(target: Uint8Array, start: number, length: number, offset: number): void
-  /** The same, off this thread. */
+  /** Like `read`, but asynchronous. An unmapped table is read in the thread pool. */
   readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void>
   /**
-   * Of a file that is not mapped: as `read`, but false if it would wait for the disk. Absent, as `isResident`: the storage
-   * has no disk.
+   * Non-blocking `read` for an unmapped file: returns `false` if it would have to wait for the disk. A storage without
+   * a disk has neither this method nor `isResident`.
    */
   readNow?(target: Uint8Array, start: number, length: number, offset: number): boolean
-  /** Of a mapped file: whether these bytes are in memory. */
+  /** Whether a byte range of a mapped file is in memory. */
   isResident?(offset: number, length: number): boolean
   /**
-   * Of a mapped file. False: the disk cannot read these bytes, and touching them would end the process by SIGBUS. It loads
-   * each page once, and then trusts it.
+   * Whether a byte range of a mapped file can be accessed without SIGBUS from an unreadable sector. Each page is loaded
+   * once, and assumed readable from then on.
    */
   isReadable?(offset: number, length: number): boolean
-  /** The same by a read in another thread, also for pages that are trusted. */
+  /** Like `isReadable`, but reads the range in the thread pool, and also rechecks pages that were already loaded. */
   isReadableLater?(offset: number, length: number): Promise<boolean>
-  /** Of a mapped file: see `Storage.pageLoader`. */
+  /** The address range of a mapped file, for `Storage.pageLoader`. */
   readonly pages?: MappedPages
-  /** Makes `isReadable` trust all pages, because another thread has loaded them, or none. */
+  /**
+   * Marks all pages as loaded, after another thread has prefaulted them, or as not loaded. `isReadable` skips loaded
+   * pages.
+   */
   setLoaded?(isLoaded: boolean): void
-  /** Of an encrypted file: whether some of these bytes had a wrong tag when they were last read. */
+  /** Whether any byte in this range of an encrypted file failed authentication when it was last read. */
   isForged?(offset: number, length: number): boolean
-  /** Gives the kernel a hint; does nothing where that is not possible. */
+  /** Gives the kernel an madvise hint. Does nothing where that is not supported. */
   advise(offset: number, length: number, advice: 'will-need' | 'random' | 'sequential' | 'dont-need'): void
   close(): void
 }
 
-/** The active part of the log: a buffer whose committed bytes survive the death of the process. */
+/** A log segment file, exposed as a buffer whose committed bytes survive a process crash. */
 export interface SegmentFile {
   readonly path: string
   readonly capacity: number
   /** `capacity` bytes: the mapping itself, or a buffer that `commit` writes from. Valid until `close`. */
   readonly bytes: Uint8Array
-  /** There is disk space for the bytes before it, so they may be written. */
+  /** Offset up to which the file has disk space. Only bytes before it may be written. */
   readonly allocated: number
-  /** Raises `allocated` to at least `end`, which is at most `capacity`. A full disk throws, and nothing has changed. */
+  /**
+   * Raises `allocated` to at least `end`, which must not exceed `capacity`. On a full disk it throws without effect.
+   */
   allocate(end: number): void
   /**
-   * Afterwards `bytes[start, end)` survives the death of the process. If the file is mapped, that needs no call;
-   * otherwise it is a pwrite.
+   * Makes `bytes[start, end)` survive a process crash. A mapped file needs no system call for this, and any other file
+   * needs a pwrite.
    */
   commit(start: number, end: number): void
   /**
-   * It has been synced while a huge page was being written, and each further sync would write all of that page again. A
-   * new segment has small pages until it is written for a while without a sync.
+   * Whether the file was synced while a huge page was being filled, so that each further fsync rewrites that entire
+   * page. A new segment uses small pages until it has been written for a while without an fsync.
    */
   readonly isSlowToSync?: boolean
-  /** fdatasync of everything committed, off this thread. Errors are reported once: the caller must not retry. */
+  /**
+   * Runs fdatasync on all committed bytes in the thread pool. The caller must not retry after an error, because the
+   * kernel reports it only once.
+   */
   syncLater(): Promise<void>
-  /** The same, blocking. */
+  /** Like `syncLater`, but blocks. */
   sync(): void
   /**
-   * Releases some memory pages of `bytes[0, end)`, which is complete and will be closed soon. Unmapping a MiB takes
-   * the kernel 0.1 ms, so this spreads the work. The bytes can still be read. False: `close` releases the rest.
+   * Unmaps the next batch of pages in `bytes[0, end)` of a finished segment. This spreads the cost of closing, which is
+   * 0.1 ms per MiB. The bytes remain readable. Returns `false` once the rest can be left to `close`.
    */
   releasePages(end: number): boolean
   close(): void

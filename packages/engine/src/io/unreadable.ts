@@ -1,22 +1,27 @@
 import { CorruptionError } from '../errors.js'
 import type { ReadFile, Storage } from './storage.js'
 
-/* A sector that the disk cannot read is damage, as a wrong checksum is: docs/engine/durability.md#unreadable-sectors */
+/*
+ * An unreadable sector is treated as corruption, like a checksum mismatch. See
+ * docs/engine/durability.md#unreadable-sectors.
+ */
 
 export const unreadableMessage = 'the disk cannot read it (EIO): look at the kernel log, then check the disk'
 
-/** The page cache reads no less than this. */
+/** The smallest unit that the page cache reads. */
 export const pageBytes = 4096
 
-/** Call it before a part of `file.mapping` is used. */
+/**
+ * Throws `CorruptionError` if a byte range is unreadable. Call it before accessing that range through `file.mapping`.
+ */
 export function checkReadable(file: ReadFile, offset: number, length: number): void {
   if (file.isReadable?.(offset, length) === false) throw new CorruptionError(file.path, offset, unreadableMessage)
 }
 
-/** See `Storage.salvaging`. */
+/** Returns a view of the storage that tolerates unreadable sectors, if it has one. See `Storage.salvaging`. */
 export const forSalvage = (storage: Storage): Storage => storage.salvaging?.() ?? storage
 
-/** As `file.read`, but an unreadable page becomes bytes of 0xff. Zeros would look like the end of a log. */
+/** Like `file.read`, but fills unreadable pages with 0xff. Zeros would be mistaken for the end of a log. */
 export function readPastErrors(
   file: Pick<ReadFile, 'read'>,
   target: Uint8Array,

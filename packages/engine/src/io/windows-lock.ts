@@ -5,17 +5,18 @@ import { Descriptor } from './descriptor.js'
 import { readHolder, writeHolder } from './file-lock.js'
 import type { LockMode, StorageLock } from './storage.js'
 
-/** UV_FS_O_EXLOCK of libuv, which Node passes on: the file is opened with the sharing mode 0. */
+/** libuv's UV_FS_O_EXLOCK flag, which Node passes through. It opens the file with sharing mode 0 (exclusive). */
 const unshared = 0x1000_0000
 
-/** By path. */
+/** The exclusive locks that this thread holds, keyed by lock file path. */
 const held = new Map<string, StorageLock>()
 
 /**
- * Windows has no flock, but it refuses to open a file that is open without sharing, and to open a file without sharing that
- * is open at all. So writers open it so, and readers as usual. The system closes it when the process dies.
+ * Locks a file on Windows, which has no flock. Writers open the file in exclusive sharing mode, which conflicts with
+ * any other open, and readers open it normally. Windows closes the file when the process dies.
  *
- * A runtime that ignores the flag leaves only the pid in the file: see `lockFile` for what that cannot do.
+ * If the runtime ignores the exclusive flag, only the pid in the file protects the store. See `lockFile` for the
+ * weaknesses of pid files.
  */
 export function lockFileOnWindows(path: string, mode: LockMode): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
@@ -43,7 +44,7 @@ export function lockFileOnWindows(path: string, mode: LockMode): StorageLock {
   return lock
 }
 
-/** Not even its holder can remove a locked file. */
+/** Releases this thread's Windows lock on `path`, if any, because not even the holder can delete a locked file. */
 export const releaseForRemoval = (path: string): void => held.get(path)?.release()
 
 function openUnlessBusy(path: string, flags: number): Descriptor | undefined {

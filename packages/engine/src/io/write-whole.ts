@@ -1,7 +1,7 @@
 import { CaskadeError } from '../errors.js'
 import type { Storage } from './storage.js'
 
-/** Writes a new file and syncs it. If that fails, on a full disk for instance, no part of the file stays. */
+/** Writes a new file and fsyncs it. On failure, such as a full disk, the partial file is deleted. */
 export function writeWhole(storage: Storage, path: string, bytes: Uint8Array): void {
   const file = storage.create(path)
   try {
@@ -15,7 +15,10 @@ export function writeWhole(storage: Storage, path: string, bytes: Uint8Array): v
   }
 }
 
-/** Removes a file after an error, which is the one to report. If it cannot be removed now, the next open does. */
+/**
+ * Deletes a file during error cleanup, ignoring storage errors so that the original error is reported. The next open
+ * deletes a leftover file.
+ */
 export function removeQuietly(storage: Storage, path: string): void {
   try {
     storage.remove(path)

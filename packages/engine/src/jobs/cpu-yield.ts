@@ -1,9 +1,12 @@
-/** Work between two pauses, while other threads want the core and while none does. */
+/** Time slice between two pauses, when the CPU core is contended and when it is not. */
 const [contendedSliceMs, uncontendedSliceMs] = [0.4, 8]
-/** A pause takes about 0.06 ms on an idle core. A longer one shows that another thread has run. */
+/** A longer pause means that another thread ran on this core. On an idle core, a pause takes about 0.06 ms. */
 const idlePauseMsMax = 0.2
 
-/** The time until the next pause, after one of `pauseMs`. It grows slowly, because requests come in bursts. */
+/**
+ * Returns the next time slice, after a pause that took `pauseMs`. The slice grows only slowly, because requests come in
+ * bursts.
+ */
 const nextSliceMs = (sliceMs: number, pauseMs: number): number =>
   pauseMs > idlePauseMsMax ? contendedSliceMs : Math.min(uncontendedSliceMs, 1.03 * sliceMs)
 
@@ -17,8 +20,9 @@ export function enableCpuYield(): void {
 }
 
 /**
- * Long jobs call this often. Linux lets even a thread of low priority keep its core until the next timer tick, which is up to 4 ms
- * away. A short sleep lets the main thread run at once, and does not lower this thread's share: docs/design.md#tail-latency.
+ * Sleeps briefly if this thread's time slice is used up. Long jobs call this often, because Linux lets even a
+ * low-priority thread keep its core until the next timer tick, up to 4 ms away. The sleep lets the main thread run
+ * immediately, without reducing this thread's CPU share. See docs/design.md#tail-latency.
  */
 export function yieldCpu(): void {
   if (sleeper === undefined) return

@@ -1,10 +1,10 @@
 import { CaskadeError, CorruptionError, type ErrorCode } from '../errors.js'
 
-/** The error of a job as plain data, which can pass between threads. */
+/** A job's error as plain data, which can be sent between threads. */
 export interface JobError {
   message: string
   code: ErrorCode
-  /** Of a `CorruptionError`. */
+  /** The corrupt file. Like `offset`, it is set only for a `CorruptionError`. */
   file?: string
   offset?: number
 }

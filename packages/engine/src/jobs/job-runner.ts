@@ -1,28 +1,31 @@
 import type { CaskadeError } from '../errors.js'
 
 /**
- * Work for a background thread: plain data, posted to a worker or run in place by a test. `R` is what it answers;
- * `answer` exists only for the type checker.
+ * A unit of background work as plain data, which is posted to a worker thread or run inline. `R` is its result type,
+ * and `answer` exists only to carry that type.
  */
 export interface Job<R = unknown> {
   readonly type: string
   readonly answer?: R
-  /** About how many bytes it reads and writes, if that may be few: a small job can run without a thread. */
+  /**
+   * Estimated bytes that the job reads and writes. Set it if the job may be small enough to run without a worker
+   * thread.
+   */
   readonly bytes?: number
 }
 
-/** `error` undefined: the job succeeded, with `result`. */
+/** Receives a job's outcome: `result` on success, in which case `error` is `undefined`. */
 export type JobCallback<R> = (error: CaskadeError | undefined, result: R | undefined) => void
 
-/** Runs jobs one at a time and answers in order. */
+/** Runs jobs one at a time, and calls their callbacks in submission order. */
 export interface JobRunner {
   readonly busy: boolean
   run<R>(job: Job<R>, callback: JobCallback<R>): void
-  /** Calls back for the answers that have arrived, without waiting for the event loop. */
+  /** Runs the callbacks of finished jobs without waiting for the event loop. */
   pump(): void
-  /** Blocks this thread until an answer arrives or `timeoutMs` pass, then calls back as `pump` does. */
+  /** Blocks this thread until a job finishes or `timeoutMs` elapses, and then runs callbacks like `pump`. */
   wait(timeoutMs: number): void
-  /** Ends all jobs with an error. Files that a job was writing are left for the next open to remove. */
+  /** Fails all running and queued jobs. The next open deletes any files that they were writing. */
   stop(): Promise<void>
 }
 

@@ -1,19 +1,20 @@
-/** Smaller buffers are flags. */
+/** Shared buffers smaller than this hold only flags, and are not counted. */
 const countedBytesMin = 4096
 
 const ballast = new WeakMap<SharedArrayBuffer, Buffer>()
 
 /**
- * Makes V8 count the shared buffers in a job or its result. It frees them only in a full collection, but begins none for their
- * sake, and with pooled mappings little else does. So each gets a plain buffer of its size that lives as long. That one is
- * never written, and so takes addresses rather than memory.
+ * Makes V8 account for the shared buffers in a job or its result. V8 frees shared buffers only in a full garbage
+ * collection, but does not count them towards starting one, and with pooled mappings little else starts one. Each
+ * shared buffer therefore gets an ordinary ballast buffer of the same size and lifetime. The ballast is never written,
+ * so it uses only address space.
  */
 export function countSharedMemory(data: unknown): void {
   try {
     for (const buffer of sharedBuffersIn(data))
       if (!ballast.has(buffer)) ballast.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
   } catch {
-    // No addresses are left. The job does not depend on this.
+    // Address space has run out. The job works without the ballast.
   }
 }
 

@@ -1,24 +1,25 @@
 import { sharedBuffersIn } from './shared-memory.js'
 
-/** The memory of a background thread. */
+/** Access to a worker thread's memory statistics and garbage collection. */
 export interface ThreadMemory {
-  /** The size of its ArrayBuffers, dead or alive. */
+  /** Total size of the thread's ArrayBuffers, including unreachable ones. */
   bufferBytes(): number
   collect(): void
-  /** Drops what the thread keeps for its next job. */
+  /** Drops the caches that the thread keeps between jobs. */
   dropCaches(): void
 }
 
 /**
- * Frees what finished jobs leave in a thread that never ends. V8 would wait for 64 MiB of dead buffers in each thread, and does
- * not count shared buffers, which stay allocated until every thread that has seen them has collected.
+ * Triggers garbage collection in a server's permanent worker thread, after large jobs and when idle. V8 alone would let
+ * 64 MiB of dead buffers accumulate per thread. It also does not count shared buffers, which stay allocated until every
+ * thread that received them has collected.
  */
 export class ThreadGarbage {
   readonly #memory: ThreadMemory
   readonly #bytesMax: number
   readonly #idleMs: number
   #idle: NodeJS.Timeout | undefined
-  /** Shared bytes that jobs have used since the last collection. */
+  /** Bytes of shared buffers that jobs have used since the last collection. */
   #sharedBytes = 0
 
   constructor(memory: ThreadMemory, bytesMax: number, idleMs: number) {
@@ -27,10 +28,10 @@ export class ThreadGarbage {
     this.#idleMs = idleMs
   }
 
-  /** `data`: the job and its result. */
+  /** Schedules garbage collection after a job has finished. `data` holds the job and its result. */
   afterJob(data: unknown): void {
     for (const { byteLength } of sharedBuffersIn(data)) this.#sharedBytes += byteLength
-    // In the next turn, because the caller still refers to the job.
+    // Defer the collection to the next event loop turn, because the caller still references the job.
     if (this.#sharedBytes + this.#memory.bufferBytes() > this.#bytesMax) setImmediate(this.#collect)
     clearTimeout(this.#idle)
     this.#idle = setTimeout(this.#onIdle, this.#idleMs).unref()

@@ -14,7 +14,7 @@ const job = { type: 'verify', tables: [], kept: [] }
 const smallJob = { ...job, bytes: 0 }
 const nothing = { files: 0, bytes: 0, records: 0, errors: [], unusable: [] }
 
-/** In a process of its own: a failure would end it. */
+/** This test runs in a child process, because a failure would abort the process. */
 test('a store can be closed while its threads start, run a job, or end', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'caskade-close-'))
   try {
@@ -121,7 +121,7 @@ test('stopping answers every job, running or queued, and leaves the threads to o
   await other.stop()
 })
 
-/** In a process of its own, which has nothing else to wait for. */
+/** This test runs in a child process, where nothing else keeps the event loop alive. */
 test('a thread that dies fails its job, and the process goes on', async () => {
   const thread = `
     import { workerData } from 'node:worker_threads'

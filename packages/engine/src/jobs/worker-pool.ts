@@ -7,17 +7,22 @@ import { type JobError, unpackError } from './job-error.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
 import { countSharedMemory } from './shared-memory.js'
 
-/** How a thread is started: jobs arrive at `port`, and each is answered there with a `JobResponse`. */
+/**
+ * The `workerData` of a worker thread. The thread receives jobs on `port`, and replies there with one `JobResponse`
+ * each.
+ */
 export interface ThreadStart {
   port: MessagePort
-  /** Number of jobs that all threads have answered. The main thread can wait for it without its event loop. */
+  /**
+   * Shared counter of the jobs that all threads have completed. The main thread can block on it with `Atomics.wait`.
+   */
   done: Int32Array
-  /** Where a thread without a file of its own finds koffi. */
+  /** Module URL from which a thread that was started from source text resolves koffi. */
   url: string
   queue: JobQueue
-  /** See `dedicatedMemoryBytes`. */
+  /** The server's memory limit, or `undefined` outside a server. See `dedicatedMemoryBytes`. */
   dedicatedBytes: number | undefined
-  /** A thread that never ends frees its memory after so long without a job. */
+  /** Idle time after which a server's permanent thread frees its memory. */
   idleMs: number
 }
 
@@ -25,9 +30,11 @@ export interface ThreadStart {
 export interface PostedJob {
   job: Job
   mmap: 'auto' | 'off'
-  /** Of an encrypted store: its `KeyRing`. */
+  /** The store's `KeyRing`, if it is encrypted. */
   keys?: unknown
-  /** Shared memory; not 0: the store is closing, and nobody wants the result. */
+  /**
+   * Cancellation flag in shared memory. A non-zero value means that the store is closing and the result is not needed.
+   */
   stopping: Int32Array
 }
 
@@ -36,39 +43,48 @@ export interface JobResponse {
   error?: JobError
 }
 
-/** Runs a job as a thread would, in the calling one. */
+/** Runs a job synchronously in the calling thread instead of a worker. */
 export type RunInPlace = (posted: PostedJob) => JobResponse
 
 /**
- * `writers`: short jobs that writers may come to wait for. `background`: long ones. `healing`: the removal of damage, for
- * which a cluster may wait. `warmup`: jobs that do not keep the process alive. No lane waits for the jobs of another.
+ * The job queues. Each has its own threads, so it never waits for another queue's jobs.
+ * - `writers`: short jobs that can stall writes.
+ * - `background`: long jobs.
+ * - `healing`: online repair, for which a cluster may be waiting.
+ * - `warmup`: jobs that do not keep the process alive.
  */
 export type JobQueue = 'writers' | 'background' | 'healing' | 'warmup'
 
 /**
- * An idle thread ends after this time, and its memory goes back to the system. Starting another takes some 50 ms, and
- * compiling its code again some 200 ms of a core.
+ * Idle time after which a thread exits and releases its memory. Starting a new thread takes about 50 ms, and
+ * recompiling its code about 200 ms of CPU time.
  */
 const idleMsMax = 15_000
-/** Jobs create much garbage and keep little. V8's default of 48 MiB for each thread would only stay resident longer. */
+/**
+ * Young generation size of a worker's heap. Jobs create much garbage and retain little, so V8's default of 48 MiB per
+ * thread would only increase resident memory.
+ */
 const youngGenerationMbMax = 6
-/** A job with no more bytes than this takes less time than the start of a thread. */
+/** Maximum size of a job that may run in the calling thread. Such a job takes less time than starting a worker. */
 const inPlaceBytesMax = 64 << 10
-/** So long a process that exits waits for its threads to leave their jobs. */
+/** Maximum time that an exiting process waits for its threads to abandon their jobs. */
 const exitWaitMsMax = 5000
 
 interface Thread {
   readonly queue: JobQueue
   readonly worker: Worker
   readonly port: MessagePort
-  /** Whose job it runs. */
+  /** The runner whose job this thread is running, or `undefined` if it is idle. */
   runner: PooledRunner | undefined
   idle: NodeJS.Timeout | undefined
 }
 
 /**
- * The threads that run the background jobs of all stores in a process. They are started when needed and end when idle,
- * except in a server. Small jobs run in place while there is no thread.
+ * Owns the worker threads that run the background jobs of all stores and record logs in a process, which submit jobs
+ * through `runner`.
+ *
+ * Each thread serves one `JobQueue` and runs one job at a time. Threads start on demand and exit when idle, except in a
+ * server, where they stay alive. While a queue has no thread, its small jobs run in the calling thread.
  */
 export class WorkerPool {
   readonly #script: URL | string
@@ -79,7 +95,7 @@ export class WorkerPool {
   readonly #waiting: Record<JobQueue, PooledRunner[]> = { writers: [], background: [], healing: [], warmup: [] }
   readonly #done = new Int32Array(new SharedArrayBuffer(4))
 
-  /** `script`: the program of a thread, its file or its text. */
+  /** `script` is the worker's program, as a file URL or as source text. */
   constructor(
     script: URL | string,
     runInPlace: RunInPlace,
@@ -95,12 +111,12 @@ export class WorkerPool {
     this.#threadsMax = { ...threadsMax, healing: 2, warmup: 1 }
   }
 
-  /** A queue of its own: its jobs run one after the other, on any thread of the lane. */
+  /** Creates a runner, whose jobs run one at a time on any thread of `queue`. */
   runner(queue: JobQueue, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
     return new PooledRunner(this, queue, mmap, keys)
   }
 
-  /** Number of threads there are. */
+  /** Current number of threads. */
   get size(): number {
     return this.#threads.length
   }
@@ -114,7 +130,10 @@ export class WorkerPool {
     this.#dispatch(runner.queue)
   }
 
-  /** False: a thread has its job already, and keeps the process alive until it answers. */
+  /**
+   * Removes a waiting runner from its queue. Returns `false` if its job is already running, in which case that thread
+   * keeps the process alive until it responds.
+   */
   dequeue(runner: PooledRunner): boolean {
     const waiting = this.#waiting[runner.queue]
     const at = waiting.indexOf(runner)
@@ -133,14 +152,14 @@ export class WorkerPool {
       try {
         thread ??= this.#start(queue)
       } catch (error) {
-        // Out of descriptors, threads or memory.
+        // The process is out of descriptors, threads or memory.
         const message = `cannot start a background thread: ${(error as Error).message}`
         runner.complete({ error: { message, code: 'CASKADE_EXHAUSTED' } })
         continue
       }
       clearTimeout(thread.idle)
       thread.runner = runner
-      // The thread, not its port: if the thread dies, the process must live on until it has noticed.
+      // Ref the worker rather than its port, so that if the thread dies, the process stays alive to handle that.
       if (queue !== 'warmup') thread.worker.ref()
       thread.port.postMessage(runner.posted())
     }
@@ -166,7 +185,8 @@ export class WorkerPool {
     })
     worker.unref()
     const thread: Thread = { queue, worker, port: port1, runner: undefined, idle: undefined }
-    // A job catches its own errors. What arrives here has ended the thread: out of memory, say.
+    // Jobs catch their own errors, so this event means that the thread has died, for example from running out of
+    // memory.
     worker.on('error', (error) => this.#onThreadLost(thread, error))
     worker.on('exit', () => this.#onThreadLost(thread, new Error('its thread exited')))
     port1.on('message', (response: JobResponse) => this.#onResponse(thread, response))
@@ -175,7 +195,10 @@ export class WorkerPool {
     return thread
   }
 
-  /** Node terminates the threads at the exit. One that is in koffi then, or loads it, would abort the process. */
+  /**
+   * Cancels running jobs and waits for them at process exit. Node then terminates the threads, which would abort the
+   * process if one were calling or loading koffi.
+   */
   readonly #beforeExit = (): void => {
     let busy = this.#threads.filter(({ runner }) => runner !== undefined)
     for (const { runner } of busy) runner!.cancel()
@@ -197,7 +220,8 @@ export class WorkerPool {
   }
 
   /**
-   * Without its port a thread has nothing to wait for, and exits. `terminate` could abort the process in native code.
+   * Stops a thread by closing its port, which leaves its event loop empty. `terminate` could abort the process if the
+   * thread is in native code.
    */
   #end(thread: Thread): void {
     this.#remove(thread)
@@ -214,7 +238,7 @@ export class WorkerPool {
   #onThreadLost(thread: Thread, error: Error): void {
     if (!this.#threads.includes(thread)) return
     const last = receiveMessageOnPort(thread.port)
-    // Before the answer is handled, or the thread would be given the next job.
+    // Remove the thread before handling its last response, or the next job would be dispatched to it.
     this.#end(thread)
     if (last !== undefined) {
       this.#onResponse(thread, last.message)
@@ -233,7 +257,7 @@ export class WorkerPool {
     this.#dispatch(thread.queue)
   }
 
-  /** Takes the answers that have arrived, without the event loop. */
+  /** Handles the responses that have arrived, without waiting for the event loop. */
   drain(): void {
     for (const thread of [...this.#threads]) {
       const received = receiveMessageOnPort(thread.port)
@@ -245,7 +269,7 @@ export class WorkerPool {
     return Atomics.load(this.#done, 0)
   }
 
-  /** Blocks the calling thread until any thread has answered since `completedCount` was read, or the time is over: `false`. */
+  /** Blocks until any thread has completed a job since `completedCount` was read. Returns `false` on timeout. */
   waitForResponse(completedCount: number, timeoutMs: number): boolean {
     return Atomics.wait(this.#done, 0, completedCount, timeoutMs) !== 'timed-out'
   }
@@ -256,16 +280,17 @@ interface QueuedJob {
   callback: JobCallback<unknown>
 }
 
+/** A `JobRunner` that queues its jobs and submits them to a `WorkerPool` one at a time. */
 class PooledRunner implements JobRunner {
   readonly queue: JobQueue
   readonly #pool: WorkerPool
   readonly #mmap: 'auto' | 'off'
   readonly #keys: unknown
   readonly #stopping = new Int32Array(new SharedArrayBuffer(4))
-  /** The first one is running, or waits for a thread. */
+  /** Unfinished jobs in submission order. The first is running or waiting for a thread. */
   readonly #jobs: QueuedJob[] = []
   #response: JobResponse | undefined
-  /** The first job is to be run in the calling thread. */
+  /** Whether the first job is scheduled to run in the calling thread. */
   #isInPlace = false
   #onStopped: (() => void) | undefined
 
@@ -295,15 +320,17 @@ class PooledRunner implements JobRunner {
     return { job: this.#jobs[0]!.job, mmap: this.#mmap, keys: this.#keys, stopping: this.#stopping }
   }
 
-  /** Runs the first job in the calling thread: when the event loop turns, or in `pump` or `wait` before that. */
+  /**
+   * Schedules the first job to run in the calling thread, in the next event loop turn or an earlier `pump` or `wait`.
+   */
   scheduleInPlace(): void {
     this.#isInPlace = true
     inNextTurn(() => this.#deliver())
   }
 
   /**
-   * Keeps the answer until the caller asks for it, or the event loop turns. A callback never runs inside another
-   * store's call.
+   * Stores a job's response until the next `pump`, `wait` or event loop turn, so that its callback never runs inside
+   * another store's call.
    */
   complete(response: JobResponse): void {
     this.#response = response
@@ -338,7 +365,7 @@ class PooledRunner implements JobRunner {
 
   wait(timeoutMs: number): void {
     const deadline = performance.now() + timeoutMs
-    // Under fake timers the deadline never comes.
+    // Track the timeout separately, because under fake timers the clock never reaches the deadline.
     for (let hasTimedOut = false; ; ) {
       const { completedCount } = this.#pool
       this.#pool.drain()
@@ -349,7 +376,7 @@ class PooledRunner implements JobRunner {
     this.#deliver()
   }
 
-  /** Tells the running job that nobody wants its result. */
+  /** Signals the running job to stop, because its result is not needed. */
   cancel(): void {
     Atomics.store(this.#stopping, 0, 1)
   }

@@ -3,7 +3,9 @@ import { clearTimeout, setTimeout } from '../real-timers.js'
 import type { StoreEvent } from '../store.js'
 import type { Background } from './log-store.js'
 
-/** Runs something once after a delay, unless the returned function cancels it. Does not keep the process alive. */
+/**
+ * Calls `run` once after a delay, unless the returned function cancels it. The timer does not keep the process alive.
+ */
 export type WakeLater = (run: () => void, delayMs: number) => () => void
 
 export const wakeLater: WakeLater = (run, delayMs) => {
@@ -11,51 +13,66 @@ export const wakeLater: WakeLater = (run, delayMs) => {
   return () => clearTimeout(timer)
 }
 
-/** A store wakes once a second at most. */
+/** Minimum delay of the expiry timer, so that it fires at most once a second. */
 const wakeMsMin = 1000
-/** The clock may jump forwards meanwhile, as that of a cluster member does once its time is confirmed. */
+/**
+ * Maximum delay of the expiry timer. The clock may jump forwards during the wait, as a cluster member's does once its
+ * time is confirmed.
+ */
 const wakeMsMax = 60_000
 
-/** How a store treats its first moments: docs/engine/lsm.md#short-lived-processes. */
+/** Controls background work right after a store is opened. See docs/engine/lsm.md#short-lived-processes. */
 export interface StartOptions {
-  /** For so long after the open only owed compactions start: a short-lived process would cancel the others. */
+  /**
+   * Period after the open in which only owed (overdue) compactions start. A short-lived process would exit before the
+   * others finish.
+   */
   startDelayMs: number
-  /** The process is long-lived. All work starts at once, and its open waits only if it `hasManySmallFiles`. */
+  /**
+   * Whether the process is long-lived. All background work then starts immediately, and the open waits for overdue work
+   * only if `hasManySmallFiles` is true.
+   */
   isServer?: boolean
 }
 
 export interface BackgroundWorkOptions extends StartOptions {
-  /** Ends `startDelayMs` early: the process has written much, or needs disk space. */
+  /** Whether to skip the rest of `startDelayMs`, because the process has written a lot or is short of disk space. */
   isUnderLoad: () => boolean
   clock: () => number
   wakeLater: WakeLater
-  /** Pause before work is tried again that found no space, or no free descriptor. */
+  /** Delay before retrying work that ran out of disk space or descriptors. */
   retryMs: number
-  /** Called before work is tried again. */
+  /** Called before failed work is retried. */
   beforeRetry: () => void
-  /** Why nothing may be changed, from the beginning. */
+  /** The error to report if the store was opened read-only, in which case no background work runs. */
   readOnly: CaskadeError | undefined
   onEvent: (event: StoreEvent) => void
-  /** Background work failed for good: the store must stop taking writes. */
+  /** Called when background work has failed permanently. The store must then reject writes. */
   onFailure: (error: unknown) => void
 }
 
-/** For each error that passes when there is free space or a free descriptor again: the event that reports it. */
+/** Maps the code of each transient error to the name of the event that reports it. */
 export const transientErrorEvents: Partial<Record<string, string>> = {
   CASKADE_DISK_FULL: 'disk-full',
   CASKADE_EXHAUSTED: 'out-of-descriptors',
 }
 
 /**
- * What the background work of both backends does alike: wait for progress, try again after a passing failure, or
- * stop.
+ * Base class for the background schedulers of the LSM and Bitcask backends, which choose the flushes, compactions and
+ * merges to run. The store drives it through `Background`.
+ *
+ * It owns the startup phases, the retry and expiry timers, and the callers waiting for progress. A transient error (no
+ * disk space or descriptors) pauses new work for `retryMs`. Any other error passed to `onError` stops background work
+ * permanently.
+ *
+ * *Owed* work is compaction debt that is so overdue that the open waits for it.
  */
 export abstract class BackgroundWork implements Background {
   readonly #options: BackgroundWorkOptions
-  /** Why nothing is started any more. */
+  /** The reason why background work has stopped permanently, or `undefined` if it has not. */
   protected failure: unknown
   #retry: NodeJS.Timeout | undefined
-  /** Why nothing is started before `#retry` fires. */
+  /** The transient error that pauses background work until `#retry` fires. */
   #transientError: unknown
   #waiting: (() => void)[] = []
   #wakeTime = Infinity
@@ -75,15 +92,16 @@ export abstract class BackgroundWork implements Background {
   abstract flushed(): Promise<void>
   abstract stop(): Promise<void>
 
-  /** Whether small files are piling up, because even the processes of a server end too soon. */
+  /** Whether small files are accumulating because even server processes exit before compacting them. */
   protected abstract get hasManySmallFiles(): boolean
 
-  /** Starts the owed flushes and compactions, and resolves when they have ended. */
+  /** Starts the overdue flushes and compactions, and resolves when they have finished. */
   protected abstract finishOwed(): Promise<void>
 
   /**
-   * Call it once, at the end of the open. Waits for the work that earlier processes have left, and then for the owed work of
-   * the store's other parts. It does not reject: work that fails is left to the background.
+   * Starts background work. Call it once, at the end of the open. It first waits for the overdue work that earlier
+   * processes left, and then for `finishOthers`, which does the same for the store's other components. It never
+   * rejects: failed work is retried in the background.
    */
   async start(finishOthers?: () => Promise<void>): Promise<void> {
     const { isServer, startDelayMs, wakeLater } = this.#options
@@ -105,27 +123,27 @@ export abstract class BackgroundWork implements Background {
     this.schedule()
   }
 
-  /** No compaction starts from now on, because `stop` would cancel it. */
+  /** Prevents new compactions from starting, because `stop` would only cancel them. */
   beginClose(): void {
     this.#cancelStart()
     this.#phase = 'closing'
   }
 
-  /** Which compactions or merges may start now. */
+  /** Which compactions or merges may currently start: all, only overdue ones, or none. */
   protected get allowedCompactions(): 'all' | 'owed' | 'none' {
     const phase = this.#phase
     if (phase === 'running' || (phase === 'starting' && this.#options.isUnderLoad())) return 'all'
     return phase === 'closing' || this.#hasOwedFailed ? 'none' : 'owed'
   }
 
-  /** Whether the open still waits for owed work. */
+  /** Whether the open is still waiting for overdue work. */
   protected get awaitsOwed(): boolean {
     return this.#phase === 'opening' && !this.#hasOwedFailed && !this.isHalted
   }
 
   /**
-   * As `onError`, for a job that has changed nothing and can be repeated. If the open waits for it, the store stays as usable
-   * as if the job had not run. The next attempt is ordinary background work.
+   * Like `onError`, for a job that had no effect and can be retried. If the open is waiting for that job, the error is
+   * only reported, and the job is retried later as ordinary background work.
    */
   protected onJobError(error: unknown): void {
     if (this.awaitsOwed) this.#postpone(error)
@@ -138,7 +156,7 @@ export abstract class BackgroundWork implements Background {
     this.#options.onEvent({ level: 'warn', name: 'compaction-postponed', details: { message } })
   }
 
-  /** Whether nothing may be started now. */
+  /** Whether no work may start, because of a permanent failure or a pending retry delay. */
   protected get isHalted(): boolean {
     return this.failure !== undefined || this.#retry !== undefined
   }
@@ -149,8 +167,8 @@ export abstract class BackgroundWork implements Background {
   }
 
   /**
-   * Starts what is due and resolves after the next progress. Rejects if the work has failed, or can only be tried
-   * again later.
+   * Schedules due work, and resolves at the next `changed` call. Rejects if background work has failed or is paused for
+   * a retry.
    */
   protected async progress(): Promise<void> {
     this.schedule()
@@ -158,7 +176,7 @@ export abstract class BackgroundWork implements Background {
     this.throwIfHalted()
   }
 
-  /** Call after anything that may have made something due, or that somebody waits for. */
+  /** Schedules due work and wakes the callers of `progress`. Call it after any change that may affect either. */
   protected changed(): void {
     this.schedule()
     for (const resolve of this.#waiting.splice(0)) resolve()
@@ -175,7 +193,7 @@ export abstract class BackgroundWork implements Background {
     this.retryLater(error, event)
   }
 
-  /** Starts nothing before a pause. Whoever waits for progress meanwhile gets the error. */
+  /** Pauses new work for `retryMs`. Callers that wait for progress during the pause get `error`. */
   protected retryLater(error: unknown, event: string): void {
     if (this.failure !== undefined) return
     this.#transientError = error
@@ -189,8 +207,8 @@ export abstract class BackgroundWork implements Background {
   }
 
   /**
-   * Call in `schedule` with the next time at which expired records may make something due; `Infinity`: there is none.
-   * `schedule` is called then, even if nobody uses the store.
+   * Sets a timer that calls `schedule` at `time`, even if the store is idle. `schedule` passes the next time at which
+   * expiring records may make work due, or `Infinity` if there is none.
    */
   protected wakeAt(time: number, now: number): void {
     if (time === this.#wakeTime) return
@@ -204,7 +222,7 @@ export abstract class BackgroundWork implements Background {
     }, delayMs)
   }
 
-  /** Starts nothing more. */
+  /** Stops scheduling permanently, and cancels the retry and expiry timers. */
   protected halt(): void {
     this.#cancelWake()
     this.failure ??= new CaskadeError('CASKADE_CLOSED', 'the store was closed before its background work ended')

@@ -1,7 +1,10 @@
 import type { SegmentFile } from '../io/storage.js'
 import { framesStart } from './segment-format.js'
 
-/** A segment without a file and without room, for a store that has not written anything yet. Its number is 0. */
+/**
+ * Returns a placeholder segment with no file and no capacity, for a store that has not written yet. It is used with
+ * segment number 0.
+ */
 export function blankSegment(directory: string): SegmentFile {
   return {
     path: directory,

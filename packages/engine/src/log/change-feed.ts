@@ -2,20 +2,23 @@ import { CaskadeError } from '../errors.js'
 import { nextTurn } from '../real-timers.js'
 import type { Change, Changes, ChangesOptions } from '../store.js'
 
-/** The source of a feed. */
+/** The store or log from which a `ChangeFeed` reads. */
 export interface ChangeSource {
-  /** Of the newest write. */
+  /** Sequence number of the newest write. */
   readonly sequence: number
-  /** In order, those after `since` up to `upTo`. */
+  /** Yields up to `limit` changes in order, with sequence numbers above `since` and up to `upTo`. */
   read(since: number, upTo: number, limit: number): Iterable<Change>
-  /** Calls `wake` of the feed after the next write. */
+  /** Requests a call to the feed's `wake` after the next write. */
   watch(): void
 }
 
-/** How many changes an asynchronous iteration gives before it lets the event loop turn. */
+/** Number of changes that an asynchronous iteration delivers before yielding to the event loop. */
 const changesPerTurn = 256
 
-/** Iterates over a source's changes, synchronously or asynchronously, and waits for more. */
+/**
+ * Implements the iterators that `Store.changes` returns, for `LogChanges` and the memory backend. A live asynchronous
+ * iterator waits for new writes, which the owner must signal with `wake`.
+ */
 export class ChangeFeed {
   readonly #source: ChangeSource
   #waiting: (() => void)[] = []
@@ -73,7 +76,7 @@ export class ChangeFeed {
     for (const wake of this.#waiting.splice(0)) wake()
   }
 
-  /** Ends the wait of all readers with an error. */
+  /** Wakes all waiting readers, which then throw `CASKADE_CLOSED`. */
   close(): void {
     this.#closed = true
     this.wake()

@@ -9,8 +9,10 @@ import type { StoreEvent } from '../store.js'
 import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.js'
 
 /**
- * Keeps the time of a store in the file CLOCK. Like a record in the log, a time survives the death of the process at
- * once, and without a system call if files are mapped. No record depends on the file, so its failures are warnings.
+ * Persists a store's `ExpiryClock` in the CLOCK file. `LogStore` flushes it every second and closes it.
+ *
+ * Like a log record, a written time immediately survives a process crash, and needs no system call if files are mapped.
+ * No record depends on this file, so write failures are only reported as warnings.
  */
 export class ClockFile implements ClockPersistence {
   readonly recoveredMs: number
@@ -18,9 +20,9 @@ export class ClockFile implements ClockPersistence {
   readonly #directory: string
   readonly #onEvent: (event: StoreEvent) => void
   #open: { file: SegmentFile; view: DataView } | undefined
-  /** The one with the earlier time. */
+  /** The slot to write next, which holds the older time. */
   #slot: number
-  /** A time that could not be written. */
+  /** The time still to be written after a failed write, or 0. */
   #unwrittenMs = 0
   #isUnsynced = false
   #isNameSynced = false
@@ -40,7 +42,7 @@ export class ClockFile implements ClockPersistence {
   }
 
   persist(timeMs: number): void {
-    // After a failure only `flush` tries again, not each read.
+    // After a failed write, leave retries to `flush`, so that store reads do not keep retrying.
     if (this.#unwrittenMs === 0) this.#write(timeMs)
     else this.#unwrittenMs = timeMs
   }
@@ -78,7 +80,7 @@ export class ClockFile implements ClockPersistence {
     }
   }
 
-  /** Call it regularly. With `syncs`, what was kept begins its way to the disk. */
+  /** Retries a failed write and, if `syncs` is set, starts an asynchronous fsync. Call it periodically. */
   flush(syncs: boolean): void {
     if (this.#unwrittenMs !== 0) this.#write(this.#unwrittenMs)
     if (!syncs || !this.#isUnsynced || this.#syncing !== undefined || this.#isStopped) return
@@ -101,7 +103,7 @@ export class ClockFile implements ClockPersistence {
     this.#onEvent({ level: 'warn', name: 'time-not-kept', details: { message: error.message } })
   }
 
-  /** The directory may belong to another store now. */
+  /** Stops all writes, for example because the directory may belong to another store by now. */
   stop(): void {
     this.#isStopped = true
   }
@@ -116,7 +118,7 @@ export class ClockFile implements ClockPersistence {
   }
 }
 
-/** For a checkpoint: writes and syncs a file of its own. */
+/** Writes and fsyncs a new CLOCK file for a checkpoint. */
 export function writeClockFile(storage: Storage, directory: string, timeMs: number): void {
   const bytes = new Uint8Array(clockFileBytes)
   writeSlot(bytes, viewOf(bytes), 0, timeMs)

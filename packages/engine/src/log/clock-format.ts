@@ -2,7 +2,8 @@ import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
 
 /**
- * The file CLOCK: two slots, which are written in turn, so that one is always whole. docs/engine/clock-format.md
+ * The CLOCK file has two slots, which are written alternately so that one is always intact. See
+ * docs/engine/clock-format.md.
  *
  *   slot: magic u64 | version u32 | time f64 | crc u32
  */
@@ -21,7 +22,7 @@ export function writeSlot(bytes: Uint8Array, view: DataView, slot: number, timeM
   view.setUint32(start + checksumAt, crc32(bytes, view, start, start + checksumAt, 0), true)
 }
 
-/** The time in a slot. 0: the slot is blank, damaged, or of another version. */
+/** Returns the time in a slot, or 0 if the slot is blank, corrupt or of another format version. */
 export function readSlot(bytes: Uint8Array, slot: number): number {
   const start = slot * slotBytes
   if (bytes.length < start + slotBytes) return 0

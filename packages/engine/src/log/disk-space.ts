@@ -5,21 +5,27 @@ import { reserveName } from '../manifest/file-names.js'
 import type { StoreEvent } from '../store.js'
 import { spaceDelayPerMiB, toleratesShortage } from './space-policy.js'
 
-/** Enough to open and close a small store, which takes a new manifest and a small segment. */
+/**
+ * Minimum size of the reserve file: enough for the new manifest and small segment needed to open and close a small
+ * store.
+ */
 const reserveBytesMin = 64 << 10
-/** For a store that has written more than a little, whose manifest may be longer. */
+/** Size of the reserve file once the store has written a significant amount, and so may have a larger manifest. */
 const reserveBytesMax = 1 << 20
-/** Of a small disk, the reserve takes no more than this part. */
+/** Maximum fraction of a small disk that the reserve file takes. */
 const reserveRatio = 1 / 8
 
-/** What `DiskSpace` asks its store. */
+/** The statistics that `DiskSpace` needs from its store. */
 export interface SpaceConsumer {
-  /** What background work may come to need before it gives space back. */
+  /** Temporary disk space that background work may need before it frees any. */
   neededBytes(): number
-  /** Further space that the compactions which are due would like to use. It slows writers, but does not refuse them. */
+  /**
+   * Additional space that due compactions would use. It counts towards throttling writers, but not towards rejecting
+   * puts.
+   */
   debtBytes(): number
   writtenBytes(): number
-  /** Whether a job is running that removes files at its end. */
+  /** Whether a running job will delete files when it finishes. */
   isFreeingSpace(): boolean
 }
 
@@ -31,26 +37,31 @@ const withoutJobs: SpaceConsumer = {
 }
 
 /**
- * Makes sure that a store on a full disk can free space again.
+ * Admission control that lets a store on a full disk free space again. Each `LogStore` owns one, and calls `check` as
+ * it writes. A record log uses only its reserve file.
  *
- * Values are refused while there is less space than background work needs before it frees more. Deletions, `clear`,
- * closing and the next open use the rest. If another program has taken that too, they get the space of a reserve file.
+ * Puts are rejected while free space is below what background work needs temporarily. The remaining space is left for
+ * deletes, `clear`, closing and the next open. If another program has taken that space too, those operations get the
+ * space of the RESERVE file, which this class maintains.
  */
 export class DiskSpace {
-  /** Why values are refused now. */
+  /** The error with which puts are currently rejected, or `undefined` if there is enough space. */
   refusal: CaskadeError | undefined
-  /** See `Store.keepMargin`. */
+  /** Whether `refusal` is set early, at twice the needed space. See `Store.keepMargin`. */
   hasMargin = false
-  /** There is a `refusal`, but values are still taken. */
+  /** Whether the store still accepts puts despite a `refusal`, because only the margin is used up. */
   isInMargin = false
-  /** See `spaceDelayPerMiB`. 0 while values are refused, so that deletions run at full speed. */
+  /**
+   * Write delay in milliseconds per MiB, from `spaceDelayPerMiB`. It is 0 while puts are rejected, so that deletes run
+   * at full speed.
+   */
   delayPerMiB = 0
   readonly #storage: Storage
   readonly #directory: string
   readonly #consumer: SpaceConsumer
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
-  /** `writtenBytes` when the present shortage began during a background job. */
+  /** The value of `writtenBytes` when the current shortage began, if it began during a background job. */
   #toleratedFrom: number | undefined
 
   constructor(
@@ -65,13 +76,13 @@ export class DiskSpace {
     this.#onEvent = onEvent
   }
 
-  /** Looks at the disk. Returns whether values are refused from now on, and were not before. */
+  /** Measures free space and updates `refusal`. Returns whether this call started rejecting puts. */
   check(): boolean {
     const disk = this.#storage.space(this.#directory)
     const { free } = disk
     const wasRefused = this.refusal !== undefined
-    // Once values are refused, more space is needed to take them again: otherwise this would change every few writes.
-    // And there must be space for a new reserve file, before values can fill the disk again.
+    // Hysteresis: resuming puts requires extra space, or the state would flip every few writes. A new reserve file must
+    // also fit before puts can fill the disk again.
     const neededMin = this.#consumer.neededBytes()
     const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
     const needed = Math.ceil(neededMin * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
@@ -94,15 +105,18 @@ export class DiskSpace {
     return Math.max(reserveBytesOn(disk) - this.#reserveBytes, 0)
   }
 
-  /** Makes the reserve file, if there is room. `written`: the store has written more than a little. */
+  /**
+   * Creates or enlarges the reserve file if there is space. `written` selects the full size, for a store that has
+   * written a significant amount.
+   */
   reserve(written: boolean): void {
     if (this.#reserveBytes >= (written ? reserveBytesMax : reserveBytesMin) || this.refusal !== undefined) return
     const disk = this.#storage.space(this.#directory)
     const bytes = written ? reserveBytesOn(disk) : reserveBytesMin
-    // A smaller reserve file stays until there is room for this one.
+    // Keep a smaller reserve file until there is space for the larger one.
     if (this.#reserveBytes >= bytes || disk.free < bytes) return
     const path = join(this.#directory, reserveName)
-    // Set even if it fails below: so it is not tried again at each write.
+    // Record the size even if creation fails below, so that not every write retries it.
     this.#reserveBytes = bytes
     try {
       if ((this.#storage.size(path) ?? 0) >= bytes) return
@@ -115,8 +129,8 @@ export class DiskSpace {
   }
 
   /**
-   * After a deletion, or closing, has failed with `error`: whether it should be tried again, with the space of the
-   * reserve.
+   * Deletes the reserve file if a delete or close failed with a disk-full `error`. Returns whether the operation should
+   * be retried.
    */
   release(error: unknown): boolean {
     this.#reserveBytes = 0
@@ -128,15 +142,15 @@ const reserveBytesOn = ({ total }: DiskBytes) =>
   Math.min(reserveBytesMax, Math.max(Math.floor(total * reserveRatio), reserveBytesMin))
 
 /**
- * On a small disk, files are smaller than `wantedBytes`: compactions and merges need space for new files before they can
- * remove old ones.
+ * Limits `wantedBytes` to 1/32 of a small disk, because compactions and merges must write new files before they can
+ * delete old ones.
  */
 export const fileBytesFor = ({ total }: DiskBytes, wantedBytes: number) =>
   Math.min(wantedBytes, Math.max(Math.floor(total / 32), reserveBytesMin))
 
 /**
- * Removes the reserve file if `error` says that the disk is full. False: it says something else, or there is no
- * reserve.
+ * Deletes the reserve file if `error` is a disk-full error. Returns `false` for other errors, or if there is no reserve
+ * file.
  */
 export function releaseReserve(
   storage: Storage,

@@ -5,12 +5,13 @@ import type { SegmentBytes } from './segment-record.js'
 const stepBytes = 1024
 
 /**
- * Verifies single records of a mapped segment again and again. A frame has one checksum for all its records, so of a large
- * frame this keeps the running checksum at each multiple of `stepBytes`, and verifies only the steps around the record.
+ * Makes it cheap to reverify single records of a mapped segment, for `SegmentReader`. A frame has one checksum for all
+ * its records. For a large frame, this class caches the running CRC every `stepBytes`, and verifies only the steps that
+ * contain the record.
  */
 export class FrameChecksums {
   readonly #salt: number
-  /** By offset / `stepBytes`. 0: not computed. */
+  /** Running CRCs, indexed by file offset / `stepBytes`. 0 means not computed. */
   #checksums: Uint32Array | undefined
 
   constructor(salt: number) {
@@ -21,7 +22,10 @@ export class FrameChecksums {
     return this.#checksums?.byteLength ?? 0
   }
 
-  /** Whether the frame at `start`, which lies within the segment, is sound from `offset` up to `limit` or its end. */
+  /**
+   * Verifies the frame at `start` from `offset` up to `limit` or the frame's end. The frame must lie within the
+   * segment.
+   */
   isIntact(segment: SegmentBytes, start: number, offset: number, limit: number): boolean {
     const { bytes, view } = segment
     const end = start + frameHeaderBytes + view.getUint32(start + 4, true)
@@ -40,7 +44,7 @@ export class FrameChecksums {
     return checksum === (to === end ? view.getUint32(start, true) : checksums[after])
   }
 
-  /** Verifies the whole frame, and keeps its running checksums if it is sound. */
+  /** Verifies the entire frame, and caches its running CRCs if it is intact. */
   #compute({ bytes, view }: SegmentBytes, start: number, end: number, first: number): boolean {
     const computed: number[] = []
     let checksum = this.#salt ^ start

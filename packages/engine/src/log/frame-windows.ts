@@ -3,12 +3,15 @@ import type { Kernel } from '../kernel/kernel.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import type { SegmentBytes } from './segment-record.js'
 
-/** Stays in the second-level cache. */
+/** Window size, chosen to fit in the CPU's L2 cache. */
 const windowBytes = 128 << 10
 
-/** Has the kernel check the frames of a segment, as many at a time as fit into a window. */
+/**
+ * Verifies a segment's frames with the WebAssembly kernel, copying one window of consecutive frames at a time into its
+ * memory.
+ */
 export class FrameWindows {
-  /** Of the last window: where the frame after it begins, and how many it has. */
+  /** End offset and frame count of the most recently checked window. */
   end = 0
   frames = 0
   readonly #kernel: Kernel
@@ -18,7 +21,7 @@ export class FrameWindows {
   readonly #window: number
   readonly #results: number
 
-  /** Frames end at `limit` or before. */
+  /** Only frames that end at or before `limit` are checked. */
   constructor(kernel: Kernel, segment: SegmentBytes, salt: number, limit: number) {
     this.#kernel = kernel
     this.#segment = segment
@@ -28,12 +31,18 @@ export class FrameWindows {
     this.#results = kernel.code.allocate(8 * Math.ceil(windowBytes / recordHeaderBytes))
   }
 
-  /** Whether the window from `start` on has frames, and all are valid. A seal or a long frame is in no window. */
+  /**
+   * Whether the window at `start` contains at least one frame, and all its frames are valid. A seal, or a frame longer
+   * than a window, is never included.
+   */
   isValid(start: number): boolean {
     return this.#check(start, 0) >= 0
   }
 
-  /** If `isValid`: the offset of each record and the hash of its key, until the next call. */
+  /**
+   * Verifies the window at `start`, and returns each record's offset and key hash, or `undefined` if `isValid` would be
+   * false. The array is valid until the next call.
+   */
   records(start: number): Uint32Array | undefined {
     const count = this.#check(start, this.#results)
     return count < 0 ? undefined : new Uint32Array(this.#kernel.bytes.buffer, this.#results, 2 * count)
@@ -44,7 +53,8 @@ export class FrameWindows {
     const windowEnd = Math.min(this.#limit, start + windowBytes) & ~7
     let end = start
     let frames = 0
-    // Nothing behind the last frame is copied: it may have no disk space, see `bytesInUse`.
+    // Find the end of the last frame, and copy no further: reading a hole through a mapping can raise SIGBUS (see
+    // `bytesInUse`).
     for (; end + frameHeaderBytes <= windowEnd; frames++) {
       const payloadBytes = view.getUint32(end + 4, true)
       if (payloadBytes === 0 || payloadBytes > windowEnd - end - frameHeaderBytes) break

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { GroupSync } from './group-sync.js'
 
-/** Syncs that end when the test says so. */
+/** Creates a `GroupSync` whose syncs finish only when the test resolves them. */
 function controlled() {
   let written = 0
   const running: { sequence: number; resolve: (sequence: number) => void; reject: (error: Error) => void }[] = []

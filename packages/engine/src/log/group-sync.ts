@@ -2,8 +2,10 @@ import type { LiveFiles } from '../manifest/live-files.js'
 import type { SegmentWriter } from './segment-writer.js'
 
 /**
- * Group commit: concurrent writers share one sync. A sync covers everything written before it began. A writer that
- * needs one while a sync runs waits for the next, together with all others that came meanwhile.
+ * Group commit: concurrent writers share one fsync. Each `LogStore` and record log owns one.
+ *
+ * An fsync covers all writes made before it began, and at most one runs at a time. Writers that arrive while it runs
+ * share the next one. A failed fsync is never retried.
  */
 export class GroupSync {
   readonly #sync: () => Promise<number>
@@ -26,7 +28,10 @@ export class GroupSync {
     return this.#running !== undefined
   }
 
-  /** `undefined`: writes up to `sequence` are durable. After a failed sync every call rejects with its error. */
+  /**
+   * Returns a promise that resolves once writes up to `sequence` are durable, or `undefined` if they already are. After
+   * a failed fsync, the promise always rejects with that error.
+   */
   syncTo(sequence: number): Promise<void> | undefined {
     if (sequence <= this.#durableSequence) return undefined
     if (this.#failed !== undefined) return this.#failed
@@ -36,7 +41,7 @@ export class GroupSync {
     return this.#next
   }
 
-  /** Resolves when no sync runs. Never rejects. */
+  /** Resolves when no fsync is running or queued. Never rejects. */
   async idle(): Promise<void> {
     for (let sync = this.#running; sync !== undefined; sync = this.#next ?? this.#running) await sync.catch(() => {})
   }
@@ -51,7 +56,7 @@ export class GroupSync {
       (error) => {
         this.#running = undefined
         this.#next = undefined
-        // Never tried again: the kernel reports a lost write once, and the next sync would succeed without it.
+        // Never retry: the kernel reports a lost write only once, so the next fsync would falsely succeed.
         this.#failed = Promise.reject(error)
         this.#failed.catch(() => {})
         throw error
@@ -62,8 +67,8 @@ export class GroupSync {
 }
 
 /**
- * Syncs what is committed in these segments, the oldest first: a crash in between loses the end of the log, and leaves
- * no hole. `retain` keeps the file of a segment open until the returned function is called.
+ * Fsyncs the committed data in these segments, oldest first, so that a power loss can lose only a suffix of the log.
+ * `retain` keeps a segment's file open until the function that it returns is called.
  */
 export async function syncSegments<S extends SegmentWriter>(
   live: LiveFiles,
@@ -73,7 +78,8 @@ export async function syncSegments<S extends SegmentWriter>(
   const unsynced = segments.filter(({ syncedEnd, committedEnd }) => syncedEnd < committedEnd)
   const releases = unsynced.map(retain)
   try {
-    // First the manifest: records that left the log are lost until it says on disk where they are now.
+    // Sync the manifest first: records that have moved out of the log are not durable until the edit that lists their
+    // new file is.
     await live.sync()
     for (const segment of unsynced) {
       const { committedEnd } = segment
@@ -81,7 +87,7 @@ export async function syncSegments<S extends SegmentWriter>(
       await segment.file.syncLater()
       if (segment.syncedEnd < committedEnd) segment.markSynced(committedEnd)
     }
-    // The sync of a removed file succeeds too.
+    // Check that the files still exist, because fsync also succeeds on a deleted file.
     live.manifest.checkLog()
   } finally {
     for (const release of releases) release()

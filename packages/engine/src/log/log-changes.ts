@@ -7,32 +7,38 @@ import { ChangeFeed } from './change-feed.js'
 import { type ChangeSegment, type FramePosition, segmentChanges } from './segment-changes.js'
 import { framesStart } from './segment-format.js'
 
-/** What a reader of changes needs to know of the log. */
+/** The log state that `LogChanges` needs. */
 export interface ChangeSource {
   readonly sequence: number
   readonly inAtomic: boolean
   onWrite: (() => void) | undefined
 }
 
-/** A part of the log: its sequences, and how to open it. */
+/** One segment of the log: its range of sequence numbers, and a way to open it. */
 export interface LogPart {
   number: number
   smallestSequence: number
   largestSequence: number
-  /** `end()`: complete frames lie before it. It grows while the part is written. */
+  /**
+   * Opens the segment for reading. `end()` returns the end of its committed frames, which grows while the segment is
+   * written.
+   */
   open(): { segment: ChangeSegment; end: () => number; release: () => void }
 }
 
-/** Reads the changes of a log, which consists of several parts, in order. */
+/**
+ * Implements `Store.changes` for the LSM and Bitcask backends by reading their log segments in sequence order. A reader
+ * gets `TooOldError` rather than a gap if the changes that it needs are not retained.
+ */
 export class LogChanges {
   readonly #log: ChangeSource
   readonly #newestFirst: () => Iterable<LogPart>
-  /** Where the last iteration stopped. An iteration that continues there starts without a search. */
+  /** Where the last iteration stopped, so that the next one can resume there without rescanning the segment. */
   #stopped = { number: 0, offset: framesStart, sequence: 0 }
   readonly #feed: ChangeFeed
   readonly #sequenceJump: SequenceJump | undefined
 
-  /** `newestFirst`: all complete parts. */
+  /** `newestFirst` lists the log's readable segments, newest first. */
   constructor(log: ChangeSource, sequenceJump: SequenceJump | undefined, newestFirst: () => Iterable<LogPart>) {
     this.#log = log
     this.#sequenceJump = sequenceJump
@@ -59,7 +65,7 @@ export class LogChanges {
     return this.#feed.changes(since, options)
   }
 
-  /** Ends the wait of all readers with an error. */
+  /** Wakes all waiting readers, which then throw `CASKADE_CLOSED`. */
   close(): void {
     this.#feed.close()
   }
@@ -86,12 +92,15 @@ export class LogChanges {
     }
   }
 
-  /** The part with the first write after `sequence`; `undefined` if there is none yet. */
+  /**
+   * Returns the segment with the first write after `sequence`, or `undefined` if there is no such write yet. Throws
+   * `TooOldError` if that write is not retained.
+   */
   #partAfter(sequence: number): LogPart | undefined {
     let oldest = this.#log.sequence
     if (sequence >= oldest) return undefined
     for (const part of this.#newestFirst()) {
-      // A gap: these writes were never in the log, or are no longer kept.
+      // Stop at a gap in the sequence numbers: those writes bypassed the log, or their segment was deleted.
       if (part.largestSequence !== oldest) break
       oldest = sequenceBefore(this.#sequenceJump, part.smallestSequence)
       if (sequence >= oldest) return part

@@ -15,7 +15,7 @@ test('a sync seals a segment that is slow to sync, if there is something to writ
   const sync = async () => {
     await store.sync()
     await setImmediate()
-    // What is sealed is flushed.
+    // Count the tables, since each sealed segment is flushed to one.
     tables.push(disk.list(store.directory).filter((name) => name.endsWith('.sst')).length)
   }
   store.putSync(Buffer.from('a'), Buffer.from('1'))

@@ -43,60 +43,66 @@ export interface LogStoreOptions extends StartOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
-  /** Why it is `readOnly`, if the caller has not asked for that. */
+  /** The error for writes, if the store is `readOnly` although the caller did not request that. */
   refusal?: CaskadeError
   uniqueVersions?: boolean
   segmentGrowth?: number
   staggersFlushes?: boolean
   clock: () => number
-  /** A number from 0 up to 2^32, not guessable from the data. */
+  /** Returns a random integer below 2^32 that cannot be predicted from the stored data. */
   salt: () => number
   onEvent: (event: StoreEvent) => void
 }
 
-/** Queues of background jobs, each for work that must not wait for the others'. */
+/** A store's job runners. Each kind of work has its own, so that it does not queue behind the other kinds. */
 export interface StoreRunners {
-  /** Takes sealed segments out of the log. */
+  /** Flushes sealed segments, so that recovery need not replay them. */
   flusher: JobRunner
-  /** Compacts or merges. */
+  /** Runs LSM compactions or Bitcask merges. */
   compactor: JobRunner
-  /** Allocates space ahead of the writer. */
+  /** Preallocates segments and disk space ahead of the writer. */
   allocator: JobRunner
-  /** Removes files. */
+  /** Deletes obsolete files. */
   remover: JobRunner
-  /** Does what a caller asked for: verify, copy, ingest. */
+  /** Runs the jobs of explicit calls: verification, checkpoint copies and ingest. */
   onDemand: JobRunner
-  /** Writes a table of an ingest while `onDemand` is busy, and samples tables. */
+  /** Builds an ingest's tables while `onDemand` is busy, and samples tables for garbage. */
   builder: JobRunner
-  /** Finds and removes damage for `StoreHealing`. */
+  /** Finds and repairs corruption for `StoreHealing`. */
   healer: JobRunner
   /** Loads mapped tables into memory. */
   warmer: JobRunner
 }
 
-/** What decides on background work. */
+/** The scheduler of a store's flushes and compactions. */
 export interface Background {
-  /** Starts whatever is due. */
+  /** Starts all background work that is due. */
   schedule(): void
-  /** Handles finished jobs without the event loop. */
+  /** Handles finished jobs without waiting for the event loop. */
   pump(): void
-  /** Blocks the thread until a job has ended, or the time is over. */
+  /** Blocks the thread until a job finishes or the timeout elapses. */
   wait(timeoutMs: number): void
-  /** Resolves when nothing that is sealed now is needed as log any more. */
+  /** Resolves once all currently sealed segments are flushed. */
   flushed(): Promise<void>
   beginClose(): void
   stop(): Promise<void>
 }
 
-/** A deletion on a full disk waits two seconds at most for each queue of background jobs. */
+/**
+ * On a full disk, a delete waits for each busy job runner in steps of this length, for at most two seconds per runner.
+ */
 const deletionWaitMs = 100
 const deletionWaitsMax = 20
-/** A clock that is further behind the time of the store is reported. */
+/** How far the system clock may lag behind store time before the `clock-behind` event is reported. */
 const clockBehindMsMax = 1000
 
 /**
- * What both backends do alike: the forms of a write, batches, durability, failure, checkpoints, verification and
- * closing. A backend adds its index, and with it reading, compaction and statistics.
+ * Base class of `LsmStore` and `BitcaskStore`. It implements the write API, atomic batches, durability, failure
+ * handling, checkpoints, verification and closing. Each backend adds its index, reads, compaction and statistics.
+ *
+ * It owns the directory lock, the live files, the job runners, the expiry clock and the disk space checks. Every write
+ * must first pass `admitWrite`, and every put `admitPut`. After a storage failure, the store stays read-only until it
+ * is reopened.
  */
 export abstract class LogStore<S extends SegmentWriter> {
   onRead: Store['onRead'] = undefined
@@ -104,7 +110,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   readonly clock: ExpiryClock
   readonly #clockFile: ClockFile
   #stopTimer: (() => void) | undefined
-  /** Absent until somebody asks for a mark. */
+  /** Per-key marks for detecting puts. Created by the first `putMark` call. */
   protected marks: PutMarks | undefined
   protected readonly storage: Storage
   protected readonly live: LiveFiles
@@ -118,7 +124,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected abstract readonly background: Background
   protected abstract readonly throttle: WriteThrottle
   protected abstract readonly feed: LogChanges
-  /** Why the store takes no writes. */
+  /** The error with which all writes are rejected, or `undefined` while the store is writable. */
   protected readOnlyReason: CaskadeError | undefined
   protected isClosed = false
   readonly #options: LogStoreOptions
@@ -167,7 +173,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     })
   }
 
-  /** Call at the end of the constructor. Writes up to `durableSequence` are on disk. */
+  /**
+   * Starts group commit and the periodic timers. A subclass calls it at the end of its constructor. Writes up to
+   * `durableSequence` are already fsynced.
+   */
   protected begin(durableSequence: number): void {
     const { durability, readOnly, syncIntervalMs } = this.#options
     const groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
@@ -189,10 +198,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#syncTimer.unref()
   }
 
-  /** Called each second: starts the background work that frees the space of deleted records. */
+  /** Starts the background work that reclaims the space of deleted records. Called every second. */
   protected abstract reclaim(): void
 
-  /** Once for each time that the clock falls behind. */
+  /** Reports `clock-behind` once each time the system clock falls behind store time. */
   #warnIfClockBehind(): void {
     const { behindMs, latestMs } = this.clock
     const wasBehind = this.#isClockBehind
@@ -214,7 +223,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.marks.markOf(markedHash(key, 0, key.length))
   }
 
-  /** See `StoreStats`. */
+  /** Number of writes since the store was created: the sequence number minus all sequence jumps. */
   protected get writes(): number {
     const { sequence } = this.log
     return sequence - skippedSequences(this.live.manifest.state.leap, sequence)
@@ -238,22 +247,22 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   abstract deleteRangeSync(range: KeyRange): number
 
-  /** Bytes that background work may need before it gives space back. */
+  /** Temporary disk space that background work may need before it frees any. */
   protected abstract backgroundBytes(): number
 
-  /** See `SpaceConsumer`. */
+  /** Additional disk space that due compactions would use. See `SpaceConsumer`. */
   protected debtBytes(): number {
     return 0
   }
 
-  /** Throws if no value can be taken. Call before each put. */
+  /** Throws if the store cannot accept a put, for example because disk space is short. Call it before each put. */
   protected admitPut(): void {
     this.admitWrite()
     if (this.isSpaceShort && this.#isSpaceStillShort() && !this.#space.isInMargin) throw this.#space.refusal
     this.#space.reserve(false)
   }
 
-  /** Creates the reserve file again if it was used and there is room, before values or another program take that. */
+  /** Recreates a used reserve file once there is space, before puts or another program take that space. */
   protected restoreReserve(): void {
     if (this.isClosed || this.readOnlyReason !== undefined) return
     if (this.isSpaceShort) this.#space.check()
@@ -269,14 +278,16 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** After a deletion failed with `error`: whether to try again, with the space that is kept for that. */
+  /**
+   * Frees the reserve file if a delete failed with a disk-full `error`. Returns whether the delete should be retried.
+   */
   protected canRetry(error: unknown): boolean {
     return this.#space.release(error)
   }
 
   /**
-   * Repeats a deletion that failed with `error`, with the space of the reserve file. If there is none, waits for
-   * background work, which may free some.
+   * Retries a delete that failed with `error` on a full disk, after freeing the reserve file. Without a reserve file,
+   * it waits for background jobs, which may free space.
    */
   protected retryDelete<T>(error: unknown, apply: () => T): T {
     let failure = error
@@ -291,7 +302,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     throw failure
   }
 
-  /** False: nothing runs, or the answers must not be handled now. */
+  /**
+   * Blocks briefly on each job that may free space. Returns `false` if none is running, or inside an atomic batch,
+   * where job callbacks must not run.
+   */
   #waitForBackground(): boolean {
     const { flusher, compactor, remover } = this.runners
     const busy = this.log.inAtomic ? [] : [flusher, compactor, remover].filter((runner) => runner.busy)
@@ -299,7 +313,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return busy.length > 0
   }
 
-  /** Throws if no write can be taken. Call before each. */
+  /** Throws if the store is closed or read-only, and applies write throttling. Call it before each write. */
   protected admitWrite(): void {
     if (this.isClosed) throw closedError()
     if (this.readOnlyReason !== undefined) throw this.readOnlyReason
@@ -326,8 +340,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * If space is short, begins a new segment: only when deletions have left the log can a compaction drop what they
-   * delete.
+   * Starts a new segment if disk space is short, because compactions can reclaim deleted records only after their
+   * tombstones are flushed.
    */
   protected rotateForSpace(): void {
     if (this.isSpaceShort) this.#tryToRotate()
@@ -341,7 +355,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** Also starts background work that may free space: deletions do not start it. */
+  /** Rechecks free space. It also schedules background work that may free some, because deletes do not schedule it. */
   #isSpaceStillShort(): boolean {
     this.background.schedule()
     this.#space.check()
@@ -352,7 +366,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.#space.refusal !== undefined
   }
 
-  /** Why values are refused now, if they are. */
+  /** The reason why puts are currently rejected, or `undefined` if they are accepted. */
   protected get writesRefused(): string | undefined {
     if (this.readOnlyReason === undefined && this.isSpaceShort) this.#isSpaceStillShort()
     return (this.readOnlyReason ?? this.#space.refusal)?.message
@@ -442,7 +456,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     await this.syncToDisk()
   }
 
-  /** `undefined`: everything written so far is on disk. */
+  /** Fsyncs all writes made so far. Returns `undefined` if they are already durable. */
   protected syncToDisk(): Promise<void> | undefined {
     const groupSync = this.#groupSync!
     if (this.readOnlyReason !== undefined && groupSync.durableSequence < this.log.sequence)
@@ -453,7 +467,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   async #syncLog(): Promise<number> {
-    // Requested in the middle of an atomic batch: wait until it is whole.
+    // If called inside an atomic batch, wait until that batch has finished.
     if (this.log.inAtomic) await null
     const { sequence } = this.log
     try {
@@ -469,8 +483,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected abstract retain(segment: S): () => void
 
   /**
-   * Stops all writing. After a failed sync nobody knows what is on disk, and a second one would succeed without it:
-   * the kernel has marked the pages clean.
+   * Makes the store read-only after a storage failure. After a failed fsync the disk's contents are unknown, and a
+   * retry would falsely succeed, because the kernel has marked the pages clean.
    */
   protected fail(error: unknown): void {
     this.live.halt()
@@ -494,12 +508,18 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   // Segments
 
-  /** A new segment that the manifest lists, with space for `capacityMin` bytes. Throws with nothing changed. */
+  /**
+   * Creates a segment with at least `capacityMin` bytes allocated, and lists it in the manifest. A failed call has no
+   * effect.
+   */
   protected createSegment(capacityMin: number, make: (number: number, file: S['file'], salt: number) => S): S {
     return this.preallocator.begin(capacityMin, this.log?.active.end, this.#options.salt, make)
   }
 
-  /** A segment was created and will not be used. If it stays listed, later segments would seem to follow a hole. */
+  /**
+   * Drops a segment that was created but never used. If it stayed in the manifest, recovery would treat it as a gap
+   * before later segments.
+   */
   protected dropUnused({ number, file }: S): void {
     if (number === 0) return
     try {
@@ -527,7 +547,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     )
   }
 
-  /** The first step of `compactRange`. A compaction of all keys also frees the space that is allocated for later writes. */
+  /**
+   * Validates the options and flushes the log, as the first step of `compactRange`. A full-range compaction also frees
+   * the preallocated segment.
+   */
   protected flushForCompaction(options: CompactOptions): Promise<void> {
     checkRange(options)
     this.admitMaintenance('compactRange')
@@ -555,7 +578,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.operations.run(options, (signal) => this.#checkpoint(resolve(directory), signal))
   }
 
-  /** Everything written so far is in files that no longer change: these get a second name. */
+  /**
+   * Seals the active segment, so that all writes so far are in immutable files, and hard-links those files into
+   * `target`.
+   */
   async #checkpoint(target: string, signal: AbortSignal): Promise<void> {
     const { log, live } = this
     if (!this.#options.readOnly) log.rotate()
@@ -591,7 +617,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** Jobs that together read every byte outside of the log. Files keep their names while they run. */
+  /** Returns jobs that together verify every file outside the log. The caller pins the files while the jobs run. */
   protected abstract verifyJobs(): Job<VerifyReport>[]
 
   async verify(options?: AbortOptions): Promise<VerifyReport> {
@@ -602,7 +628,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       ({ number }) => number !== 0,
     )) {
       verifyFile(report, () => verifySegment(this.storage, { path: file.path, salt, end }, () => report.records++))
-      // The figures are of the files that have records.
+      // The report counts only segments that contain records.
       if (isEmpty) report.files--
       else report.bytes += end
     }
@@ -644,7 +670,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     const warmupStopped = this.warmup?.stop()
     await this.operations.stop(closedError())
     try {
-      // What has left the log needs no replay. What cannot be flushed now is still in the log.
+      // Flush, so that the next open needs no replay. If the flush fails, the records remain in the log.
       if (this.readOnlyReason === undefined) await this.flush()
       if (durability !== 'os') await this.#groupSync!.syncTo(log.sequence)
     } catch (error) {
@@ -674,7 +700,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** If that is not possible now, the segment stays: the next open removes it. */
+  /**
+   * Drops the empty active segment at close. After a transient error the segment stays, and the next open deletes it.
+   */
   async #dropActive(): Promise<void> {
     if (this.log.active.number === 0) return
     try {
@@ -689,10 +717,12 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** The active segment is empty, and the store is closing: the next open needs none of it. */
+  /**
+   * Drops the empty active segment from the manifest while the store closes, so that the next open need not replay it.
+   */
   protected abstract dropActive(): Promise<void>
 
-  /** Releases everything that is open for reading or writing. */
+  /** Closes all of the backend's open files. */
   protected abstract closeFiles(): void
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -701,8 +731,8 @@ export abstract class LogStore<S extends SegmentWriter> {
 }
 
 /**
- * Opens a store under the lock of its directory. On a full disk it tries again with the space that the store has kept
- * for that.
+ * Locks a directory and calls `open`, releasing the lock if that fails. On a full disk, it frees the reserve file and
+ * retries once.
  */
 export async function openLocked<T>(
   storage: Storage,
@@ -724,7 +754,10 @@ export async function openLocked<T>(
   }
 }
 
-/** What recovery needs to choose a leap of the sequence. Not by the option `clock`: a test may give two opens one time. */
+/**
+ * Returns the inputs for choosing a sequence jump, or `undefined` if the store makes none. It ignores the `clock`
+ * option, with which a test could give two opens the same time.
+ */
 export const sequenceJumpInputs = (
   options: LogStoreOptions,
 ): Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined =>

@@ -5,7 +5,10 @@ import type { BorrowedEntry, BorrowedRecord, Entry } from '../store.js'
 
 export const kindPut = 0
 export const kindDelete = 1
-/** A deleted range, from the record's key to its value. It occurs in segments only; cursors skip it. */
+/**
+ * A range tombstone, whose key and value are the lower and upper bound. Only segments contain this kind, and cursors
+ * skip it.
+ */
 export const kindDeleteRange = 2
 
 /** One version of a key. The bytes are borrowed: valid until the cursor moves or its source is closed. */
@@ -17,16 +20,16 @@ export interface RecordFields {
   valueStart: number
   valueEnd: number
   sequence: number
-  /** `kindPut` or `kindDelete`; of a segment's record, `kindDeleteRange` too */
+  /** `kindPut` or `kindDelete`. A record in a segment may also be `kindDeleteRange`. */
   kind: number
-  /** 0: never */
+  /** Expiry time in Unix milliseconds, or 0 if the record never expires. */
   expiresAt: number
   tag: number
-  /** Its version or its time of writing, see `hybrid-time.ts`; 0: neither */
+  /** The record's version or write time (see `hybrid-time.ts`), or 0 if it has neither. */
   stamp: number
 }
 
-/** What a store lends: `RecordView` fills it. */
+/** Creates the reusable result object for zero-copy reads, which `RecordView` fills. */
 export function newBorrowed(): BorrowedEntry {
   return {
     keyBytes: noBytes,
@@ -43,7 +46,7 @@ export function newBorrowed(): BorrowedEntry {
   }
 }
 
-/** The result of a lookup, reused for every call, and the base of all cursors. */
+/** A mutable zero-copy view of one record. Lookups reuse one as their result, and cursors extend it. */
 export class RecordView implements RecordFields {
   keyBytes: Uint8Array = noBytes
   keyStart = 0
@@ -57,7 +60,7 @@ export class RecordView implements RecordFields {
   tag = 0
   stamp = 0
 
-  /** Fills `borrowed`, and returns it. */
+  /** Points `borrowed` at this record's value and metadata, and returns it. */
   fillBorrowed(borrowed: BorrowedRecord): BorrowedRecord {
     borrowed.bytes = this.valueBytes
     borrowed.valueStart = this.valueStart
@@ -70,7 +73,7 @@ export class RecordView implements RecordFields {
     return borrowed
   }
 
-  /** As `fillBorrowed`, with the key; with `keysOnly`, without the value. */
+  /** Like `fillBorrowed`, but includes the key. With `keysOnly`, the value is empty. */
   fillBorrowedEntry(borrowed: BorrowedEntry, keysOnly: boolean): BorrowedEntry {
     borrowed.keyBytes = this.keyBytes
     borrowed.keyStart = this.keyStart
@@ -80,7 +83,7 @@ export class RecordView implements RecordFields {
     return borrowed
   }
 
-  /** Takes over an entry that a scan found. */
+  /** Points this view at a scanned entry, without copying its bytes. */
   setFromEntry(entry: Entry): void {
     const { key, value, sequence, expiresAt, tag } = entry
     this.keyBytes = key
@@ -96,7 +99,7 @@ export class RecordView implements RecordFields {
     this.stamp = stampOf(entry)
   }
 
-  /** A copy of the record for the caller; with `keysOnly`, without the value. */
+  /** Returns a copy of the record that the caller may keep. With `keysOnly`, the value is empty. */
   copyEntry(keysOnly: boolean): Entry {
     const key = ownedCopy(this.keyBytes, this.keyStart, this.keyEnd)
     return entryOf(this, key, keysOnly ? noBytes : this.ownedValue())
@@ -106,7 +109,10 @@ export class RecordView implements RecordFields {
     return ownedCopy(this.valueBytes, this.valueStart, this.valueEnd)
   }
 
-  /** With the `key` that was looked up: the record's own key may be in a block that is not decoded. */
+  /**
+   * Returns a copy of the record with the lookup `key`, because the record's own key may not have been decoded from its
+   * block.
+   */
   ownedEntry(key: Uint8Array): Entry {
     return entryOf(this, keptCopy(key, 0, key.length), this.ownedValue())
   }

@@ -16,11 +16,11 @@ export interface RecoveredSegment {
   file: SegmentFile
   salt: number
   watermark: Watermark
-  /** Everything before it was on disk. */
+  /** Offset up to which the segment is known to have been fsynced. */
   syncedEnd: number
-  /** Records lie before it. */
+  /** Offset at which replay must stop. */
   limit: number
-  /** Writes after `sequenceMax` follow at `limit`. */
+  /** Whether `limit` cuts off writes after `sequenceMax`. */
   isTruncated: boolean
 }
 
@@ -31,13 +31,12 @@ export interface ReplayedSegment<T> {
 }
 
 /**
- * Replays the log, oldest segment first, and returns the segments that hold records. `build` makes the index of one.
+ * Replays the log, oldest segment first, and returns the segments that contain records. `build` walks one segment and
+ * builds its index. Writes after `sequenceMax` are discarded.
  *
- * A crash may lose the end of the log, but never leave a hole in it. So when a segment has no seal (a power cut took
- * its end), everything written later is dropped. If a later segment had been synced, its loss would break a promise:
- * that is damage.
- *
- * Writes after `sequenceMax` are left out.
+ * Recovery may lose a suffix of the log, but never leaves a gap. If a segment has no seal, a power loss may have
+ * truncated it, so all later segments are dropped. If one of those had been fsynced, dropping it would lose durable
+ * writes, so replay throws `CorruptionError`.
  */
 export function replayLog<T>(
   storage: Storage,
@@ -96,12 +95,18 @@ export function replayLog<T>(
   }
 }
 
-/** A process that dies tears one frame at most. Whole frames behind the cut show damage, or a power cut. */
+/**
+ * Flags valid frames after the truncation point. A process crash tears at most one frame, so later frames indicate
+ * corruption or a power loss.
+ */
 function framesAfter({ file: { bytes }, salt }: RecoveredSegment, end: number, limit: number): { hasLaterFrames?: 1 } {
   return nextFrame({ bytes, view: viewOf(bytes) }, salt, end + 8, limit) < limit ? { hasLaterFrames: 1 } : {}
 }
 
-/** `undefined`: the segment is blank, because its first page was not on disk when the power went. */
+/**
+ * Opens a segment for replay. Returns `undefined` if it is blank, because a power loss came before its header reached
+ * the disk.
+ */
 function openSegment(
   storage: Storage,
   path: string,
@@ -166,7 +171,10 @@ export function openSynced(storage: Storage, path: string, entry: SegmentEntry):
   }
 }
 
-/** The number alone proves nothing: another store, or an earlier life of this one, has segments of the same numbers. */
+/**
+ * Throws if a segment's salt differs from its manifest entry. The file number is not enough, because another store, or
+ * another history of this store, uses the same numbers.
+ */
 export function checkSalt(path: string, salt: number, entry: SegmentEntry | undefined): void {
   if (entry !== undefined && entry.salt !== salt)
     throw new CorruptionError(path, 12, `it is segment ${entry.number} of another store, or of another time`)

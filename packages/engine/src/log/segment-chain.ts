@@ -1,28 +1,31 @@
 import { segmentCapacityFor } from './segment-format.js'
 import type { SegmentWriter } from './segment-writer.js'
 
-/** What the chain needs from its owner. */
+/** The callbacks that a `SegmentChain` needs from its owner. */
 export interface SegmentChainHost<S> {
   /**
-   * A new segment that the manifest lists, with space for `capacityMin` bytes. Throws (a full disk) with nothing
-   * changed.
+   * Creates a segment with at least `capacityMin` bytes allocated, and lists it in the manifest. A failed call, as on a
+   * full disk, has no effect.
    */
   create(capacityMin: number): S
-  /** The segment was created and will not be used. */
+  /** Drops a segment that was created but will not be used. */
   discard(segment: S): void
-  /** The active segment was sealed and is now the newest of `sealed`. */
+  /** Called after the active segment has been sealed and appended to `sealed`. */
   onSealed(): void
 }
 
 /**
- * The segments that this process writes: the active one, and sealed ones that are still needed as log. When a record
- * does not fit, the active segment is sealed and a new one takes its place. Whatever throws has changed nothing.
+ * The segments of a write-ahead log: the active one, and the sealed ones that are still needed. `SegmentLog` extends it
+ * for stores, and `RecordChain` for record logs.
+ *
+ * When a record does not fit, the active segment is sealed and replaced. A call that throws leaves the log's records
+ * unchanged.
  */
 export class SegmentChain<S extends SegmentWriter> {
   protected readonly host: SegmentChainHost<S>
-  /** Takes the writes. Before the first one it may be a blank segment, whose number is 0. */
+  /** The segment that receives writes. Before the first write, it may be a blank placeholder with number 0. */
   active: S
-  /** Oldest first. */
+  /** The sealed segments, oldest first. */
   sealed: readonly S[]
 
   constructor(host: SegmentChainHost<S>, active: S, sealed: readonly S[]) {
@@ -31,17 +34,17 @@ export class SegmentChain<S extends SegmentWriter> {
     this.sealed = sealed
   }
 
-  /** Seals the active segment, if it holds anything, and begins a new one. */
+  /** Seals the active segment and starts a new one, unless the active segment is empty. */
   rotate(): void {
     if (!this.active.isEmpty) this.#replaceActive(0)
   }
 
-  /** Forgets sealed segments whose records are kept elsewhere now, or are no longer needed. */
+  /** Removes sealed segments from the chain, after their records have been flushed or become obsolete. */
   drop(segments: readonly S[]): void {
     this.sealed = this.sealed.filter((segment) => !segments.includes(segment))
   }
 
-  /** Makes room for a record of `bytes`, for which the active segment has none. No frame may be open. */
+  /** Switches to a new segment for a record of `bytes` that does not fit into the active one. No frame may be open. */
   makeRoom(bytes: number): void {
     if (this.active.number === 0) this.replaceBlank(segmentCapacityFor(bytes))
     else this.#replaceActive(segmentCapacityFor(bytes))
@@ -53,7 +56,10 @@ export class SegmentChain<S extends SegmentWriter> {
     this.host.discard(blank)
   }
 
-  /** Seals first: if no new segment can be created, the sealed one stays active, and the next call tries again. */
+  /**
+   * Seals the active segment and replaces it. If creating the new segment fails, the sealed one stays active, and the
+   * next call retries.
+   */
   #replaceActive(capacityMin: number): void {
     this.active.seal()
     this.activate(this.host.create(capacityMin))

@@ -12,14 +12,15 @@ export interface ChangeSegment extends SegmentBytes {
   readonly path: string
 }
 
-/** A place between two frames of a segment. */
+/** A frame boundary in a segment. */
 export interface FramePosition {
   offset: number
 }
 
 /**
- * Yields the writes after `since`, from the frame at `position` to `end()`, which may grow meanwhile. `position` moves
- * behind each frame that was yielded completely. The checksum of a frame is verified first.
+ * Yields the writes after `since`, reading from the frame at `position` up to `end()`, which may grow during the
+ * iteration. Each frame's checksum is verified before its writes are yielded. `position` advances past each completed
+ * frame.
  */
 export function* segmentChanges(
   segment: ChangeSegment,
@@ -33,7 +34,7 @@ export function* segmentChanges(
     const records = frame + frameHeaderBytes
     const stop = records + view.getUint32(frame + 4, true)
     const count = view.getUint32(frame + 8, true)
-    // The sequences of a frame are consecutive.
+    // A frame's sequence numbers are consecutive, so the first one and the count give the last.
     if (count > 0 && recordSequence(view, records) + count - 1 > since) {
       if (frameEnd(view, bytes, salt, frame) !== stop)
         throw new CorruptionError(path, frame, 'a frame does not match its checksum')

@@ -2,14 +2,14 @@ import { crc32 } from '../bytes/checksum.js'
 import { CorruptionError, NewerFormatError } from '../errors.js'
 
 /**
- * The log segment: write-ahead log and memtable in one. docs/engine/segment-format.md describes it.
+ * The format of a log segment, which serves as both write-ahead log and memtable. See docs/engine/segment-format.md.
  *
  *   page 0: header, two watermark copies         4096: frames, back to back, 8-byte aligned, then zeros
  *   frame:  crc u32 | payload length u32 | record count u32, then the records: one write, or one atomic batch
  *   record: 20-byte header, [expiresAt f64], [stamp, its lower 48 bits], key, value, zeros to a multiple of 4
  *
- * All integers are little-endian. The checksum of a frame is seeded with the segment's random salt and the frame's
- * offset, so that a frame from another file, from another offset, or left over in reused disk blocks is not valid.
+ * All integers are little-endian. A frame's checksum is seeded with the segment's random salt and the frame's offset.
+ * This invalidates frames from another file, from another offset, or left over in reused disk blocks.
  */
 /** "CSKDLOG\n" */
 export const segmentMagic = 0x0a474f4c444b5343n
@@ -17,18 +17,19 @@ export const segmentVersion = 1
 export const framesStart = 4096
 export const frameHeaderBytes = 12
 export const recordHeaderBytes = 20
-/** Offsets fit in 31 bits, so that JavaScript's bitwise operators work on them. */
+/** Maximum segment size. Offsets must fit in 31 bits, so that JavaScript's bitwise operators work on them. */
 export const segmentBytesMax = 0x7fff_f000
 
-// Record header, from the record's start.
+// Field offsets within a record header.
 export const flagsAt = 0 // bit 0: delete, bit 1: expires, bit 2: has a stamp, bit 3: delete range, bits 4-7: tag
 /** Bits 48 to 52 of the stamp (see `hybrid-time.ts`). */
 export const stampHighAt = 1
 export const keyLengthAt = 2
 export const valueLengthAt = 4
 /**
- * LSM: offset of the previous record of the same key in this segment, 0 for none; reads of a snapshot follow this
- * chain. Bitcask: where the record's frame begins, 0 if the record is alone in it.
+ * In an LSM store, this field holds the offset of the key's previous record in this segment, or 0. Snapshot reads
+ * follow that chain. In Bitcask, it holds the offset of the record's frame, or 0 for a single-record frame. In a record
+ * log, it always holds the frame's offset.
  */
 export const previousAt = 8
 export const sequenceLowAt = 12
@@ -37,7 +38,9 @@ export const sequenceHighAt = 16
 export const flagDelete = 1
 export const flagExpires = 2
 export const flagStamp = 4
-/** Key and value are the bounds of a range. The upper bound is exclusive; an empty value means none. */
+/**
+ * Marks a range tombstone, whose key and value are its bounds. The upper bound is exclusive, and empty if unbounded.
+ */
 export const flagRange = 8
 
 export interface SegmentHeader {
@@ -45,10 +48,12 @@ export interface SegmentHeader {
   salt: number
 }
 
-/** How much of the segment was on disk. The two copies are written in turn, so that one is always complete. */
+/**
+ * Records how far the segment has been fsynced. Its two copies are written alternately, so that one is always intact.
+ */
 export interface Watermark {
   generation: number
-  /** Everything before this offset had been synced. */
+  /** Offset up to which the segment is fsynced. */
   syncedEnd: number
 }
 
@@ -64,7 +69,10 @@ export function writeSegmentHeader(view: DataView, bytes: Uint8Array, header: Se
   view.setUint32(28, crc32(bytes, view, 0, 28, 0), true)
 }
 
-/** `undefined`: the header was never written (all zeros), or not all of it. */
+/**
+ * Parses and validates a segment header. Returns `undefined` if the header is all zeros, or the file ends within the
+ * header page.
+ */
 export function readSegmentHeader(
   view: DataView,
   bytes: Uint8Array,
@@ -83,7 +91,7 @@ export function readSegmentHeader(
   return { fileNumber, salt: view.getUint32(12, true) }
 }
 
-/** Returns the range of bytes to commit. */
+/** Overwrites the older watermark copy, and returns the byte range that the caller must commit. */
 export function writeWatermark(
   view: DataView,
   bytes: Uint8Array,
@@ -97,7 +105,7 @@ export function writeWatermark(
   return { start, end: start + 12 }
 }
 
-/** The newest complete watermark. Without any, nothing was synced. */
+/** Returns the newest intact watermark. If neither copy is valid, no frame counts as synced. */
 export function readWatermark(view: DataView, bytes: Uint8Array, salt: number): Watermark {
   let newest: Watermark = { generation: 0, syncedEnd: framesStart }
   for (const start of watermarkCopies) {
@@ -112,19 +120,19 @@ export const align4 = (bytes: number) => (bytes + 3) & ~3
 export const align8 = (bytes: number) => (bytes + 7) & ~7
 
 /**
- * The flags of a record's kind: `kindPut`, `kindDelete` or `kindDeleteRange`. Without a branch, because every write
- * needs it.
+ * Converts `kindPut`, `kindDelete` or `kindDeleteRange` to record flags. It is branchless, because every write calls
+ * it.
  */
 export const kindFlags = (kind: number) => (kind & 1) | ((kind & 2) << 2)
 
-/** The flags that say what a record carries: `flagExpires`, `flagStamp`. */
+/** Returns the flags for a record's optional fields: `flagExpires` and `flagStamp`. */
 export function timeFlags(expiresAt: number, stamp: number): number {
   return (expiresAt === 0 ? 0 : flagExpires) | (stamp === 0 ? 0 : flagStamp)
 }
 
 /**
- * Bytes of a record's times, which lie between header and key: 8 for the expiry, 6 for the stamp. Without a branch,
- * because every key comparison needs it.
+ * Returns the size of the optional fields between a record's header and its key: 8 bytes for the expiry, 6 for the
+ * stamp. It is branchless, because every key comparison calls it.
  */
 export function timeBytes(flags: number): number {
   return ((flags & flagExpires) << 2) + (flags & flagStamp) + ((flags & flagStamp) >>> 1)
@@ -148,7 +156,7 @@ export function sealFrame(
   view.setUint32(start, crc32(bytes, view, start + 4, end, (salt ^ start) >>> 0), true)
 }
 
-/** End of the frame at `start`, or 0 if there is no valid one. */
+/** Verifies the frame at `start` and returns its end offset, or 0 if there is no valid frame. */
 export function frameEnd(view: DataView, bytes: Uint8Array, salt: number, start: number): number {
   if (start + frameHeaderBytes > bytes.length) return 0
   const end = start + frameHeaderBytes + view.getUint32(start + 4, true)
@@ -159,10 +167,13 @@ export function frameEnd(view: DataView, bytes: Uint8Array, salt: number, start:
 /** Reserved at the end of every segment for the frame that seals it. */
 export const sealBytes = 16
 
-/** The most that a record takes in a segment: in a frame of its own, aligned. `flags`: see `timeFlags`. */
+/**
+ * Returns the maximum space that a record needs in a segment, which includes its own frame header and padding. `flags`
+ * comes from `timeFlags`.
+ */
 export function frameBytes(keyLength: number, valueLength: number, flags: number): number {
   return align8(frameHeaderBytes + recordBytes(keyLength, valueLength, flags))
 }
 
-/** A segment's capacity for records of `bytes` in all. */
+/** Returns the segment capacity needed for records totalling `bytes`. */
 export const segmentCapacityFor = (bytes: number) => framesStart + bytes + frameHeaderBytes + 8 + sealBytes

@@ -8,18 +8,21 @@ import { recordEnd, recordSequence, type SegmentBytes } from './segment-record.j
 export interface FrameWalk {
   /** Where the next frame would start. */
   end: number
-  /** A seal closes the segment: nothing is missing at its end. */
+  /** Whether the segment ends with a seal, which proves that its tail is complete. */
   sealed: boolean
   frames: number
 }
 
-/** Frames up to here are walked in less time than the kernel takes to start. */
+/**
+ * Offset from which the WebAssembly kernel takes over. JavaScript walks a shorter segment faster than that kernel can
+ * start.
+ */
 const kernelFrom = 32 << 10
 
 /**
- * Visits the records of all valid frames in order, from page 1 to the first invalid frame, or to `limit`. Throws if
- * the records of a valid frame do not fill it exactly: that is damage which the checksum missed. `onHashed` gets the
- * records that the kernel has checked, many at a time: the offset of each, and the hash of its key.
+ * Visits the records of all valid frames in order, up to the first invalid frame, the seal or `limit`. Throws if a
+ * valid frame's records do not fill it exactly, which is corruption that the checksum missed. Records verified by the
+ * WebAssembly kernel go to `onHashed` in batches, as pairs of offset and key hash.
  */
 export function walkFrames(
   segment: SegmentBytes,
@@ -33,7 +36,7 @@ export function walkFrames(
 ): FrameWalk {
   const { bytes, view } = segment
   const walk: FrameWalk = { end: framesStart, sealed: false, frames: 0 }
-  /** Goes on frame by frame. Returns whether more frames may follow. */
+  /** Walks frame by frame in JavaScript up to `until`. Returns whether more frames may follow. */
   const walkTo = (until: number): boolean => {
     while (walk.end < Math.min(until, limit) && !walk.sealed) {
       const end = frameEnd(view, bytes, salt, walk.end)
@@ -65,14 +68,15 @@ export function walkFrames(
 }
 
 /**
- * Where the first frame begins that has a write after `sequenceMax`; `limit` if there is none. Verifies only that
- * frame: behind the end of the log it may find an old one, which no walk reaches.
+ * Returns the offset of the first frame with a write after `sequenceMax`, or `limit` if there is none. Only that frame
+ * is verified. The result may be a stale frame beyond the end of the log, which is harmless because replay stops
+ * earlier.
  */
 export function endOfSequence({ bytes, view }: SegmentBytes, salt: number, limit: number, sequenceMax: number): number {
   for (let position = framesStart; position + frameHeaderBytes + recordHeaderBytes <= limit; ) {
     const end = position + frameHeaderBytes + view.getUint32(position + 4, true)
     if (end === position + frameHeaderBytes || end > limit) break
-    // The sequences of a frame are consecutive.
+    // A frame's sequence numbers are consecutive, so the first one and the count give the last.
     const last = recordSequence(view, position + frameHeaderBytes) + view.getUint32(position + 8, true) - 1
     if (last > sequenceMax && frameEnd(view, bytes, salt, position) !== 0) return position
     position = align8(end)
@@ -81,8 +85,8 @@ export function endOfSequence({ bytes, view }: SegmentBytes, salt: number, limit
 }
 
 /**
- * Verifies only the frames with the records at `offsets` (ascending): overwritten records may be damaged. The frames
- * end at `limit`. Returns the number of records in all frames.
+ * Verifies only the frames that contain the records at `offsets` (ascending), so corruption in overwritten records is
+ * tolerated. `limit` is the end of the last frame. Returns the total number of records in all frames.
  */
 export function checkFramesOf(
   segment: SegmentBytes,

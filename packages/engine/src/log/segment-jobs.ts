@@ -12,8 +12,8 @@ import { walkFrames } from './segment-frames.js'
 export type SegmentJob = CreateJob | AllocateJob
 
 /**
- * Creates a segment and allocates its first bytes. When it is done, the name is on disk. The manifest is synced first,
- * because it must list the segment before this one on disk: else a power cut could lose that one and keep this one.
+ * Creates a segment, allocates its first bytes and fsyncs the directory. It fsyncs the manifest first, so that the
+ * previous segment is durably listed. Otherwise a power loss could keep the new segment and lose the previous one.
  */
 export interface CreateJob extends Job<void> {
   type: 'create'
@@ -23,7 +23,7 @@ export interface CreateJob extends Job<void> {
   allocated: number
 }
 
-/** Allocates the bytes from `from` to `allocated` of a segment that is being written. */
+/** Allocates disk space from offset `from` to `allocated` in a segment that is being written. */
 export interface AllocateJob extends Job<void> {
   type: 'allocate'
   path: string
@@ -38,27 +38,28 @@ export function runCreate(storage: Storage, { manifest, path, capacity, allocate
 }
 
 /**
- * Another thread may be writing to the segment: only its space is touched, and only what that thread doesn't have yet.
- * Where the disk is full, tmpfs takes back all of the range that nobody has written to.
+ * Extends a segment's disk space without touching its contents, because another thread may be writing to it. It skips
+ * the writer's existing allocation: if fallocate fails on a full tmpfs, all unwritten pages in the requested range are
+ * released.
  */
 export function runAllocate(storage: Storage, { path, from, allocated }: AllocateJob): void {
   storage.resumeSegment(path, allocated, from).close()
 }
 
-/** A sealed segment of the log: the salt in its header, and where its records end. */
+/** Identifies a log segment to verify: its path, its expected salt, and the end offset of its records. */
 export interface SegmentExtent {
   path: string
   salt: number
   end: number
 }
 
-/** Throws `CorruptionError`. */
+/** Verifies a segment's header, including its number and salt. Throws `CorruptionError` on a mismatch. */
 export function verifyHeader(storage: Storage, { path, salt, end }: SegmentExtent): void {
   const { number } = parseFileName(basename(path))!
   openSynced(storage, path, { number, salt, end }).source.close()
 }
 
-/** Checks the header, and every frame up to the end that the manifest has of the segment. Throws `CorruptionError`. */
+/** Verifies a segment's header and every frame up to `end`. Throws `CorruptionError` on a mismatch. */
 export function verifySegment(storage: Storage, { path, salt, end }: SegmentExtent, onRecord: () => void): void {
   verifyHeader(storage, { path, salt, end })
   const bytes = readWhole(storage, path, end)
@@ -66,7 +67,7 @@ export function verifySegment(storage: Storage, { path, salt, end }: SegmentExte
   if (walk.end < end) throw new CorruptionError(path, walk.end, 'a record does not match its checksum')
 }
 
-/** Checks one file: damage is added to the report, any other error thrown. */
+/** Runs the check of one file. Corruption is added to the report, and any other error is rethrown. */
 export function verifyFile(report: VerifyReport, check: () => void): void {
   report.files++
   try {

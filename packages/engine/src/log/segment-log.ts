@@ -6,22 +6,25 @@ import { segmentBytesMax, segmentCapacityFor } from './segment-format.js'
 import type { SegmentWriter } from './segment-writer.js'
 
 /**
- * The write side of a store: its segments, the sequence, and atomic batches. Whatever throws has changed nothing. The
- * backends add the index over the records.
+ * A store's write-ahead log. It owns the segments, the sequence number and the atomic batch in progress. `MemtableLog`
+ * and `KeydirLog` extend it with their backend's index, and `LogStore` drives it.
+ *
+ * An atomic batch is a single frame, so it always lies within one segment. A call that throws leaves the log's records
+ * and the index unchanged.
  */
 export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S> {
-  /** Of the newest write. */
+  /** Sequence number of the newest write. */
   sequence: number
-  /** The next write gets a sequence above it. */
+  /** The next write gets a sequence number above this floor, which implements the sequence jump after an open. */
   sequenceFloor = 0
   /** Whether the function given to `atomic` is running. */
   inAtomic = false
   readonly batches: Batches = new Batches()
-  /** Bytes written since the store was opened; throttling counts them. */
+  /** Bytes written since the store was opened, which drive write throttling. */
   bytesWritten = 0
-  /** Called after each write, or atomic batch of them. */
+  /** Called after each single write or atomic batch. */
   onWrite: (() => void) | undefined
-  /** Why the open frame must not be committed: it has lost records. */
+  /** The error that made the open frame lose records. If it is set, the frame must not be committed. */
   #frameFailure: unknown
 
   constructor(host: SegmentChainHost<S>, active: S, sealed: readonly S[], sequence: number) {
@@ -29,17 +32,17 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.sequence = sequence
   }
 
-  /** Takes the records of the open frame but its first `kept` out of the index and the frame. */
+  /** Removes all but the first `kept` records of the open frame, from both the index and the frame. */
   protected abstract rollBack(kept: number): void
 
-  /** Writes a record of `from`, a frame that was taken back, to the active segment again. */
+  /** Appends the record at `offset` of an aborted frame in segment `from` to the active segment. */
   protected abstract rewriteRecord(from: S, offset: number): void
 
   get nextSequence(): number {
     return Math.max(this.sequence, this.sequenceFloor) + 1
   }
 
-  /** For a write that does not go through the log. */
+  /** Allocates a sequence number for a write that bypasses the log. */
   allocateSequence(): number {
     this.sequence = this.nextSequence
     this.notifyWrite()
@@ -50,7 +53,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     if (this.onWrite !== undefined && !this.inAtomic) this.onWrite()
   }
 
-  /** Makes all writes of `apply`, or none if it throws. A call within another one is part of its frame. */
+  /** Commits all writes of `apply` as one frame, or none if it throws. A nested call joins the outer call's frame. */
   atomic<T>(apply: () => T): T {
     if (this.inAtomic) return this.#applyNested(apply)
     if (this.active.number === 0) this.replaceBlank(0)
@@ -98,8 +101,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   }
 
   /**
-   * A frame lies in one segment. When it outgrows its own, its records are written again to a new one with room to
-   * grow. If that fails halfway, the whole batch fails, even if `apply` catches the error.
+   * Moves an open frame that has outgrown its segment to a new segment, sized for twice the frame. If this fails
+   * partway, the entire batch fails, even if `apply` catches the error.
    */
   #moveFrame(bytes: number): void {
     const old = this.active
@@ -111,11 +114,11 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.rollBack(0)
     old.abortFrame()
     try {
-      // The seal overwrites only the frame's header: the records behind it can still be read.
+      // The seal overwrites only the aborted frame's header, so its records can still be read below.
       old.seal()
     } catch (error) {
       this.#frameFailure = error
-      // `atomic` aborts an open frame.
+      // Reopen a frame, because `atomic` expects one to abort.
       old.openFrame()
       this.host.discard(next)
       throw error
@@ -128,7 +131,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
       this.#frameFailure = error
       throw error
     } finally {
-      // Not earlier: the host may cut the old file off behind its seal, where the records just were.
+      // Notify the host only after the copy, because it may truncate the old file after the seal, where the records
+      // were.
       this.host.onSealed()
     }
   }

@@ -6,7 +6,7 @@ import { SegmentPreallocator } from './segment-preallocator.js'
 
 const capacity = 64 << 10
 
-/** Jobs wait in `later` until they are run. */
+/** Creates a preallocator whose jobs stay queued until the test calls `runner.pump`. */
 function setUp() {
   const storage = new PowerCutStorage({ mapped: true })
   storage.makeDirectory('/d')

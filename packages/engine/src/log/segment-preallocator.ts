@@ -8,20 +8,22 @@ import type { AllocateJob, CreateJob } from './segment-jobs.js'
 
 export interface PreallocatorHost {
   manifest: Pick<ManifestLog, 'allocateFile' | 'append' | 'beginIfDue' | 'path' | 'sync'>
-  /** The directory or the manifest could not be synced: it is unknown what is on disk. */
+  /** Called if syncing the directory or manifest fails, which leaves the state on disk unknown. */
   onFailure(error: unknown): void
-  /** Preparing failed. The writer will create or allocate by itself. */
+  /** Called if preallocation fails. The writer then creates the segment or allocates the space itself. */
   onWarning(error: CaskadeError): void
-  /** See the option `segmentGrowth`. */
+  /** Growth factor from one segment's capacity to the next. See the `segmentGrowth` option. */
   growth?: number | undefined
-  /** See the option `staggersFlushes`. Gives a random number from 0 up to 1. */
+  /** Returns a random number in [0, 1). Present only if the `staggersFlushes` option is set. */
   stagger?: (() => number) | undefined
 }
 
-/** After two seconds in all, the writer creates a segment by itself. */
+/**
+ * The writer waits for a pending segment in steps of this length. After two seconds in total, it creates one itself.
+ */
 const waitMs = 100
 const waitsMax = 20
-/** A staggered segment has a multiple of so many bytes. */
+/** A staggered segment is shortened by a multiple of this size. */
 const staggerBytes = 1 << 20
 
 interface NextSegment {
@@ -33,24 +35,26 @@ interface NextSegment {
 }
 
 /**
- * Prepares in a background job what takes the disk long: disk space ahead of the writer, and the next segment.
- * (Syncing the directory alone takes 0.2 to 300 ms on a busy ext4.) If space is not ready in time, the writer
- * allocates it. If the next segment is not ready, the writer waits for it: creating another would take longer.
+ * Creates the segments of a store or record log, and moves the slow steps to background jobs: allocating space ahead of
+ * the writer, and creating the next segment. Syncing the directory alone takes 0.2 to 300 ms on a busy ext4.
  *
- * Crash window: a prepared segment is blank and not listed, and the next open removes it as a stray. It is used
- * before any segment with a higher number, or never.
+ * If space is not ready in time, the writer allocates it. If the next segment is not ready, the writer waits, because
+ * creating another would take longer.
+ *
+ * Crash safety: a prepared segment is blank and not in the manifest, so the next open deletes it. It is used either
+ * before any higher-numbered segment, or never.
  */
 export class SegmentPreallocator {
   readonly #storage: Storage
   readonly #directory: string
-  /** Of segments that are created from now on. */
+  /** Maximum capacity of new segments. */
   capacityMax: number
   readonly #runner: JobRunner
   readonly #host: PreallocatorHost
   #next: NextSegment | undefined
   /** Number of prepared segments that were used. */
   #usedCount = 0
-  /** The last `capacityMax` of which one segment was made smaller. */
+  /** The last `capacityMax` for which a segment was randomly shortened. This happens once per value. */
   #staggered = 0
   /** The last allocation that was requested. */
   #ahead = { path: '', allocated: 0 }
@@ -63,7 +67,10 @@ export class SegmentPreallocator {
     this.#host = host
   }
 
-  /** Call regularly while the active segment is written; its frames end at `end`. */
+  /**
+   * Starts preallocating more space or the next segment, if either is due. Call it regularly while writing, with the
+   * active segment's current `end`.
+   */
   prepare({ path, allocated, capacity }: SegmentFile, end: number): void {
     if (this.#runner.busy) return
     const ahead = this.#ahead.path === path ? Math.max(this.#ahead.allocated, allocated) : allocated
@@ -71,27 +78,31 @@ export class SegmentPreallocator {
     if (ahead < capacity && end > ahead - (next - ahead) / 2) this.#allocateAhead(path, allocated, next)
     else if (this.#next === undefined && end > capacity / 4) {
       const nextCapacity = this.#capacityAfter(capacity)
-      // A writer that fills one segment will use much of the next, and more of the one after.
+      // A writer that fills a segment is likely to continue. Allocate 1/8 of the first prepared segment, and half of
+      // later ones.
       this.#createNext(nextCapacity, nextCapacity >>> (this.#usedCount === 0 ? 3 : 1))
     }
   }
 
   /**
-   * Call before a rotation that is meant to free disk space. Replaces the prepared segment by one with little space allocated.
-   * Once it has resolved, the rotation does not wait for an fsync.
+   * Replaces the prepared segment with a minimally allocated one. Call it before a rotation that is meant to free disk
+   * space. Once it has resolved, the rotation does not wait for an fsync.
    */
   prepareSmall(usedBytes: number): Promise<void> {
     this.discardPrepared()
     return new Promise((resolve) => this.#createNext(this.#capacityAfter(usedBytes), 0, resolve))
   }
 
-  /** Frees the space of the prepared segment. One that is not ready yet is removed when its job ends. */
+  /** Deletes the prepared segment to free its space. If it is still being created, it is deleted when that job ends. */
   discardPrepared(): void {
     if (this.#next?.ready === true) this.#remove(this.#next)
     this.#next = undefined
   }
 
-  /** One segment of a random size is enough: stores that get the same writes stay apart from then on. */
+  /**
+   * Returns the next segment's capacity. Staggering shortens only one full-size segment, which is enough to keep
+   * replicas from flushing at the same time.
+   */
   #capacityAfter(usedBytes: number): number {
     const { growth, stagger } = this.#host
     const capacity = segmentCapacity(usedBytes, this.capacityMax, growth)
@@ -100,7 +111,7 @@ export class SegmentPreallocator {
     return capacity - staggerBytes * Math.floor((0.75 * capacity * stagger()) / staggerBytes)
   }
 
-  /** The writer allocates the same space later, which then costs nothing. */
+  /** Allocates space in a background job. The writer later allocates the same range, which is then almost free. */
   #allocateAhead(path: string, from: number, allocated: number): void {
     this.#ahead = { path, allocated }
     const job: AllocateJob = { type: 'allocate', path, from, allocated }
@@ -109,7 +120,7 @@ export class SegmentPreallocator {
     })
   }
 
-  /** Whether the segment has been flushed and removed meanwhile. */
+  /** Whether the segment has already been flushed and deleted. */
   #isRemoved(path: string): boolean {
     try {
       return this.#storage.size(path) === undefined
@@ -148,8 +159,8 @@ export class SegmentPreallocator {
   }
 
   /**
-   * Begins a segment that the manifest lists, with space for `capacityMin` bytes. `usedBytes` were written to the one
-   * before it. Throws with nothing changed.
+   * Starts a segment with at least `capacityMin` bytes allocated, and lists it in the manifest. `usedBytes` is the
+   * amount written to the previous segment. A failed call has no effect.
    */
   begin<S>(
     capacityMin: number,
@@ -172,7 +183,10 @@ export class SegmentPreallocator {
     }
   }
 
-  /** The prepared segment, if there is one that is large enough, with `capacityMin` bytes allocated. */
+  /**
+   * Returns the prepared segment with at least `capacityMin` bytes allocated, or `undefined` if none is ready or it is
+   * too small.
+   */
   take(capacityMin: number): { number: number; file: SegmentFile } | undefined {
     for (let waits = 0; this.#next?.ready === false && waits < waitsMax; waits++) this.#runner.wait(waitMs)
     const next = this.#next
@@ -187,7 +201,10 @@ export class SegmentPreallocator {
     return undefined
   }
 
-  /** If the disk has no space for `capacityMin` bytes, removes the segment and throws. */
+  /**
+   * Opens the prepared segment and allocates `capacityMin` bytes. On failure, as on a full disk, it deletes the segment
+   * and throws.
+   */
   #open(next: NextSegment, capacityMin: number): SegmentFile {
     let file: SegmentFile | undefined
     try {
@@ -202,12 +219,13 @@ export class SegmentPreallocator {
   }
 
   /**
-   * Creates a segment with at least `capacityMin` bytes allocated. `usedBytes` were written to the segment before it.
+   * Creates a segment synchronously, with at least `capacityMin` bytes allocated. `usedBytes` is the amount written to
+   * the previous segment.
    */
   create(capacityMin: number, usedBytes = 0): { number: number; file: SegmentFile } {
     const { manifest } = this.#host
     try {
-      // See `CreateJob`.
+      // The previous segment must be durably listed before a new one exists (see `CreateJob`).
       manifest.sync()
     } catch (error) {
       this.#host.onFailure(error)
@@ -218,7 +236,8 @@ export class SegmentPreallocator {
     const capacity = Math.max(capacityMin, this.#capacityAfter(usedBytes))
     const file = this.#createFile(path, capacity, capacityMin)
     try {
-      // Before the manifest lists it: a listed file that is missing after a power cut would count as damage.
+      // Sync the directory before the manifest lists the file: a listed file that is missing after a power loss counts
+      // as corruption.
       this.#storage.syncDirectory(this.#directory)
       return { number, file }
     } catch (error) {
@@ -228,7 +247,7 @@ export class SegmentPreallocator {
     }
   }
 
-  /** On a nearly full disk, with as little space as possible. */
+  /** Creates the segment file. If the disk is full, it retries with the smallest possible allocation. */
   #createFile(path: string, capacity: number, capacityMin: number): SegmentFile {
     const allocated = Math.max(firstAllocation(capacity), capacityMin)
     const allocatedMin = Math.max(allocationBytesMin, capacityMin)
@@ -240,13 +259,13 @@ export class SegmentPreallocator {
     }
   }
 
-  /** Call after the runner has stopped. */
+  /** Deletes the prepared segment. Call it after the runner has stopped. */
   close(): void {
     if (this.#next !== undefined) this.#remove(this.#next)
     this.#next = undefined
   }
 
-  /** If it cannot be removed now, the next open does. */
+  /** Deletes a prepared segment. A failure is only a warning, because the next open deletes the file. */
   #remove({ path }: NextSegment): void {
     try {
       this.#storage.remove(path)

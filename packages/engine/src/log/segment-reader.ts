@@ -7,24 +7,26 @@ import { FrameChecksums } from './frame-checksums.js'
 import { frameEnd, frameHeaderBytes, framesStart, previousAt, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, type SegmentBytes } from './segment-record.js'
 
-/** Bytes that the first read of a record gets, if the file is not mapped. Most records need no second read. */
+/** Size of the first read for a record in an unmapped file. Most records need no second read. */
 const windowBytesMin = 4096
-/** A larger window, made for a large record, is given up after it. */
+/**
+ * Maximum size at which the read buffer is kept. A buffer enlarged beyond this is replaced at the next smaller read.
+ */
 const retainedWindowBytesMax = 1 << 20
 
-/** Bytes of a mapping that are released at a time. That takes half a millisecond. */
+/** Bytes of a mapping released per call, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
 
 /**
- * Cuts off the unused space after the records of a file. 64 bytes are left: `prefetch` may read that far beyond a
- * record, and a read beyond the end of a mapped file kills the process.
+ * Truncates the unused space after a file's records. It keeps at least 64 extra bytes, because `prefetch` may read that
+ * far ahead, and reading past the end of a mapped file kills the process.
  */
 export function truncateAfter(storage: Storage, path: string, end: number): void {
   const length = Math.ceil((end + 64) / 4096) * 4096
   if (length < storage.size(path)!) storage.append(path, length).close()
 }
 
-/** The buffer for records of files that are not mapped. All files of a directory share it. */
+/** The read buffer for records in unmapped files. All files of a directory share it. */
 export class ReadWindow implements SegmentBytes {
   bytes = new Uint8Array(windowBytesMin)
   view = viewOf(this.bytes)
@@ -37,19 +39,22 @@ export class ReadWindow implements SegmentBytes {
 }
 
 /**
- * A segment, or another file of that format, open for reading single records. If the
- * file is not mapped, the checksum of a frame is verified at each read; if it is, when one of its records is first read
- * (one bit for 32 bytes of file tells which were). Files that this process writes are not verified, unless
- * `enableVerification` was called. `loadVerified` verifies in all these cases.
+ * Reads single records from a file in segment format. Bitcask's `DataFile` and the record log's `RecordFile` extend it.
+ * The file is reference-counted, and closed by the last `release`.
+ *
+ * `load` verifies the checksum of a record's frame as follows, while `loadVerified` verifies every committed record:
+ * - In an unmapped file, on every read.
+ * - In a mapped file, on the first read of any record in the frame.
+ * - In a file that this process is writing, only if `enableVerification` was called.
  */
 export class SegmentReader implements SegmentBytes {
   readonly number: number
   readonly path: string
   readonly salt: number
-  /** After `load`: the bytes with the record. */
+  /** The buffer that holds the most recently loaded record. */
   bytes: Uint8Array
   view: DataView
-  /** The file is synced up to its end, and the manifest lists it with that end. */
+  /** Whether the file is complete and fsynced, and its end offset is recorded in the manifest. */
   isFinalized = false
   #extent: { readonly end: number; readonly committedEnd?: number }
   #checksums: FrameChecksums
@@ -57,8 +62,9 @@ export class SegmentReader implements SegmentBytes {
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
   /**
-   * One bit for 32 bytes of the file: records that begin there are verified. All of them are in one frame, because
-   * records of two frames begin at least 36 bytes apart.
+   * Bitmap with one bit per 32 bytes of the file, set if the records that start there are verified. A bit never spans
+   * two frames, because records of different frames start at least 36 bytes apart. If it is `undefined`, `load` trusts
+   * all resident records.
    */
   #verified: Uint8Array | undefined
   readonly #window: ReadWindow
@@ -70,7 +76,7 @@ export class SegmentReader implements SegmentBytes {
     { number, salt }: { number: number; salt: number },
     source: SegmentFile | ReadFile,
     window: ReadWindow,
-    /** Tells where the records end. Of the active file this is its writer, whose end moves. */
+    /** Provides the end offset of the records. For the active file this is its writer, whose end advances. */
     extent: { readonly end: number },
   ) {
     this.number = number
@@ -91,7 +97,7 @@ export class SegmentReader implements SegmentBytes {
     return this.#extent.end
   }
 
-  /** `bytes` is the whole file: it is mapped, or being written. */
+  /** Whether `bytes` holds the entire file, because it is mapped or being written. */
   get isResident(): boolean {
     return this.#resident
   }
@@ -101,8 +107,7 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * The file is finalized. It is read through `source` from now on; `closeRetired` closes the segment it was written
-   * to.
+   * Marks the file as finalized, and switches reads to `source`. The writable segment stays open until `closeRetired`.
    */
   finalize(source: ReadFile): void {
     this.isFinalized = true
@@ -111,7 +116,7 @@ export class SegmentReader implements SegmentBytes {
     this.#source = source
     const fileBytes = source.mapping
     this.#resident = fileBytes !== undefined
-    // Without a mapping, the buffer of the written segment must not stay in memory.
+    // Drop the reference to the writer's buffer, so that an unmapped file does not stay in memory.
     this.bytes = fileBytes ?? this.#window.bytes
     this.view = viewOf(this.bytes)
     if (fileBytes !== undefined) return
@@ -119,18 +124,22 @@ export class SegmentReader implements SegmentBytes {
     this.#checksums = new FrameChecksums(this.salt)
   }
 
-  /** For a file that this process writes, of up to `capacity` bytes. Then do not `load` records of its open frame. */
+  /**
+   * Makes `load` verify a file that this process is writing, of up to `capacity` bytes. Records in the open frame must
+   * then not be passed to `load`.
+   */
   enableVerification(capacity: number): void {
     this.#verified = new Uint8Array((capacity >>> 8) + 1)
   }
 
-  /** Every frame has just been verified: reads need not do it again. */
+  /** Lets `load` skip verification, because the caller has just verified every frame. */
   markVerified(): void {
     this.#verified = undefined
   }
 
   /**
-   * Makes the record at `offset` readable. Returns its position in `bytes`, valid until the next `load` of any file.
+   * Loads the record at file offset `offset`, and returns its position in `bytes`. The result is valid until the next
+   * `load` on any file.
    */
   load(offset: number): number {
     if (!this.#resident) return this.#read(offset)
@@ -138,7 +147,10 @@ export class SegmentReader implements SegmentBytes {
     return offset
   }
 
-  /** As `load`, but it also verifies a record that this process has written or verified before. See `RecordLog.read` for a part. */
+  /**
+   * Like `load`, but also verifies records that this process has written or already verified. `from` and `to` may limit
+   * the check to a range of the record, as in `RecordLog.read`.
+   */
   loadVerified(offset: number, from?: number, to = Infinity): number {
     // The open frame has no checksum yet.
     if (offset >= (this.#extent.committedEnd ?? Infinity)) return offset
@@ -157,12 +169,12 @@ export class SegmentReader implements SegmentBytes {
     return this.#verified === undefined || (this.#verified[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0
   }
 
-  /** See `ReadFile.isReadable`. */
+  /** Whether a byte range can be accessed without SIGBUS. See `ReadFile.isReadable`. */
   isReadable(offset: number, length: number): boolean {
     return (this.#source as ReadFile).isReadable?.(offset, length) !== false
   }
 
-  /** Where the frame of a resident record begins. Throws unless all of the frame can be read. */
+  /** Returns the offset of a resident record's frame. Throws unless the entire frame is readable. */
   #frameOf(offset: number): number {
     this.#checkReadable(offset, recordHeaderBytes, offset)
     const start = frameOf(this.view, offset, offset)
@@ -177,7 +189,7 @@ export class SegmentReader implements SegmentBytes {
     if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadableMessage)
   }
 
-  /** Reads bytes of the record, so that it is in the CPU's cache when it is loaded. */
+  /** Prefetches a record into the CPU cache ahead of `load`. */
   prefetch(offset: number): void {
     // The result is stored so that the compiler does not remove the reads.
     if (this.#resident && (this.#verified === undefined || this.isReadable(offset, 65)))
@@ -226,7 +238,10 @@ export class SegmentReader implements SegmentBytes {
     return new CorruptionError(this.path, offset, 'a record does not match its checksum')
   }
 
-  /** Releases some pages of the segment that the file was written to. False: the rest is released when it is closed. */
+  /**
+   * Unmaps a batch of pages of the writable segment that `finalize` replaced. Returns `false` once the rest can be left
+   * to the close.
+   */
   releaseRetiredPages(): boolean {
     const retired = this.#retired
     return (
@@ -234,9 +249,7 @@ export class SegmentReader implements SegmentBytes {
     )
   }
 
-  /**
-   * Closes the segment that the file was written to. While somebody may still read it, the last `release` closes it.
-   */
+  /** Closes the writable segment that `finalize` replaced. If other references remain, a later `release` closes it. */
   closeRetired(): void {
     if (this.#references > 1) return
     this.#retired?.close()
@@ -244,8 +257,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Releases some pages of a file that will be closed: closing a mapped file takes 0.1 ms for each MiB that still has
-   * pages. False: none are left.
+   * Unmaps a batch of pages ahead of closing the file, which takes 0.1 ms per MiB still mapped. Returns `false` if no
+   * more can be released.
    */
   releasePages(): boolean {
     const source = this.#source
@@ -262,7 +275,10 @@ export class SegmentReader implements SegmentBytes {
     return this
   }
 
-  /** Gives up a reference; whoever has opened the file has the first one. Returns whether it was the last. */
+  /**
+   * Drops a reference, and closes the file if it was the last, in which case it returns `true`. The opener holds the
+   * initial reference.
+   */
   release(): boolean {
     this.#references--
     this.closeRetired()
@@ -272,7 +288,9 @@ export class SegmentReader implements SegmentBytes {
   }
 }
 
-/** Offset of the frame of a record, which is at `position` of the view and at `offset` of the file. */
+/**
+ * Returns the file offset of a record's frame. The record is at `position` in the view, and at `offset` in the file.
+ */
 function frameOf(view: DataView, position: number, offset: number): number {
   const frame = view.getUint32(position + previousAt, true)
   return frame === 0 ? offset - frameHeaderBytes : frame

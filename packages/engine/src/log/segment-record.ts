@@ -27,7 +27,7 @@ export function recordKeyStart(view: DataView, offset: number): number {
   return offset + recordHeaderBytes + timeBytes(view.getUint8(offset + flagsAt))
 }
 
-/** See `spaceOf`. */
+/** Returns the key space of the record's key. See `spaceOf`. */
 export function recordSpace({ bytes, view }: SegmentBytes, offset: number): number {
   const start = recordKeyStart(view, offset)
   return spaceOf(bytes, start, start + view.getUint16(offset + keyLengthAt, true))
@@ -75,7 +75,7 @@ export function readRecord({ bytes, view }: SegmentBytes, offset: number, target
   target.valueEnd = target.keyEnd + view.getUint32(offset + valueLengthAt, true)
 }
 
-/** Negative, zero or positive as the record's key is before, at or after `source[start, end)`. */
+/** Compares the record's key with `source[start, end)`, and returns a negative number, zero or a positive number. */
 export function compareRecordKey(
   { bytes, view }: SegmentBytes,
   offset: number,

@@ -8,8 +8,8 @@ export interface SalvagedFrame {
 }
 
 /**
- * Yields every valid frame of a segment, except the seal. After damage it tries each aligned offset. It computes a
- * checksum only where a frame's first record would fit, so this costs little more than a normal walk.
+ * Yields every valid frame of a segment except the seal, resuming after corruption by trying each aligned offset. It
+ * computes checksums only for plausible frame headers, so it is barely slower than a normal walk.
  */
 export function* salvageFrames(segment: SegmentBytes, salt: number): Generator<SalvagedFrame> {
   const limit = segment.bytes.length
@@ -17,7 +17,7 @@ export function* salvageFrames(segment: SegmentBytes, salt: number): Generator<S
   for (; frame !== undefined; frame = findFrame(segment, salt, align8(frame.end), limit, 1)) yield frame
 }
 
-/** The first valid frame that begins at `from` or after it, but before `limit`. */
+/** Returns the first valid frame that starts in `[from, limit)`. */
 function findFrame(
   segment: SegmentBytes,
   salt: number,
@@ -41,17 +41,20 @@ function looksLikeFrame({ bytes, view }: SegmentBytes, start: number, keyLengthM
   return view.getUint16(record + keyLengthAt, true) >= keyLengthMin && recordEnd(view, record) <= end
 }
 
-/** Where the next valid frame of a record log begins, at `start` or after it. `limit`: there is none before. */
+/**
+ * Returns the offset of the first valid frame in `[start, limit)`, or `limit` if there is none. It accepts the keyless
+ * records of a record log.
+ */
 export const nextFrame = (segment: SegmentBytes, salt: number, start: number, limit: number): number =>
   findFrame(segment, salt, start, limit, 0)?.start ?? limit
 
-/** As `walkFrames`, but goes on after damage to what was synced. */
+/** Finds the end of a segment like `walkFrames`, but skips corrupt frames before `syncedEnd`. */
 export function walkReadable(segment: SegmentBytes, salt: number, syncedEnd: number): FrameWalk {
   const { bytes, view } = segment
   let frames = 0
   for (let position = framesStart; ; frames++) {
     const end = frameEnd(view, bytes, salt, position)
-    // Whether the segment had a seal is not known. What follows in later ones is readable too.
+    // The seal may be among the corrupt bytes. Report the segment as sealed, so that later segments are still replayed.
     if (end === 0 && position >= syncedEnd) return { end: position, sealed: true, frames }
     position = end === 0 ? nextFrame(segment, salt, position + 8, syncedEnd) : align8(end)
   }

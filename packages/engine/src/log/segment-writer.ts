@@ -30,8 +30,11 @@ import { recordEnd, type SegmentBytes } from './segment-record.js'
 const copier = new SliceCopier()
 
 /**
- * Writes a segment of the log. A record survives the death of the process once its frame is committed. Whatever throws
- * has changed nothing.
+ * Appends records to one segment. `Memtable`, Bitcask's active and merge output files, and `RecordSegment` extend it.
+ *
+ * A record survives a process crash once its frame is committed: immediately for a single write, or at `commitFrame`
+ * for a batch. Callers must check `hasRoom` before each append, which always leaves space for the seal. A call that
+ * throws has no effect.
  */
 export class SegmentWriter implements SegmentBytes {
   readonly number: number
@@ -39,16 +42,16 @@ export class SegmentWriter implements SegmentBytes {
   readonly bytes: Uint8Array
   readonly view: DataView
   readonly salt: number
-  /** Where the next frame (or, in an open frame, the next record) goes: 8-byte (4-byte) aligned. */
+  /** Offset of the next frame (8-byte aligned) or, in an open frame, of the next record (4-byte aligned). */
   #end = framesStart
-  /** Of the open frame; 0: none is open. */
+  /** Start offset of the open frame, or 0 if none is open. */
   #frameStart = 0
   #frameRecords = 0
   #sealed = false
-  /** Replayed from an earlier process: the file is open for reading only. */
+  /** Whether the segment was replayed from an earlier process, in which case its file is read-only. */
   #replayed = false
   #watermark: Watermark = { generation: 0, syncedEnd: framesStart }
-  /** A copy of the file's, because every write asks for it. */
+  /** Cached copy of `file.allocated`, because every write checks it. */
   #allocated: number
 
   constructor(number: number, file: SegmentFile, salt: number) {
@@ -60,13 +63,13 @@ export class SegmentWriter implements SegmentBytes {
     this.#allocated = file.allocated
   }
 
-  /** Call first on a new segment. */
+  /** Writes the segment header. Call it on a new segment before appending. */
   protected writeHeader(): void {
     writeSegmentHeader(this.view, this.bytes, { fileNumber: this.number, salt: this.salt })
     this.file.commit(0, framesStart)
   }
 
-  /** Takes over what a replay found. Nothing can be appended after it. */
+  /** Adopts the state that replay found. The segment accepts no appends afterwards. */
   protected replayed({ end, sealed }: FrameWalk, watermark: Watermark): void {
     this.#end = end
     this.#sealed = sealed
@@ -74,12 +77,12 @@ export class SegmentWriter implements SegmentBytes {
     this.#replayed = true
   }
 
-  /** All records lie before it, and the seal too. */
+  /** End offset of the written data, including the open frame and the seal. */
   get end(): number {
     return this.#end
   }
 
-  /** Whole frames lie before it. */
+  /** End offset of the committed frames, excluding the open frame. */
   get committedEnd(): number {
     return this.#frameStart === 0 ? this.#end : this.#frameStart
   }
@@ -92,13 +95,14 @@ export class SegmentWriter implements SegmentBytes {
     return this.#sealed
   }
 
-  /** Everything before it is on disk. */
+  /** Offset up to which the segment is fsynced. */
   get syncedEnd(): number {
     return this.#watermark.syncedEnd
   }
 
   /**
-   * Whether a record of `bytes` (see `frameBytes`) still fits; allocates space for it. Throws when the disk is full.
+   * Whether a record of `bytes` (see `frameBytes`) still fits. It allocates the disk space for that record, and throws
+   * if the disk is full.
    */
   hasRoom(bytes: number): boolean {
     const end = this.#end + bytes + sealBytes
@@ -112,7 +116,7 @@ export class SegmentWriter implements SegmentBytes {
     try {
       file.allocate(next)
     } catch (error) {
-      // On a nearly full disk there may still be room for this one.
+      // On a nearly full disk, fall back to allocating just enough for this record.
       if (!isDiskFull(error) || next === end) throw error
       file.allocate(end)
     }
@@ -120,7 +124,10 @@ export class SegmentWriter implements SegmentBytes {
     return true
   }
 
-  /** Returns the record's offset. The caller has made sure of room. `previous`: see `previousAt`. */
+  /**
+   * Appends a record and returns its offset. Outside an open frame, it is committed immediately. The caller must have
+   * checked `hasRoom`. For `previous`, see `previousAt`.
+   */
   append(
     keySource: Uint8Array,
     keyStart: number,
@@ -160,7 +167,7 @@ export class SegmentWriter implements SegmentBytes {
     copier.copy(keySource, keyStart, keyEnd, bytes, view, position)
     copier.copy(valueSource, valueStart, valueEnd, bytes, view, position + keyLength)
     const end = offset + recordBytes(keyLength, valueLength, flags)
-    // An aborted batch may have left other bytes here.
+    // Zero the padding, because an aborted batch may have left bytes here.
     for (let padding = position + keyLength + valueLength; padding < end; padding++) bytes[padding] = 0
 
     if (this.#frameStart === 0) {
@@ -175,8 +182,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Adds bytes to the value of the record at `offset`: the last one of the open frame, whose value ends at a multiple of 4.
-   * The caller has made sure of room.
+   * Appends bytes to the value of the record at `offset`. That record must be the last in the open frame, and its value
+   * must end at a multiple of 4. The caller must have checked `hasRoom`.
    */
   protected extendValue(offset: number, source: Uint8Array, start: number, end: number): void {
     const { view, bytes } = this
@@ -202,7 +209,7 @@ export class SegmentWriter implements SegmentBytes {
     )
   }
 
-  /** 0: none is open. */
+  /** Start offset of the open frame, or 0 if none is open. */
   get openFrameStart(): number {
     return this.#frameStart
   }
@@ -221,14 +228,14 @@ export class SegmentWriter implements SegmentBytes {
     return offsets
   }
 
-  /** Records appended until `commitFrame` are one frame: all of them survive a crash, or none. */
+  /** Starts a multi-record frame. The records appended until `commitFrame` survive a crash atomically. */
   openFrame(): void {
     this.#frameStart = this.#end
     this.#frameRecords = 0
     this.#end += frameHeaderBytes
   }
 
-  /** If it throws, the frame is still open, and must be aborted. */
+  /** Commits the open frame. If this throws, the frame is still open and must be aborted. */
   commitFrame(): void {
     const start = this.#frameStart
     if (this.#frameRecords > 0) {
@@ -245,24 +252,27 @@ export class SegmentWriter implements SegmentBytes {
     this.#frameStart = 0
   }
 
-  /** Drops the records of the open frame from `offset` on; `kept` are before it. */
+  /** Drops the open frame's records from `offset` on. `kept` is the number of records before that offset. */
   truncateFrame(offset: number, kept: number): void {
     this.#end = offset
     this.#frameRecords = kept
   }
 
-  /** Ends writing: a last, empty frame tells recovery that nothing is missing. */
+  /** Ends the segment with an empty frame, the seal, from which recovery knows that the tail is complete. */
   seal(): void {
     if (this.#sealed) return
     const end = this.#end + frameHeaderBytes
     sealFrame(this.view, this.bytes, this.salt, this.#end, end, 0)
     this.file.commit(this.#end, end)
-    // The next sync covers the seal too. If it were lost, records in later segments would look like they follow a hole.
+    // Include the seal in `end`, so that the next fsync covers it. If the seal were lost, recovery would see a gap
+    // before later segments.
     this.#end = align8(end)
     this.#sealed = true
   }
 
-  /** As `seal`, for a replayed segment, through a second opening of its file. `end` stays before the seal. */
+  /**
+   * Seals a replayed segment through `file`, a writable handle to the same file. `end` is not advanced past the seal.
+   */
   sealIn(file: SegmentFile): void {
     const end = this.#end + frameHeaderBytes
     sealFrame(viewOf(file.bytes), file.bytes, this.salt, this.#end, end, 0)
@@ -271,8 +281,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Notes in the segment that everything before `syncedEnd` is on disk. That stays true, so the note needs no sync of
-   * its own. Of a replayed segment, which is flushed soon, it is kept in memory only.
+   * Advances the watermark to `syncedEnd`. The watermark needs no fsync of its own, because a stale one is still a
+   * valid lower bound. A replayed segment, which is flushed soon, keeps it only in memory.
    */
   markSynced(syncedEnd: number): void {
     this.#watermark = { generation: this.#watermark.generation + 1, syncedEnd }

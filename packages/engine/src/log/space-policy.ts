@@ -1,17 +1,18 @@
 import type { DiskBytes } from '../io/storage.js'
 
-/* How writers are slowed before a full disk refuses them: docs/engine/lsm.md#write-throttling */
+/* Throttles writers as the disk fills, before puts are rejected. See docs/engine/lsm.md#write-throttling. */
 
 const delayMsMax = 1000
-/** Pause per MiB when half of `slowedBytesOn` is left. */
+/** Pause per MiB written, once half of the throttled headroom is used up. */
 const delayMsAtHalf = 12
 
-/** Writers are slowed while they use the last so many bytes before the refusal. */
+/** Returns the headroom below which writers are throttled: a third of the disk, and at most 512 MiB. */
 const slowedBytesOn = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
 
 /**
- * Milliseconds that a writer pauses for each MiB. The write rate falls with the `headroomBytes` that are left before values are
- * refused, so it settles at the rate at which evictions, expiry and compactions free space.
+ * Returns a writer's pause in milliseconds per MiB. `headroomBytes` is the free space left before puts are rejected.
+ * The write rate falls with the headroom, and so settles at the rate at which eviction, expiry and compaction free
+ * space.
  */
 export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number {
   if (headroomBytes <= 0) return delayMsMax
@@ -19,8 +20,8 @@ export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number
 }
 
 /**
- * A flush or compaction has its data on disk twice until it ends. Whether values are still accepted after such a job has taken
- * the free space below `neededBytes`, and `writtenBytes` have been written since.
+ * Whether to keep accepting puts after a flush or compaction, which temporarily stores its data twice, has pushed free
+ * space below `neededBytes`. `writtenBytes` is the amount written since that shortage began.
  */
 export const toleratesShortage = ({ free }: DiskBytes, neededBytes: number, writtenBytes: number): boolean =>
   free >= neededBytes / 2 && writtenBytes < neededBytes / 8

@@ -1,9 +1,9 @@
 /**
- * Size-tiered merging of small files. `sizes` are in the order in which files may join a merge, usually from the smallest.
- * Returns how many of the first to merge so that at most `filesMax` are left.
+ * Size-tiered merge policy for small files. `sizes` lists the files in the order in which they may join a merge,
+ * usually smallest first. Returns how many leading files to merge so that at most `filesMax` remain.
  *
- * It aims at sizes that grow by a constant factor from one file to the next. So most merges copy few bytes, and the largest
- * file is seldom rewritten.
+ * It aims for geometrically increasing file sizes, so most merges copy few bytes, and the largest file is rarely
+ * rewritten.
  */
 export function tieredCount(sizes: readonly number[], filesMax: number): number {
   const sumOf = (count: number): number => sizes.slice(0, count).reduce((sum, bytes) => sum + bytes, 0)

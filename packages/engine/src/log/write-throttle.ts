@@ -1,40 +1,52 @@
 import { sleep } from '../real-timers.js'
 
-/** A shorter pause would be lost in the granularity of timers. */
+/** Minimum accumulated delay that causes a pause. Timers are too coarse for shorter pauses. */
 const owedPauseMsMin = 1
-/** The longest pause of a small write. What remains is added to the pauses of later writes. */
+/** Maximum pause for a small write. Any remaining delay carries over to later writes. */
 const pauseMsMax = 25
 /**
- * A large write may pause for `pauseMsMax` once for so many bytes. Such writes are few, and would otherwise pause too
- * little.
+ * A large write may pause for `pauseMsMax` per this many bytes. With a fixed limit per write, large writes would be
+ * throttled too little.
  */
 const pauseBytes = 64 << 10
-/** The longest shared pause for disk space. Many writers together would write too much between short pauses. */
+/**
+ * Maximum shared pause for low disk space. It is long because many concurrent writers would write too much between
+ * short pauses.
+ */
 const spacePauseMsMax = 2000
 
 export interface ThrottleOptions {
-  /** Writers are asked to pause once in so many bytes. */
+  /** Number of written bytes between throttling checks. */
   everyBytes: number
-  /** A pause that nobody awaits is taken in the calling thread once it is this long. */
+  /** Accumulated delay at which the writing thread is blocked, for callers that never await `pause`. */
   owedPauseMsMax: number
-  /** All writers await the same pause. Otherwise one takes it, and the others go on. */
+  /** Whether all writers await the same pause. Otherwise one writer takes the pause while the others continue. */
   sharesPauses?: boolean
-  /** Milliseconds that writers should pause for each MiB they write: 0 while the background keeps up. */
+  /** Returns the write delay in milliseconds per MiB, which is 0 while background work keeps up. */
   delayPerMiB: () => number
-  /** Blocks the thread for a time, or until the background has made progress. */
+  /** Blocks the thread for `ms`, or until background work makes progress. */
   wait: (ms: number) => void
 }
 
-/** Slows writers to the pace of the background, in short pauses that they await, or else take in their own thread. */
+/**
+ * Slows writers to the rate that background work can sustain. Each backend owns one, and `LogStore` calls it before and
+ * after writes.
+ *
+ * Written bytes accumulate a delay. Asynchronous writers pay it by awaiting `pause`. If it grows to `owedPauseMsMax`,
+ * as with synchronous writers, `throttle` blocks the thread instead.
+ */
 export class WriteThrottle {
   readonly #options: ThrottleOptions
   #dueAt: number
   #countedTo = 0
   #owedMs = 0
-  /** With `sharesPauses`: the pause that is owed for disk space. It never blocks the thread, which also evicts and serves reads. */
+  /**
+   * Accumulated delay for low disk space, used only with `sharesPauses`. It never blocks the thread, which must keep
+   * evicting and serving reads.
+   */
   #spaceOwedMs = 0
   #sharedPause: Promise<void> | undefined
-  /** Pauses taken: how many, the longest, and all together. */
+  /** Statistics of the pauses taken so far. */
   readonly pauses = { count: 0, longestMs: 0, totalMs: 0 }
 
   constructor(options: ThrottleOptions) {
@@ -46,7 +58,10 @@ export class WriteThrottle {
     return bytesWritten >= this.#dueAt
   }
 
-  /** Call when it is due, before a write. `spaceDelay`: see `spaceDelayPerMiB`. */
+  /**
+   * Adds the delay for the bytes written since the last call, and blocks if too much has accumulated. Call it before a
+   * write if `isDue`. `spaceDelay` comes from `spaceDelayPerMiB`.
+   */
   throttle(bytesWritten: number, spaceDelay = 0): void {
     const { everyBytes, owedPauseMsMax, delayPerMiB, wait, sharesPauses } = this.#options
     const bytes = bytesWritten - this.#countedTo
@@ -60,7 +75,7 @@ export class WriteThrottle {
     this.#dueAt = bytesWritten + (this.#owedMs >= owedPauseMsMax ? 1 : everyBytes)
   }
 
-  /** The pause that is owed, to be awaited; `undefined`: none. */
+  /** Returns a pause for the writer to await, or `undefined` if no delay has accumulated. */
   pause(): Promise<void> | undefined {
     if (this.#sharedPause !== undefined || this.#owedMs + this.#spaceOwedMs < owedPauseMsMin) return this.#sharedPause
     const pause = sleep(this.#consumePause(1, this.#spaceOwedMs))

@@ -10,19 +10,19 @@ import { currentName } from './manifest-format.js'
 import { ManifestLog } from './manifest-log.js'
 import type { ManifestState } from './manifest-state.js'
 
-/** Links made before the event loop turns: one takes some 10 µs. */
+/** Number of hard links created per event loop turn. Each takes about 10 µs. */
 const linksPerTurn = 64
 
 const unfinishedText =
   'A checkpoint is being written here. If no process is at it any more, it was never finished: remove this directory.\n'
 
 /**
- * Writes a second store that shares the files of this one: hard links where the file system has them, else copies,
- * and a manifest of its own. The files of `state` must neither change nor be removed meanwhile, and must be durable
- * when `synced` resolves. `addFiles` writes and syncs those that the manifest does not list.
+ * Writes a checkpoint: a second store with its own manifest and hard links to this store's files, or copies where
+ * linking is impossible. The files in `state` must not be changed or deleted during the call, and must be durable when
+ * `synced` resolves. `addFiles` writes and fsyncs the files that the manifest does not list.
  *
- * Crash windows: until the end the file `UNFINISHED`, durable before the first link, makes every open refuse the
- * directory. The next checkpoint into it starts over. After an error or an abort nothing of it is left.
+ * Crash safety: an `UNFINISHED` file, made durable before the first link and deleted last, prevents opening the
+ * directory. The next checkpoint into that directory starts over. An error or abort removes the partial checkpoint.
  */
 export async function writeCheckpoint(
   storage: Storage,
@@ -34,7 +34,7 @@ export async function writeCheckpoint(
   addFiles: () => void,
   signal: AbortSignal,
 ): Promise<void> {
-  // Awaited below. An earlier failure of something else is reported first.
+  // Suppress an unhandled rejection. `synced` is awaited below, unless another step fails first.
   synced.catch(() => {})
   const isNew = storage.makeDirectory(target)
   checkEmpty(storage, target)
@@ -71,7 +71,10 @@ export async function writeCheckpoint(
   }
 }
 
-/** The copy is a store of its own, also if the original belongs to a cluster. */
+/**
+ * Returns the checkpoint's manifest state. A checkpoint is a standalone store, even if the original belongs to a
+ * cluster.
+ */
 function asCopy({ catalog, ...state }: ManifestState): ManifestState {
   const stale = (catalog?.hasStaleIndexes === true || catalog?.handedOverAt !== undefined) && { hasStaleIndexes: true }
   const bare = catalog?.isBare && { isBare: catalog.isBare }
@@ -90,7 +93,7 @@ function checkEmpty(storage: Storage, target: string): void {
     )
 }
 
-/** Removes the files of an unfinished checkpoint, and the mark that it is unfinished last. */
+/** Deletes the files of an unfinished checkpoint, ending with the `UNFINISHED` marker. */
 function removeLeftovers(storage: Storage, target: string): void {
   storage.remove(join(target, currentName))
   storage.remove(clockPath(target))
@@ -102,7 +105,7 @@ function removeLeftovers(storage: Storage, target: string): void {
   storage.syncDirectory(target)
 }
 
-/** Returns jobs for the files that could not be linked. */
+/** Hard-links the live files into `target`, and returns copy jobs for the files that could not be linked. */
 async function linkFiles(
   storage: Storage,
   source: string,

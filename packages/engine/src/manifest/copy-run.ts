@@ -13,11 +13,11 @@ export interface CopyJob extends Job<void> {
 
 const chunkBytes = 1 << 20
 
-/** Copies the beginning of a file to a new one; it is durable, but for its name, when this returns. */
+/** Copies a prefix of a file to a new file, and fsyncs the copy. The caller must fsync the directory. */
 export function runCopy(storage: Storage, { from, to, bytes }: CopyJob): void {
   const disk = storage.encryptedOn
   if (disk === undefined) copyBytes(storage, from, storage, to, bytes)
-  // As it is on disk, where it is longer: damage stays what it was.
+  // Copy the raw ciphertext, which is longer than `bytes`, so that any corruption is preserved exactly.
   else
     copyBytes(disk, from, disk, to, Math.min(disk.size(from)!, Math.max(bytes, bytesInUse(disk, from, 0) + tagBytes)))
 }

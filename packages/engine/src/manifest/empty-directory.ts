@@ -1,6 +1,9 @@
 import { lockName } from './file-names.js'
 
-/** What file systems, file servers and desktops put into a new volume or directory, and what keeps one in git. */
+/**
+ * Names that do not make a directory non-empty: the lock file, entries that file systems, file servers and desktops
+ * create, and git placeholders.
+ */
 const ignoredNames = new Set([
   lockName,
   'lost+found',
@@ -20,7 +23,10 @@ const ignoredNames = new Set([
   '.keep',
 ])
 
-/** The first of the names in a directory that makes it not empty, for all that write a store into an empty one. */
+/**
+ * Returns the first name that makes a directory non-empty, or `undefined`. Operations that write a store into an empty
+ * directory use this check.
+ */
 export const firstContentOf = (names: readonly string[]): string | undefined =>
-  // On exFAT and SMB, macOS keeps the attributes of a file NAME in `._NAME`.
+  // On exFAT and SMB, macOS stores the attributes of a file NAME in `._NAME`.
   names.find((name) => !ignoredNames.has(name.replace(/^\._/, '')))

@@ -4,19 +4,19 @@ const padded = (fileNumber: number) => String(fileNumber).padStart(6, '0')
 
 export const tablePath = (directory: string, fileNumber: number) => join(directory, `${padded(fileNumber)}.sst`)
 export const segmentPath = (directory: string, fileNumber: number) => join(directory, `${padded(fileNumber)}.log`)
-/** A data file of the Bitcask backend: written by a merge, or a segment of the log. */
+/** Path of a Bitcask data file, which is either a merge output or a log segment. */
 export const dataPath = (directory: string, fileNumber: number, merged: boolean) =>
   merged ? join(directory, `${padded(fileNumber)}.data`) : segmentPath(directory, fileNumber)
 export const hintPath = (directory: string, fileNumber: number) => join(directory, `${padded(fileNumber)}.hint`)
-/** Of the Bitcask backend: the keydir as it was when the store was closed. */
+/** Path of a keydir snapshot, which a Bitcask store writes when it closes. */
 export const keydirPath = (directory: string, fileNumber: number) => join(directory, `${padded(fileNumber)}.keydir`)
 export const lockName = 'LOCK'
 export const lockPath = (directory: string) => join(directory, lockName)
-/** Repair moves damaged files here. */
+/** Path of the directory to which a repair moves corrupt files. */
 export const lostPath = (directory: string) => join(directory, 'lost')
-/** Takes space that is given back when the disk is full. */
+/** Name of the file that reserves disk space, and is deleted to free that space when the disk is full. */
 export const reserveName = 'RESERVE'
-/** Has the time by which records expire. */
+/** Name of the file that persists the expiry clock. */
 export const clockName = 'CLOCK'
 export const clockPath = (directory: string) => join(directory, clockName)
 /** Marks a checkpoint that is being written. */
@@ -29,7 +29,7 @@ export interface DataFile {
 
 const kinds = { sst: 'table', log: 'segment', data: 'data', hint: 'hint', keydir: 'keydir' } as const
 
-/** A file that will take the place of another one. */
+/** Matches temporary files that are later renamed over their target. */
 const temporaryName = /^(?:CURRENT|MANIFEST-\d{6,}|\d{6,}\.(?:sst|log))\.tmp$/
 
 /** The kind and number of a file by its name; `undefined` for files that are not the engine's. */

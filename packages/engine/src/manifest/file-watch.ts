@@ -5,21 +5,22 @@ import { dataPath, lockPath, segmentPath, tablePath } from './file-names.js'
 import { currentName } from './manifest-format.js'
 import type { ManifestState } from './manifest-state.js'
 
-/** So many finished files are looked for at a time: each takes some microseconds. */
+/** Number of immutable files checked per call. Each check takes a few microseconds. */
 const filesPerCheck = 64
 
 /**
- * Notices that the files of an open store are no longer those in its directory. The kernel tells no writer about it:
- * writes and syncs of a removed file succeed.
+ * Detects that an open store's files were deleted, moved or replaced. Writers would not notice otherwise, because
+ * writes and fsyncs on a deleted file succeed. `ManifestLog` owns it, and runs its checks every second and after each
+ * fsync of the log.
  *
- * A file that is written must still be the same file. A finished one only has to be there, because a copy of it is as
- * good. All checks throw `FilesLostError`.
+ * A file being written must keep its identity (inode). An immutable file only has to exist, because a copy is
+ * equivalent. A failed check throws `FilesLostError`.
  */
 export class FileWatch {
   readonly #storage: Storage
   readonly #directory: string
   readonly #lock: string
-  /** By path: what `Storage.identify` said of the files that are written. */
+  /** The `Storage.identify` result of each file being written, keyed by path. */
   readonly #written = new Map<string, string>()
   #unchecked: Iterator<string, undefined> | undefined
 
@@ -30,7 +31,7 @@ export class FileWatch {
     this.track(this.#lock)
   }
 
-  /** This process writes to the file from now on. */
+  /** Records the identity of a file that this process is about to write. */
   track(path: string): void {
     const identity = this.#identify(path)
     if (typeof identity === 'string') this.#written.set(path, identity)
@@ -40,12 +41,14 @@ export class FileWatch {
     this.#written.delete(path)
   }
 
-  /** The directory is still the one that this process has locked. */
+  /** Throws unless the directory still contains the lock file that this process locked. */
   checkDirectory(): void {
     if (this.#written.has(this.#lock)) this.#check(this.#lock)
   }
 
-  /** The next open would find what is written now. */
+  /**
+   * Throws unless the lock file, CURRENT, the manifest and the unflushed segments are still in place for the next open.
+   */
   checkLog({ segments }: ManifestState, manifestPath: string): void {
     this.checkDirectory()
     this.#check(join(this.#directory, currentName))
@@ -54,7 +57,7 @@ export class FileWatch {
       if (end === undefined) this.#check(segmentPath(this.#directory, number))
   }
 
-  /** Goes on where the last call has stopped. */
+  /** Checks that the next batch of immutable files exists, resuming where the previous call stopped. */
   checkSomeFinished(state: ManifestState): void {
     this.#unchecked ??= this.#finishedPaths(state)
     for (let i = 0; i < filesPerCheck && this.#unchecked !== undefined; i++) {
@@ -64,7 +67,10 @@ export class FileWatch {
     }
   }
 
-  /** The maps may change between two paths: their iterators skip what has been dropped. */
+  /**
+   * Yields the paths of all tables and data files. The maps may change during the iteration, which then skips dropped
+   * files.
+   */
   *#finishedPaths({ tables, segments }: ManifestState): Generator<string, undefined> {
     for (const number of tables.keys()) yield tablePath(this.#directory, number)
     for (const { number, merged = false } of segments.values()) yield dataPath(this.#directory, number, merged)
@@ -77,7 +83,10 @@ export class FileWatch {
       throw new FilesLostError(path, 'replaced')
   }
 
-  /** `null`: the system does not tell, for example without the permission. That proves no loss. */
+  /**
+   * Returns a file's identity, `undefined` if it is missing, or `null` if the lookup failed, as without permission. A
+   * failed lookup does not count as a lost file.
+   */
   #identify(path: string): string | undefined | null {
     try {
       return this.#storage.identify(path)

@@ -6,7 +6,7 @@ import { manifestVersion } from './manifest-format.js'
 import type { ManifestLog } from './manifest-log.js'
 import type { ManifestEdit } from './manifest-state.js'
 
-/** Removes files that the manifest no longer lists, after a sync of the manifest. */
+/** Fsyncs the manifest, and then deletes files that it no longer lists. */
 export interface RemoveJob extends Job<void> {
   type: 'remove'
   manifest: string
@@ -18,14 +18,17 @@ export function runRemove(storage: Storage, { manifest, files }: RemoveJob): voi
   for (const file of files) storage.remove(file)
 }
 
-/** With so many files a removal is a small job. */
+/** Number of files deleted per small job, which can run without a worker thread. */
 const filesOfSmallJob = 4
-/** Up to so many files are removed in small jobs, which need no thread. */
+/** Maximum backlog of obsolete files that is split into small jobs. A larger backlog goes to a worker as one job. */
 const filesInSmallJobs = 32
 
 /**
- * The set of live files: the manifest on disk, and the removal of files that it no longer lists. A file is removed
- * only after the edit that drops it is on disk: else a power cut could bring back a manifest whose files are gone.
+ * Owns the manifest of a store or record log, and deletes obsolete files in the background. Flushes, compactions and
+ * merges change the set of live files through `apply`.
+ *
+ * A file is deleted only after the edit that drops it is fsynced. Otherwise a power loss could restore a manifest that
+ * lists missing files. No deletion starts while a `pin` is held, or after `halt`.
  */
 export class LiveFiles {
   readonly manifest: ManifestLog
@@ -45,8 +48,8 @@ export class LiveFiles {
   }
 
   /**
-   * One atomic change of the live files, and the files that it makes obsolete. New files must be durable already. If it
-   * throws, nothing has changed.
+   * Appends one atomic edit, and schedules the `obsolete` files for deletion. New files must already be durable. A
+   * failed call has no effect.
    */
   apply(edit: ManifestEdit, obsolete: readonly string[] = []): void {
     this.manifest.append(edit)
@@ -54,7 +57,10 @@ export class LiveFiles {
     this.#removeObsolete()
   }
 
-  /** See `ManifestLog.raiseFormat`. With a full disk or without descriptors it can be called again later. */
+  /**
+   * Raises the format version (see `ManifestLog.raiseFormat`). After a transient error, such as a full disk, the call
+   * can be retried.
+   */
   raiseFormat(version = 2): void {
     if (!Number.isInteger(version) || version > manifestVersion)
       throw new RangeError(`this release knows the format versions up to ${manifestVersion}, not ${version}`)
@@ -66,7 +72,7 @@ export class LiveFiles {
     }
   }
 
-  /** Verifies CURRENT and the manifest. If one is damaged, it writes both anew. Blocks. */
+  /** Verifies CURRENT and the manifest synchronously. If either is corrupt, it rewrites both from memory. */
   checkManifest(): VerifyReport['errors'] {
     const damage = this.manifest.findDamage()
     if (damage === undefined) return []
@@ -81,7 +87,7 @@ export class LiveFiles {
     }
   }
 
-  /** Keeps every file until the returned function is called: for a job that opens files by name. */
+  /** Defers file deletions until the returned function is called, for jobs that open files by name. */
   pin(): () => void {
     this.#pins++
     return () => {
@@ -107,7 +113,7 @@ export class LiveFiles {
         return
       }
       if (error.code === 'CASKADE_ABORTED' || error.code === 'CASKADE_EXHAUSTED') {
-        // No thread or no descriptor: the next change tries again, or the next open.
+        // The job had no thread or descriptor. Requeue the files for the next edit, or leave them to the next open.
         this.#obsolete.unshift(...files)
       } else this.#onFailure(error)
       this.#endDrain()
@@ -115,8 +121,8 @@ export class LiveFiles {
   }
 
   /**
-   * Removes no file any more. Call it after a failure: if a sync of the manifest has failed, a later one would succeed,
-   * but the files may still be listed on disk.
+   * Stops deleting files. Call it after a storage failure: once a manifest fsync has failed, a later one could falsely
+   * succeed while the manifest on disk still lists those files.
    */
   halt(): void {
     this.#isHalted = true
@@ -126,33 +132,35 @@ export class LiveFiles {
     for (const resolve of this.#drained.splice(0)) resolve()
   }
 
-  /** Handles finished removals without the event loop. */
+  /** Handles finished deletion jobs without waiting for the event loop. */
   pump(): void {
     this.#remover.pump()
   }
 
-  /** Resolves when every change is on disk. */
+  /** Resolves when all edits are fsynced. */
   sync(): Promise<void> {
     return this.manifest.syncLater()
   }
 
   /**
-   * Resolves when every change is on disk and obsolete files are removed, except if files are pinned or cannot be
-   * removed now.
+   * Resolves when all edits are fsynced and obsolete files are deleted. It does not wait for files that are pinned or
+   * cannot currently be deleted.
    */
   async drain(): Promise<void> {
     await this.manifest.syncLater()
     await this.removed()
   }
 
-  /** As `drain`, but changes that make no file obsolete need not be on disk. */
+  /** Like `drain`, but does not fsync the manifest unless there are files to delete. */
   async removed(): Promise<void> {
     this.#remover.pump()
     this.#removeObsolete()
     if (this.#pins === 0 && this.#removing) await new Promise<void>((resolve) => this.#drained.push(resolve))
   }
 
-  /** Call `drain` first, or files are left for the next open to remove. */
+  /**
+   * Stops deleting and closes the manifest. Unless `drain` was called first, obsolete files are left for the next open.
+   */
   async close(): Promise<void> {
     await this.#remover.stop()
     this.manifest.close()

@@ -3,7 +3,10 @@ import type { Storage } from '../io/storage.js'
 import { runCopy } from './copy-run.js'
 import { lostPath } from './file-names.js'
 
-/** Moves damaged files to `lost/` and returns their new paths. Each is linked there before its old name is removed. */
+/**
+ * Moves corrupt files to `lost/`, and returns their new paths. Each file is linked or copied there before the original
+ * is deleted.
+ */
 export function moveToLost(storage: Storage, directory: string, paths: readonly string[]): string[] {
   if (paths.length === 0) return []
   const lost = lostPath(directory)

@@ -4,22 +4,22 @@ import { CorruptionError, NewerFormatError, WrongKeyError } from '../errors.js'
 import type { ManifestEdit } from './manifest-state.js'
 
 /**
- * The manifest: a log of edits to the set of live files. docs/engine/manifest-format.md has the picture.
+ * The format of the manifest, a log of edits to the set of live files. See docs/engine/manifest-format.md.
  *
  *   header: magic u64 | version u32 | crc u32
  *   frame:  crc u32 | length u32 | an edit as JSON in UTF-8; the checksum is seeded with the frame's offset
  *
- * JSON, because edits are rare (one per flush), people read them when something is wrong, and new fields can be added.
- * CURRENT names the manifest in force: `MANIFEST-000001 <crc of the name, hex>\n`; it is replaced by rename.
+ * Edits are JSON because they are rare (one per flush), are read by people during debugging, and gain new fields.
+ * CURRENT names the active manifest as `MANIFEST-000001 <crc of the name, hex>\n`, and is replaced by a rename.
  */
 /** "CSKDMAN\n" */
 const manifestMagic = 0x0a4e414d444b5343n
 /**
- * The highest version. All have the same bytes, and each keeps out the releases that know only lower ones: they
- * would ignore a new field, and write on.
+ * The highest supported format version. All versions share one layout. A higher version only locks out older releases,
+ * which would ignore new fields and keep writing.
  */
 export const manifestVersion = 5
-/** Not a version of this format: an encrypted file follows the header. */
+/** Pseudo-version that marks an encrypted manifest. The encrypted file follows the 16-byte header. */
 export const encryptedManifestVersion = 256
 export const manifestHeaderBytes = 16
 const frameHeaderBytes = 8
@@ -52,11 +52,11 @@ export function encodeEdit(edit: ManifestEdit, offset: number): Uint8Array {
 export interface ManifestContents {
   version: number
   edits: ManifestEdit[]
-  /** End of the last whole edit. */
+  /** End offset of the last valid edit. */
   end: number
 }
 
-/** Reads edits up to the first incomplete one. The caller decides whether the rest is a torn tail or damage. */
+/** Decodes edits up to the first invalid one. The caller decides whether the rest is a torn tail or corruption. */
 export function decodeManifest(bytes: Uint8Array, file: string): ManifestContents {
   if (bytes.length < manifestHeaderBytes) throw new CorruptionError(file, 0, `only ${bytes.length} bytes long`)
   const view = viewOf(bytes)

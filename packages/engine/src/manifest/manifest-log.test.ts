@@ -31,7 +31,7 @@ test('an edit is durable after sync, and a new manifest replaces the old one who
   await log.syncLater()
   expect(segmentsOf(disk.crashClone(0, 1))).toEqual([10])
   const first = log.path
-  // More than a manifest holds.
+  // Append enough edits to force a manifest rotation.
   for (let i = 0; i < 90; i++)
     log.append({ addSegments: Array.from({ length: 1000 }, (_, j) => ({ number: 100 + j, salt: j })) })
   expect(log.path).not.toBe(first)

@@ -16,20 +16,17 @@ import {
 } from './manifest-format.js'
 import { applyEdit, emptyState, type ManifestEdit, type ManifestState, snapshotEdit } from './manifest-state.js'
 
-/**
- * A manifest longer than this, and than four snapshots of the state, is replaced by a new one that begins with a
- * snapshot.
- */
+/** A manifest is rotated once it exceeds both this size and four times its initial snapshot. */
 const manifestBytesMin = 1 << 20
 
 export interface LoadedManifest {
   state: ManifestState
   path: string
-  /** Bytes after the last whole edit: torn by a crash, or damaged. */
+  /** The bytes after the last valid edit, which are either torn by a crash or corrupt. */
   tail: { offset: number; bytes: number }
 }
 
-/** The state that CURRENT points at; `undefined` in a directory that was never a store. */
+/** Loads the manifest that CURRENT names. Returns `undefined` if the directory has neither CURRENT nor data files. */
 export function readManifest(storage: Storage, directory: string): LoadedManifest | undefined {
   const current = join(directory, currentName)
   if (storage.size(current) === undefined) {
@@ -47,7 +44,14 @@ export function readManifest(storage: Storage, directory: string): LoadedManifes
   return { state, path, tail: { offset: end, bytes: bytes.length - end } }
 }
 
-/** The manifest in force, and its state in memory. An edit is in effect once appended, and durable after `sync`. */
+/**
+ * Owns the active manifest file and its in-memory `state`. Recovery creates it, and `LiveFiles` and
+ * `SegmentPreallocator` append edits. Checkpoints and repairs use it to write a new manifest.
+ *
+ * An edit applies to `state` as soon as it is appended, and is durable after `sync`. Each manifest file starts with a
+ * snapshot of the state, and only the process that created it appends to it. After a failed fsync or the loss of a
+ * file, all further edits throw.
+ */
 export class ManifestLog {
   readonly state: ManifestState
   readonly #storage: Storage
@@ -57,17 +61,20 @@ export class ManifestLog {
   #stopTimer: (() => void) | undefined
   #file: AppendFile | undefined
   #path = ''
-  /** Of a manifest that an earlier process has written. */
+  /** Size of the manifest that `resume` adopted from an earlier process. */
   #resumedBytes = 0
   #bytesMax = manifestBytesMin
-  /** The file may end with part of an edit. Nothing may be appended to it, but the edits before are valid. */
+  /**
+   * Whether the file may end with a partial edit. Its earlier edits are valid, but the next edit must start a new
+   * manifest.
+   */
   #torn = false
-  /** Edits appended, and how many of them a sync has covered. */
+  /** Number of edits appended, and number of edits fsynced. */
   #appended = 0
   #synced = 0
   /**
-   * Why no edit can be made. A failed sync is permanent: the kernel reports lost data once, and a second sync would
-   * succeed without it.
+   * The error with which all edits are rejected. A failed fsync is permanent, because the kernel reports lost data only
+   * once and a retry would falsely succeed.
    */
   #failure: unknown
 
@@ -78,14 +85,17 @@ export class ManifestLog {
     this.#watch = new FileWatch(storage, directory)
   }
 
-  /** Begins a new manifest from a state and puts it in force. */
+  /** Writes a new manifest for `state`, and points CURRENT at it. */
   static begin(storage: Storage, directory: string, state: ManifestState): ManifestLog {
     const log = new ManifestLog(storage, directory, state)
     log.#begin()
     return log
   }
 
-  /** Leaves the manifest `path`, which has this state, in force. The first edit begins a new one. */
+  /**
+   * Adopts the existing manifest at `path`, which must match `state`, without writing. The first edit starts a new
+   * manifest.
+   */
   static resume(storage: Storage, directory: string, state: ManifestState, path: string): ManifestLog {
     const log = new ManifestLog(storage, directory, state)
     log.#path = path
@@ -93,22 +103,28 @@ export class ManifestLog {
     return log
   }
 
-  /** For a store that is open for reading only: every edit throws. */
+  /** Creates an instance for a read-only store, on which every edit throws. */
   static readOnly(storage: Storage, directory: string, state: ManifestState): ManifestLog {
     const log = new ManifestLog(storage, directory, state)
     log.#failure = new CaskadeError('CASKADE_READ_ONLY', `${directory} is open for reading only`)
     return log
   }
 
-  /** Until `close`, looks every second whether the files are still in the directory. After a loss no edit can be made. */
+  /**
+   * Checks every second, until `close`, that the store's files are still in the directory. After a file is lost, all
+   * edits throw.
+   */
   watchFiles(onLost: (error: FilesLostError) => void): void {
-    // Open for reading only.
+    // A read-only store does not watch its files.
     if (this.#failure !== undefined) return
     this.#onLost = onLost
     this.#stopTimer = this.#storage.everySecond(() => this.checkFiles())
   }
 
-  /** The same, now. Does not throw. */
+  /**
+   * Checks the manifest, the log and a batch of other files. A lost file is reported to the `watchFiles` callback
+   * instead of being thrown.
+   */
   checkFiles(): void {
     if (this.#failure !== undefined) return
     try {
@@ -144,24 +160,27 @@ export class ManifestLog {
     return this.#path
   }
 
-  /** Whether this process has begun a manifest. */
+  /** Whether this process has written a manifest of its own. */
   get hasBegun(): boolean {
     return this.#file !== undefined
   }
 
   /**
-   * Call before `allocateFile` for a segment. A manifest that begins between `allocateFile` and the edit that lists
-   * the segment would record the number as used: if a power cut then lost the edit, the next open would remove the
-   * segment as a stray.
+   * Starts a new manifest if one is due. Call it before `allocateFile` for a segment. A manifest started between
+   * `allocateFile` and the edit that lists the segment would record its number as used. If a power loss then dropped
+   * that edit, the next open would delete the segment as an orphan.
    */
   beginIfDue(): void {
     this.#throwIfFailed()
-    // The directory may be another store's by now.
+    // Check first that the directory has not been replaced by another store's.
     this.#check(() => this.#watch.checkDirectory())
     if (this.#file === undefined || this.#torn || this.#file.length > this.#bytesMax) this.#begin()
   }
 
-  /** Throws (a full disk) with nothing changed; the next call then begins a new manifest. */
+  /**
+   * Appends an edit and applies it to `state`. If the write fails, as on a full disk, the edit has no effect, and the
+   * next call starts a new manifest.
+   */
   append(edit: ManifestEdit): void {
     this.beginIfDue()
     const fullEdit = { ...edit, nextFile: this.state.nextFile }
@@ -182,7 +201,10 @@ export class ManifestLog {
     }
   }
 
-  /** Puts a manifest of at least this version in force, on disk. Blocks. If it throws, either version may be in force. */
+  /**
+   * Raises the format to at least `version` by writing and fsyncing a new manifest synchronously. If it throws, either
+   * version may be current on disk.
+   */
   raiseFormat(version: number): void {
     const { format } = this.state
     if (format >= version) return
@@ -195,9 +217,12 @@ export class ManifestLog {
     }
   }
 
-  /** Reads CURRENT and the manifest as the next open would. Returns why that would not find the state in memory. */
+  /**
+   * Reads CURRENT and the manifest as the next open would. Returns the corruption that would keep that open from
+   * recovering the current state, if any.
+   */
   findDamage(): CorruptionError | undefined {
-    // Open for reading only.
+    // A read-only store has no manifest path to check.
     if (this.#path === '') return undefined
     let read: LoadedManifest | undefined
     try {
@@ -218,20 +243,25 @@ export class ManifestLog {
       : new CorruptionError(this.#path, offset, 'its end is damaged or missing')
   }
 
-  /** Puts a new manifest with the state in memory in force, on disk. Blocks. If it throws, either one may be in force. */
+  /**
+   * Writes the in-memory state to a new manifest synchronously, and points CURRENT at it. If it throws, either manifest
+   * may be current on disk.
+   */
   rewrite(): void {
     this.#throwIfFailed()
     this.checkLog()
     try {
       this.#begin()
     } catch (error) {
-      // CURRENT may name the new file already: an edit in the old one would be lost.
+      // CURRENT may already name the new file, so further edits to the old manifest could be lost.
       this.#torn = true
       throw error
     }
   }
 
-  /** Blocks. An error means that the last edits may be lost: the caller must not go on writing. */
+  /**
+   * Fsyncs the manifest synchronously. After an error the latest edits may be lost, so the caller must stop writing.
+   */
   sync(): void {
     this.#throwIfFailed()
     if (this.#synced === this.#appended) return
@@ -255,11 +285,11 @@ export class ManifestLog {
     if (this.#synced >= appended) return
     try {
       await file?.syncLater()
-      // The kernel may have reported lost data to a `sync` in the meantime, and only there.
+      // Check again, because the kernel may have reported a lost write only to a concurrent `sync`.
       this.#throwIfFailed()
       this.#synced = Math.max(this.#synced, appended)
     } catch (error) {
-      // A manifest that has been replaced since: its successor was synced whole.
+      // Ignore the error if the manifest has since been replaced: its successor was fsynced with the full state.
       if (this.#file !== file) return
       this.#failure = error
       throw error
@@ -272,7 +302,8 @@ export class ManifestLog {
     this.#file = undefined
   }
 
-  // Crash windows: before the rename the old manifest is in force, which is why its file is removed last.
+  // Writes a new manifest and switches CURRENT to it. A crash before the rename leaves the old manifest current, so
+  // that file is deleted last.
   #begin(): void {
     const storage = this.#storage
     const old = this.#path
@@ -294,7 +325,8 @@ export class ManifestLog {
       storage.syncDirectory(this.#directory)
     } catch (error) {
       file.close()
-      // On a full disk each edit tries again, and the files of all attempts would take the last space.
+      // Delete the partial manifest. On a full disk every edit retries, and the leftovers would use up the remaining
+      // space.
       if (!mayBeCurrent) removeQuietly(storage, path)
       throw error
     }

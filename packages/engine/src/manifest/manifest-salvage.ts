@@ -8,27 +8,35 @@ import { readManifest } from './manifest-log.js'
 import { applyEdit, emptyState, type ManifestState } from './manifest-state.js'
 import { storeFiles } from './store-files.js'
 
+/** The result of `repairStore`. */
 export interface RepairReport {
-  /** Every damaged place and missing file. Empty: nothing was wrong, and nothing was changed. */
+  /**
+   * Every corrupt location and missing file that was found. If it is empty, the store was intact and was not changed.
+   */
   damage: { file: string; offset: number; message: string }[]
-  /** Where the damaged files are now: in `lost/`, for whoever can read more out of them. */
+  /** Paths of the corrupt files, which were moved to `lost/` for manual recovery. */
   lost: string[]
-  /** Records copied out of files that were written anew. */
+  /** Number of records copied from corrupt or rewritten files into new files. */
   recordsSalvaged: number
-  /** The manifest was lost: records that had been deleted may be back. */
+  /** Whether the manifest was lost and rebuilt from the data files. Deleted records may then have reappeared. */
   manifestRebuilt: boolean
 }
 
 export interface SalvagedManifest {
   state: ManifestState
-  /** The manifest is complete and every listed file exists. Otherwise `state` is an older state, or empty. */
+  /**
+   * Whether `state` is the latest state, although files that it lists may be missing. Otherwise `state` may be stale or
+   * empty.
+   */
   isComplete: boolean
   /** Files that a readable edit dropped. */
   dropped: ReadonlySet<number>
   damage: { file: string; offset: number; message: string }[]
 }
 
-/** Finds out which files were live, as far as the manifest can be read. Refuses a manifest of a newer version. */
+/**
+ * Determines the live files from the readable part of the manifest. Throws if the manifest has a newer format version.
+ */
 export function salvageManifest(storage: Storage, directory: string): SalvagedManifest {
   const damage: SalvagedManifest['damage'] = []
   const recordDamage = (file: string, error: unknown) => {
@@ -43,7 +51,7 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
       ...[...state.segments.values()].map(({ number, merged }) => dataPath(directory, number, merged ?? false)),
     ].filter((path) => storage.size(path) === undefined)
     for (const file of missing) damage.push({ file, offset: 0, message: `${file} is missing` })
-    // A torn last edit counts as damage only if files are missing.
+    // A torn last edit counts as corruption only if files are missing.
     const torn = read !== undefined && read.tail.bytes > 0 && missing.length > 0
     if (torn) damage.push({ file: read.path, offset: read.tail.offset, message: 'an edit does not match its checksum' })
     return { state, isComplete: !torn, dropped: new Set(), damage }
@@ -70,7 +78,7 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
   return { state, isComplete: false, dropped, damage }
 }
 
-/** What the manifest that a repair writes takes over from the salvaged one, besides files. */
+/** Returns the fields, other than the file lists, that a repaired manifest inherits from the salvaged one. */
 export const repairedStateFields = ({
   format,
   leap,
@@ -82,7 +90,9 @@ export const repairedStateFields = ({
   mayBeBehind: true,
 })
 
-/** As `salvageManifest`, with `nextFile` above the numbers of all files here. Throws if there is no store. */
+/**
+ * Like `salvageManifest`, but raises `nextFile` above all file numbers in the directory. Throws if there is no store.
+ */
 export function salvageStore(storage: Storage, directory: string): SalvagedManifest {
   const salvaged = salvageManifest(storage, directory)
   const { state } = salvaged

@@ -1,9 +1,9 @@
 import type { Catalog } from '../catalog.js'
 
-/** What is known of a table without opening it. */
+/** A table's properties, which are available without opening the file. */
 export interface TableSummary {
   fileBytes: number
-  /** Records, tombstones and older versions included. */
+  /** Number of records, including tombstones and older versions. */
   entries: number
   tombstones: number
   smallestKey: Uint8Array
@@ -12,160 +12,182 @@ export interface TableSummary {
   largestSequence: number
   keyBytes: number
   valueBytes: number
-  /** 0: no record expires. */
+  /** Earliest expiry time of any record, or 0 if no record expires. */
   soonestExpiry: number
   /** CRC-32 over the checksums of all blocks, filter and index. It identifies the table's content. */
   digest: number
-  /** From the lower bound of the first range tombstone to the upper bound of the last. Absent: there are none. */
+  /**
+   * The key range from the first range tombstone's lower bound to the last one's upper bound. Absent if the table has
+   * none.
+   */
   rangeSpan?: RangeSpan
 }
 
 export interface RangeSpan {
   lower: Uint8Array
-  /** `undefined`: no upper bound. */
+  /** Exclusive upper bound, or `undefined` if unbounded. */
   upper: Uint8Array | undefined
 }
 
 /**
- * When the records of a table expire, as far as compaction needs to know. Only the manifest has it: a table that
- * `repairStore` has found without a manifest lacks both.
+ * A table's expiry statistics, for compaction. They are stored only in the manifest, so they are absent after
+ * `repairStore` has recovered the table without one.
  */
 export interface TableExpiry {
-  /** About half of the records have expired then, or are tombstones. Absent: more than half stay. */
+  /** Time by which about half of the records are expired or tombstones. Absent if more than half never expire. */
   halfExpiry?: number
-  /** All records have expired then, or are tombstones. Absent: some stay. */
+  /** Time by which all records are expired or tombstones. Absent if some never expire. */
   latestExpiry?: number
 }
 
-/** A live table: its level, and a summary that makes it unnecessary to open it. */
+/** The manifest's metadata for a live table: its file number, level and properties. */
 export interface TableMeta extends TableSummary, TableExpiry {
   number: number
   level: number
-  /** Number of records that only snapshots could see when the table was written. Absent: none. */
+  /** Number of records that were visible only to snapshots when the table was written. Absent means 0. */
   olderVersions?: number
-  /** Its records of history and indexes, less their tombstones. Absent: 0. */
+  /** Number of history and index records, minus their tombstones. Absent means 0. */
   derivedKeys?: number
   /**
-   * For an ingested table: added to every sequence in the file. `smallestSequence` and `largestSequence` include it.
+   * Offset added to every sequence number in an ingested table's file. `smallestSequence` and `largestSequence` already
+   * include it.
    */
   sequenceShift?: number
-  /** This process wrote the table and verified it. */
+  /** Whether this process wrote the table and verified its checksums. Not stored in the manifest. */
   checked?: boolean
 }
 
-/** `TableMeta` as JSON has it. */
+/** The JSON form of `TableMeta`, with base64 keys. */
 export interface TableEntry extends Omit<TableMeta, 'smallestKey' | 'largestKey' | 'rangeSpan' | 'checked'> {
   smallestKey: string
   largestKey: string
   rangeSpan?: { lower: string; upper?: string }
 }
 
-/** A listed segment. If `end` is set, records up to it were synced, and none of them may be missing. */
+/**
+ * A segment in the manifest. If `end` is set, the segment was fsynced up to that offset, so a missing record before it
+ * is corruption.
+ */
 export interface SegmentEntry {
   number: number
-  /** From its header. It tells the segment from one of another store with the same number. */
+  /** The salt from the segment's header, which distinguishes it from another store's segment with the same number. */
   salt: number
   end?: number
-  /** Bitcask: the file was written by a merge. */
+  /** Whether this is a Bitcask merge output rather than a log segment. */
   merged?: boolean
 }
 
 /** Present only in the manifest of a Bitcask store. */
 export interface BitcaskMetadata {
-  /** Key of the hash that stands for keys in hint files. */
+  /** Secret key of the hash function that identifies record keys in hint files. */
   secret: readonly [number, number]
 }
 
 /** Present only in the manifest of a record log. */
 export interface RecordLogMetadata {
   /**
-   * Records may have been written that no sync covers. This is the id of the witness that has the end of the log; without
-   * that witness nobody knows whether all are there. Absent: there are no such records.
+   * Id of the witness, the shared-memory copy of the log's end position. It is set while unsynced records may exist. If
+   * the witness is gone, recovery cannot prove that the log is complete.
    */
   unsyncedIn?: string
 }
 
-/** Bitcask: a snapshot of the keydir, written when the store was closed. It fits exactly these segments. */
+/**
+ * A Bitcask keydir snapshot, written when the store was closed. It is valid only for exactly the segments that the
+ * manifest lists.
+ */
 export interface KeydirEntry {
   number: number
-  /** From its header. */
+  /** The salt from the snapshot's header. */
   salt: number
 }
 
-/** A flushed segment that is kept for `changes`. It is complete and on disk. */
+/** A flushed segment that is retained for `changes`. It is complete and fsynced. */
 export interface RetainedSegmentEntry {
   number: number
   salt: number
   end: number
-  /** Of the file. */
+  /** File size in bytes. */
   bytes: number
   smallestSequence: number
   largestSequence: number
 }
 
-/** After an open the sequence goes on above `to` instead of `from`: see `sequence-jump-policy.ts`. */
+/**
+ * A sequence jump: after an open, sequence numbers continue above `to` instead of `from`. See
+ * `sequence-jump-policy.ts`.
+ */
 export interface SequenceJump {
   from: number
   to: number
-  /** When the store was opened, by the clock of the machine. */
+  /** Time of that open by the system clock, in Unix milliseconds. */
   atMs: number
-  /** Sequences that earlier leaps have left out. */
+  /** Total of the sequence numbers that earlier jumps skipped. */
   skipped: number
-  /** Those of them that may lie between two parts of the log, oldest first. */
+  /** The earlier jumps that may still lie between two segments of the log, oldest first. */
   earlier?: [from: number, to: number][]
 }
 
-/** The catalog, and what keeps the history right from one open to the next. Not in a manifest of version 1. */
+/** The catalog, and the state that keeps the change history consistent across restarts. Requires manifest version 2. */
 export interface CatalogState {
   readonly value: Catalog
-  /** No commit and no cursor has a later hybrid time. */
+  /** Upper bound on the hybrid timestamps of all commits and cursors. */
   readonly reserved: number
-  /** The store is open with history on. This is the id of a witness: if that is gone, the machine may have lost writes. */
+  /**
+   * Id of the history's shared-memory witness, set while the store is open with history enabled. If the witness is gone
+   * at the next open, writes may have been lost.
+   */
   readonly openIn?: string | undefined
-  /** A checkpoint or a repair has written the manifest, and the history does not show that yet. */
+  /** Set if a checkpoint or repair wrote this manifest, until the history records that event. */
   readonly past?: 'copied' | 'repaired'
-  /** Records may have changed without their indexes, by a repair or in a cluster. The next open builds them again. */
+  /**
+   * Whether a repair or a cluster may have changed records without updating their indexes. The next open then rebuilds
+   * the indexes.
+   */
   readonly hasStaleIndexes?: boolean
-  /** Only `Store.bareCatalog` has changed it, so the store writes as without a catalog. */
+  /** Set if the catalog was edited only through `Store.bareCatalog`. Writes then behave as if there were no catalog. */
   readonly isBare?: true
-  /** The sequence at `StoreCatalog.handOver`. */
+  /** The store's sequence number when `StoreCatalog.handOver` passed the catalog to a cluster. */
   readonly handedOverAt?: number
 }
 
 /** One atomic change of the set of live files. */
 export interface ManifestEdit {
-  /** Numbers below this may have been used for files. */
+  /** Next file number to allocate. All lower numbers may have been used. */
   nextFile?: number
-  /** All writes up to this sequence are in the tables listed so far. */
+  /** All writes up to this sequence number are flushed or cleared, and need no replay. */
   sequence?: number
   addTables?: TableEntry[]
   dropTables?: number[]
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
-  /** Of those dropped. */
+  /** Segments that leave the log but are retained for `changes`. */
   addKept?: RetainedSegmentEntry[]
   dropKept?: number[]
   bitcask?: BitcaskMetadata
   recordLog?: RecordLogMetadata
-  /** See `StoreHealing.wasRepaired`. */
+  /** Whether a repair has changed the store. See `StoreHealing.wasRepaired`. */
   repaired?: boolean
-  /** The latest one. */
+  /** The latest sequence jump. */
   leap?: SequenceJump
-  /** A checkpoint or a repair has written the manifest, and there was no leap since: later writes may have existed. */
+  /**
+   * Whether a checkpoint or repair wrote this state and no sequence jump has followed. Higher sequence numbers may then
+   * already have been used.
+   */
   mayBeBehind?: boolean
   catalog?: CatalogState
-  /** Always in the last edit: opening the store for writing begins a manifest without it. */
+  /** The keydir snapshot. It appears only in a closed store's last edit, because the next manifest omits it. */
   keydir?: KeydirEntry
 }
 
 export interface ManifestState {
-  /** The version in the manifest's header. It never falls. */
+  /** The format version in the manifest's header. It never decreases. */
   format: number
   nextFile: number
   sequence: number
   tables: Map<number, TableMeta>
   segments: Map<number, SegmentEntry>
-  /** Oldest first. */
+  /** Flushed segments retained for `changes`, oldest first. */
   kept: Map<number, RetainedSegmentEntry>
   bitcask?: BitcaskMetadata
   recordLog?: RecordLogMetadata
@@ -222,7 +244,7 @@ export function applyEdit(state: ManifestState, edit: ManifestEdit): void {
   if (edit.keydir !== undefined) state.keydir = edit.keydir
 }
 
-/** The whole state as one edit, with which a new manifest begins. */
+/** Returns the full state as one edit, which is the first edit of a new manifest. */
 export function snapshotEdit(state: ManifestState): ManifestEdit {
   return {
     nextFile: state.nextFile,

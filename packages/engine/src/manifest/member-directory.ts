@@ -3,16 +3,17 @@ import { CaskadeError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
 import { currentName } from './manifest-format.js'
 
-/** In the folder `cluster` of a member's data directory. */
+/** Names of the stores in the `cluster` folder of a cluster member's data directory. */
 const memberStoreNames = ['node', 'journal']
 
 /**
- * Why nobody but its node may write to this directory: the other copies would not get the writes. `undefined`: it does not
- * have the records, the state or the journal of a member of a cluster.
+ * Returns the error for writing to a directory that holds a cluster member's records, state or journal, or `undefined`
+ * for any other directory. Only the member's node may write there, because other writes would not be replicated.
  */
 export function memberRefusal(storage: Storage, directory: string): CaskadeError | undefined {
   const has = (...path: string[]): boolean => storage.identify(join(...path)) !== undefined
-  // The note is written a moment after the node has become a member, and not by all releases.
+  // Also check for the member's stores, because the MEMBER marker is written shortly after joining, and not by all
+  // releases.
   const isMemberFolder = (folder: string): boolean =>
     has(folder, 'MEMBER') || memberStoreNames.every((storeName) => has(folder, storeName, currentName))
   const isMemberStore = memberStoreNames.includes(basename(directory)) && basename(dirname(directory)) === 'cluster'

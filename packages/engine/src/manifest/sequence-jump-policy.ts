@@ -1,34 +1,42 @@
 import type { ManifestState, SequenceJump } from './manifest-state.js'
 
 /*
- * The version of a record is the sequence of its write. A store that has gone back (a restored backup, a copied
- * directory, a repair, a power cut) would give the sequences of the lost writes again. A copy cannot always tell that it
- * is one, so with `uniqueVersions` the sequence leaps after every open, to a number that rises with the time.
+ * Chooses the sequence jump that keeps record versions unique.
  *
- * Rejected: hybrid times as sequences (the formats have 48 bits), and as stamps of the records (a deletion has none).
+ * A record's version is the sequence number of its write. A store that has lost writes (through a restored backup, a
+ * copied directory, a repair or a power loss) would reuse their numbers. A copy cannot always detect that it is a copy,
+ * so with `uniqueVersions` the sequence jumps after every open, to a number derived from the current time.
+ *
+ * Rejected alternatives: hybrid timestamps as sequence numbers (the formats have only 48 bits), or as record stamps (a
+ * deletion has no stamp).
  */
 const epochMs = Date.UTC(2026, 0)
-/** More than a store writes on average from one open to the next. */
+/**
+ * Rate at which the time-based sequence number grows. It must exceed a store's average write rate between two opens.
+ */
 const sequencesPerMs = 512
-/** Reached in 2041. Leaves 2^45 sequences, also after a clock that was far ahead. */
+/**
+ * Cap on the time-based sequence number, reached in 2041. It leaves 2^45 numbers free, even if the clock was set far
+ * ahead.
+ */
 const byTimeMax = 2 ** 48 - 2 ** 45
-/** More writes than a power cut can take. */
+/** Extra jump when writes may have been lost. It exceeds the number of writes that a power loss can drop. */
 const gap = 2 ** 24
 
 export interface SequenceJumpInputs {
-  /** Of the newest write that the store has. */
+  /** Sequence number of the newest recovered write. */
   sequence: number
-  /** This open has created the store. */
+  /** Whether this open created the store. */
   isNew: boolean
-  /** The store was not closed. */
+  /** Whether the previous process exited without closing the store. */
   hasCrashed: boolean
-  /** By the clock of the machine. */
+  /** Current time by the system clock, in Unix milliseconds. */
   nowMs: number
-  /** From 0 up to 2^32. */
+  /** A random integer below 2^32. */
   random: number
 }
 
-/** Where the sequence goes on after an open. */
+/** Chooses the sequence number above which writes continue after an open. */
 export function chooseSequenceJump(
   { leap: last, mayBeBehind }: Pick<ManifestState, 'leap' | 'mayBeBehind'>,
   inputs: SequenceJumpInputs,
@@ -41,21 +49,25 @@ export function chooseSequenceJump(
   let to = Math.max(highest, byTime)
   if (hasCrashed || isClockBack || mayBeBehind === true) {
     to += gap
-    // The time does not tell two copies apart.
+    // Add a random offset if the clock cannot distinguish two copies of the store.
     if (isClockBack || byTime <= highest || byTime === byTimeMax) to += random % gap
   }
   return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
 }
 
-/** How many of the numbers up to `sequence` no write has got. */
+/** Returns how many sequence numbers up to `sequence` were skipped by jumps. */
 export function skippedSequences(jump: SequenceJump | undefined, sequence: number): number {
   if (jump === undefined) return 0
   return jump.skipped + (sequence > jump.to ? jump.to - jump.from : 0)
 }
 
-/** Chooses the leap, and notes it in the state. The manifest that begins with this state is synced before any write. */
+/**
+ * Chooses the sequence jump and records it in `state`. The manifest that starts with this state is fsynced before any
+ * write.
+ */
 export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInputs): SequenceJump {
-  // After each leap a new segment begins. One more: the last process may not have listed its segments.
+  // Keep one earlier jump per segment, since each jump starts a new segment. Keep one more, because the previous
+  // process may have left segments unlisted.
   const earlier = jumpsOf(state.leap)
     .filter(([from, to]) => from < to && to < inputs.sequence)
     .slice(-(state.segments.size + state.kept.size + 1))
@@ -64,7 +76,7 @@ export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInp
   return state.leap
 }
 
-/** The last write before the one with this sequence, if none is missing. */
+/** Returns the sequence number that precedes `sequence`, skipping over a sequence jump. */
 export const sequenceBefore = (jump: SequenceJump | undefined, sequence: number): number =>
   jumpsOf(jump).findLast(([, to]) => to === sequence - 1)?.[0] ?? sequence - 1
 

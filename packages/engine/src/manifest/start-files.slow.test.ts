@@ -7,7 +7,7 @@ import type { OpenOptions, Store } from '../store.js'
 
 const key = Buffer.from('key')
 
-/** A negative `at` counts from the end. */
+/** Flips one bit of the byte at offset `at` in a file. A negative offset counts from the end. */
 function flip(path: string, at: number): void {
   const bytes = readFileSync(path)
   bytes[at < 0 ? bytes.length + at : at]! ^= 4
@@ -25,7 +25,7 @@ describe.each<OpenOptions>([
   const pathsOf = ({ directory }: Store, pattern: RegExp): string[] =>
     readdirSync(directory).flatMap((name) => (pattern.test(name) ? join(directory, name) : []))
 
-  /** It was closed once, and has not written since. */
+  /** Returns a store that was closed and reopened, and has not written since. */
   async function reopened(): Promise<Store> {
     const parent = mkdtempSync(join(tmpdir(), 'caskade-'))
     onTestFinished(() => rmSync(parent, { recursive: true }))
@@ -53,7 +53,7 @@ describe.each<OpenOptions>([
       expect((await store.verify()).errors).toEqual([])
       await harm()
       expect((await store.verify()).errors, `harm ${i}`).toMatchObject([{ isHealed: true }])
-      // Obsolete files are removed in the background after a flush.
+      // Close the store before copying it, because obsolete files are deleted in the background after a flush.
       if (harm === harms.at(-1)) await store.close()
       cpSync(store.directory, `${store.directory}-${i}`, { recursive: true })
       await using copy = await openStore(`${store.directory}-${i}`, { ...options, readOnly: true })

@@ -10,19 +10,21 @@ import { emptyState, type ManifestState } from './manifest-state.js'
 export interface DirectoryState {
   state: ManifestState
   isNew: boolean
-  /** Path of the manifest, if it ends with a whole edit. */
+  /** Path of the manifest, or `undefined` if the store is new or the manifest has a torn tail. */
   manifest: string | undefined
 }
 
 type DirectoryKind = StoreKind | 'record log'
 
-/** Whose files a directory has. */
+/** Returns the kind of store or log that a manifest describes. */
 export function kindOf({ bitcask, recordLog }: ManifestState): DirectoryKind {
   if (recordLog !== undefined) return 'record log'
   return bitcask === undefined ? 'lsm' : 'bitcask'
 }
 
-/** What the manifest says of a directory, after a check that it is of this kind, and has all of its files. */
+/**
+ * Loads a directory's manifest, and checks that the directory is of the expected kind and contains all listed files.
+ */
 export function readDirectory(
   storage: Storage,
   directory: string,
@@ -55,8 +57,9 @@ function wrongKind(directory: string, actual: DirectoryKind, expected: Directory
 }
 
 /**
- * Files are removed only after the manifest that drops them was synced. So if the last edit is torn and a file is
- * missing, that edit was on disk once: the manifest is damaged, not cut by a crash.
+ * Throws if a listed file is missing or has the wrong size. Files are deleted only after the edit that drops them is
+ * fsynced. So if a file is missing and the last edit is invalid, that edit was once durable, and is corrupt rather than
+ * torn.
  */
 function requireFiles(storage: Storage, directory: string, { state, path, tail }: LoadedManifest): void {
   const missing: string[] = []
@@ -74,7 +77,7 @@ function requireFiles(storage: Storage, directory: string, { state, path, tail }
   throw new CorruptionError(path, tail.offset, `files it lists are missing: ${missing.join(', ')}`)
 }
 
-/** Segments that were created when the process died, and that no edit lists yet. */
+/** Returns the segments that were created shortly before a crash, and that the manifest does not list yet. */
 export function unlistedSegments(storage: Storage, directory: string, { nextFile }: ManifestState): number[] {
   return storage
     .list(directory)
@@ -83,18 +86,18 @@ export function unlistedSegments(storage: Storage, directory: string, { nextFile
     .map((file) => file!.number)
 }
 
-/** Segments that have to be replayed: those listed without an end, and those that no edit lists yet. Oldest first. */
+/** Returns the segments to replay, oldest first: those listed without an end offset, and those not listed yet. */
 export function segmentsWithoutEnd(storage: Storage, directory: string, state: ManifestState): number[] {
   const listed = [...state.segments.values()].filter(({ end }) => end === undefined).map(({ number }) => number)
   return [...new Set([...listed, ...unlistedSegments(storage, directory, state)])].sort((a, b) => a - b)
 }
 
 /**
- * Puts a manifest with the recovered state in force, then removes files that belong to nothing.
+ * Writes a manifest with the recovered state, and then deletes orphaned files.
  *
- * `unchanged` is the path of a manifest that has this state already. If there is nothing to remove either, the store was
- * closed: its last edit was synced, because only then is the last segment removed. So nothing is written before the first
- * edit.
+ * `unchanged` is the path of an existing manifest that already has this state. If there are no orphans either, the
+ * store was closed cleanly: its last segment is deleted only after its last edit is fsynced. Nothing is then written
+ * until the first edit.
  */
 export function beginManifest(
   storage: Storage,
@@ -105,7 +108,7 @@ export function beginManifest(
   const numbers = storage.list(directory).map((name) => parseFileName(name)?.number ?? 0)
   state.nextFile = Math.max(state.nextFile, ...numbers.map((number) => number + 1))
   const isClean = unchanged !== undefined && strayFiles(storage, directory, state, unchanged).length === 0
-  // The next manifest does not list the keydir snapshot, because writes will not be in it.
+  // Omit the keydir snapshot from the next manifest, because new writes make the snapshot stale.
   delete state.keydir
   if (isClean) return ManifestLog.resume(storage, directory, state, unchanged)
   const manifest = ManifestLog.begin(storage, directory, state)

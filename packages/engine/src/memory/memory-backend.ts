@@ -74,13 +74,19 @@ const toText = (bytes: Uint8Array, start = 0, end = bytes.length) =>
 const toBytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
 const derivedTexts = { gte: toText(derivedKeys.gte), lt: toText(derivedKeys.lt) }
 
-/** The records of a `MemoryStore`. */
+/**
+ * Implements `Store` in memory, as the base class of `MemoryStore`, which adds the catalog features. It favours
+ * simplicity, because tests use it as the reference for the other backends.
+ *
+ * It owns a map of records and the retained changes. The map is copy-on-write: snapshots and atomic batches keep the
+ * old map, which is never modified while it is shared.
+ */
 export class MemoryBackend implements Store {
   readonly capabilities: StoreCapabilities = { ordered: true, snapshots: true }
   readonly directory = ':memory:'
-  // Keys as latin1 strings: their order is the bytewise order.
+  // Keys are latin1 strings, so that string order equals bytewise order.
   #records: Records = new Map()
-  /** A snapshot reads the same map: the next write must copy it first. */
+  /** Whether a snapshot or atomic batch references the current map, so that the next write must copy it first. */
   #shared = false
   readonly #snapshots = new OpenSnapshots<Records>()
   readonly #changes: RetainedChanges
@@ -94,7 +100,7 @@ export class MemoryBackend implements Store {
   readonly clock: StoreClock
   #marks: PutMarks | undefined
   readonly catalog: StoreFeatures
-  /** Only while the store has a catalog of its own. */
+  /** The hook through which writes update history and indexes. Set only while the store manages its own catalog. */
   #commits: CommitHook | undefined
 
   constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {
@@ -119,7 +125,7 @@ export class MemoryBackend implements Store {
         deleteFrom: (source, start, end) => this.#delete(source, start, end),
         deleteRange: (lower, upper) => this.#deleteRange(lower, upper),
         atomic: (apply) => this.#atomic(apply),
-        // `#atomic` copies all records.
+        // Skip `#atomic` for a single write, because it would copy all records.
         single: (apply) => apply(),
       },
       initialState: undefined,
@@ -151,7 +157,7 @@ export class MemoryBackend implements Store {
     return snapshot === undefined ? this.#records : this.#snapshots.readViewOf(snapshot)
   }
 
-  /** The records, for changing them. */
+  /** Returns the map for modification, copying it first if it is shared. */
   #writableRecords(): Records {
     if (this.#shared) this.#records = new Map(this.#records)
     this.#shared = false
@@ -231,7 +237,7 @@ export class MemoryBackend implements Store {
     this.#marks?.notePut(keySource, keyStart, keyEnd)
     const records = this.#writableRecords()
     if (!records.has(text)) this.#sorted = undefined
-    // Not `slice`: that of a Buffer is a view.
+    // Avoid `slice`, which on a Buffer returns a view instead of a copy.
     const value = new Uint8Array(valueSource.subarray(valueStart, valueEnd))
     const stored = { value, sequence: ++this.#sequence, expiresAt, tag, stamp }
     records.set(text, stored)
@@ -385,7 +391,7 @@ export class MemoryBackend implements Store {
     return this.#snapshots.open(this.#sequence, this.#records)
   }
 
-  /** The bytes of keys and values. */
+  /** Returns the total size of the keys and values in the range. */
   approximateSize(range: KeyRange): number {
     checkRange(range)
     this.#checkOpen()

@@ -1,12 +1,15 @@
 import { TooOldError } from '../errors.js'
 import type { Change } from '../store.js'
 
-/** The newest changes, up to `bytesMax` bytes of keys and values. */
+/**
+ * Buffers a memory store's newest changes for `changes`. It trims them to `bytesMax` bytes of keys and values whenever
+ * they exceed twice that.
+ */
 export class RetainedChanges {
   readonly #bytesMax: number
   #changes: Change[] = []
   #bytes = 0
-  /** Changes after this sequence are kept. */
+  /** All changes after this sequence number are retained. */
   #oldest = 0
 
   constructor(bytesMax: number) {
@@ -54,7 +57,7 @@ export class RetainedChanges {
   }
 
   #trim(): void {
-    // Rarely, because it copies all that remains.
+    // Trim only at twice the limit, because trimming copies all remaining changes.
     if (this.#bytes <= 2 * this.#bytesMax) return
     let first = 0
     while (this.#bytes > this.#bytesMax) this.#bytes -= bytesOf(this.#changes[first++]!)
