@@ -65,7 +65,7 @@ export interface KernelHost {
    * table. Returns false at the end of the run.
    */
   readBlocks(run: number): boolean
-  /** Throws a corruption error for the record whose key is at address `at`. */
+  /** Throws an error for the corrupt or invalid record whose key is at address `at`. `fault` is the error code. */
   refuse(run: number, at: number, fault: number): never
   /** Starts an output table with the given first key, and passes the table's split key to `setCut`. */
   beginTable(key: number, keyBytes: number): number

@@ -76,7 +76,9 @@ export class LazyScan<T> implements Iterator<T, undefined> {
     }
   }
 
-  /** See `Scan.prepareStep`. */
+  /**
+   * Does a small part of the next step's work, and returns true once that step will be fast. See `Scan.prepareStep`.
+   */
   prepareStep(): boolean {
     if (this.#ended) return true
     try {

@@ -44,7 +44,7 @@ export function lsmStats(
     // level.
     'lsm.amplification.read':
       memtables.length + tablesByLevel[0]!.length + levelBytes.slice(1).filter((bytes) => bytes > 0).length,
-    // Total table bytes per byte in the deepest non-empty level, which approximates the size without duplicate keys.
+    // Total table bytes per byte in the deepest non-empty level, whose tables do not overlap.
     'lsm.amplification.space': ratio(tableBytes, levelBytes.findLast((bytes) => bytes > 0) ?? 0),
     'lsm.cache.bytes': versionSet.cache.stats.bytes,
     'lsm.cache.hits': versionSet.cache.stats.hits,

@@ -239,7 +239,7 @@ describe('a choice', () => {
     const young = Array.from({ length: 4 }, () => table(0, 9))
     const between = table(0, 9, 5)
     const choice = choose({ 0: young, 2: [between], 6: [table(0, 9, 90)] })
-    // Level 2 moves down first, or level 0 joins it.
+    // Either the level 2 table moves down first, or it is compacted together with level 0.
     expect(choice!.outputLevel).toBeLessThanOrEqual(3)
     expect(choice!.inputs).toContain(between.number)
   })

@@ -131,7 +131,10 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return this.#result
   }
 
-  /** See `Scan.prepareStep`. */
+  /**
+   * Skips a bounded number of invisible records, and returns true once the next result is ready. See
+   * `Scan.prepareStep`.
+   */
   prepareStep(): boolean {
     if (this.#released || this.#pending !== paused) return true
     this.#pending = this.#step(this.#skipsLeft)

@@ -89,7 +89,7 @@ export class Level {
     return this.#memoryBytes
   }
 
-  /** See `TableReader.approximateSize`. */
+  /** Estimates the level's bytes within the key range. See `TableReader.approximateSize`. */
   approximateSize(interval: KeyInterval): number {
     const { tables } = this
     const sizeOf = (i: number): number => tables[i]?.reader.approximateSize(interval) ?? 0
