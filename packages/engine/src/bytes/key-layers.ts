@@ -9,7 +9,7 @@ import { sharedLength } from './bytes.js'
  */
 
 const wordBytes = 6
-/** Keys with the same word get a child layer only if there are more of them than this. */
+/** Maximum number of keys that may share a word without getting a child layer. The caller compares such ties itself. */
 const tiedMax = 2
 /** Limits on the nesting depth and on a layer's prefix length, which bound the time and memory spent on long keys. */
 const depthMax = 8

@@ -9,8 +9,8 @@ import { unreadableMessage } from './unreadable.js'
 const bytesPerCallMax = 2 ** 30
 
 /**
- * Owns a file descriptor, on behalf of the file and lock implementations of the Node storage. Reads and writes either
- * transfer all bytes or throw a `CaskadeError`.
+ * Owns one file descriptor. The Node storage's files and locks do their system calls through it. Reads and writes
+ * either transfer all bytes or throw a `CaskadeError`.
  *
  * After a failed fsync, all further writes and syncs throw. The kernel reports a lost write only once and marks its
  * pages clean, so a retried fsync would falsely succeed.

@@ -146,8 +146,8 @@ export interface MappedPages {
 }
 
 /**
- * Prefaults another thread's mapping sequentially, so that this other thread avoids page faults. It needs Linux 5.14 or
- * later, and does nothing elsewhere.
+ * Prefaults a mapped file sequentially from a background thread, so that readers of the mapping avoid page faults. It
+ * needs Linux 5.14 or later, and does nothing elsewhere.
  */
 export interface PageLoader {
   /** Loads the next batch of pages, and returns its end offset. */

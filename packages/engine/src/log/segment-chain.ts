@@ -15,8 +15,8 @@ export interface SegmentChainHost<S> {
 }
 
 /**
- * The segments of a write-ahead log: the active one, and the sealed ones that are still needed. `SegmentLog` extends it
- * for stores, and `RecordChain` for record logs.
+ * The segments of a write-ahead log: the active one, and the sealed ones that are still needed. `SegmentLog` extends
+ * this class for stores, and `RecordChain` for record logs.
  *
  * When a record does not fit, the active segment is sealed and replaced. A call that throws leaves the log's records
  * unchanged.

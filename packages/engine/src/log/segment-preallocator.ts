@@ -56,7 +56,7 @@ export class SegmentPreallocator {
   #usedCount = 0
   /** The last `capacityMax` for which a segment was randomly shortened. This happens once per value. */
   #staggered = 0
-  /** The last allocation that was requested. */
+  /** The most recent background allocation request: the segment's path, and the requested end offset. */
   #ahead = { path: '', allocated: 0 }
 
   constructor(storage: Storage, directory: string, capacityMax: number, runner: JobRunner, host: PreallocatorHost) {

@@ -54,7 +54,8 @@ export function walkReadable(segment: SegmentBytes, salt: number, syncedEnd: num
   let frames = 0
   for (let position = framesStart; ; frames++) {
     const end = frameEnd(view, bytes, salt, position)
-    // The seal may be among the corrupt bytes. Report the segment as sealed, so that later segments are still replayed.
+    // This walk cannot tell whether the segment had a seal. Report it as sealed, so that later segments are still
+    // replayed.
     if (end === 0 && position >= syncedEnd) return { end: position, sealed: true, frames }
     position = end === 0 ? nextFrame(segment, salt, position + 8, syncedEnd) : align8(end)
   }

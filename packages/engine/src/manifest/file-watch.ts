@@ -10,8 +10,8 @@ const filesPerCheck = 64
 
 /**
  * Detects that an open store's files were deleted, moved or replaced. Writers would not notice otherwise, because
- * writes and fsyncs on a deleted file succeed. `ManifestLog` owns it, and runs its checks every second and after each
- * fsync of the log.
+ * writes and fsyncs on a deleted file succeed. `ManifestLog` owns this watcher, and runs its checks every second and
+ * after each fsync of the log.
  *
  * A file being written must keep its identity (inode). An immutable file only has to exist, because a copy is
  * equivalent. A failed check throws `FilesLostError`.
@@ -47,7 +47,8 @@ export class FileWatch {
   }
 
   /**
-   * Throws unless the lock file, CURRENT, the manifest and the unflushed segments are still in place for the next open.
+   * Throws unless the lock file, CURRENT, the manifest and the segments without a recorded end are still in place for
+   * the next open.
    */
   checkLog({ segments }: ManifestState, manifestPath: string): void {
     this.checkDirectory()
