@@ -3,13 +3,21 @@ import type { Store } from '../store.js'
 import type { StoreHistory } from '../store-history.js'
 import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 
-/* What a copy of a database has besides its records: docs/operations/backup.md#which-copy-keeps-what. For the records, see spaces.ts. */
+/*
+ * Defines which metadata each way of copying a database preserves: see docs/operations/backup.md#which-copy-keeps-what.
+ * For the records themselves, see spaces.ts.
+ */
 
-/** `renewed`: the copy has the same settings, and makes the rest itself. `left out`: the command says so. */
+/**
+ * What happens to one part of a database's metadata in a copy:
+ * - `kept`: copied unchanged.
+ * - `renewed`: recreated from its settings, as a new id, rebuilt indexes or an empty history.
+ * - `left out`: omitted, which the command reports.
+ */
 export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
-/** Each field shares the fate of its part. */
+/** Maps each catalog field to the part whose copy rule applies to it. */
 const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   id: 'id',
   indexes: 'indexes',
@@ -23,7 +31,10 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   eviction: 'eviction',
 }
 
-/** The first three ways keep the files, and so the catalog. An open renews the id and the history of a checkpoint. */
+/**
+ * How each copy method treats each part of the metadata. The first three methods keep the store's files, including the
+ * catalog. A checkpoint gets its new id and empty history when it is first opened.
+ */
 // biome-ignore format: a table
 export const copyRules = {
   inPlace:           { id: 'kept',    indexes: 'kept',     history: 'kept',     users: 'kept',     eviction: 'kept',     buckets: 'kept' },
@@ -45,26 +56,36 @@ const fieldsOf = (
 ): Partial<Catalog> =>
   Object.fromEntries(Object.entries(catalog ?? {}).filter(([field]) => isIncluded(partOfField[field as keyof Catalog])))
 
-/** For a backup target. No restore from it has users, so it need not have the hashes of their passwords. */
+/**
+ * Strips the users from a catalog that is written to a backup target. A restore from a target never restores users, so
+ * their password hashes need not be stored there.
+ */
 export const withoutUsers = (catalog: Catalog | undefined): Catalog | undefined =>
   catalog && { id: catalog.id, ...fieldsOf(catalog, (part) => part !== 'users') }
 
-/** The entries of an index follow from the records. */
+/**
+ * Returns the definitions of a catalog's indexes. A copy needs nothing more, because index entries can be rebuilt from
+ * the records.
+ */
 export const indexDefinitionsIn = (
   catalog: Catalog | undefined,
 ): { name: string; prefix: string; paths: readonly string[] }[] =>
   (catalog?.indexes ?? []).map(({ name, prefix, paths }) => ({ name, prefix, paths }))
 
-/** A store, or as much of one as the way needs. */
+/** The destination of a copy: a store, or the subset of a store that the copy method needs. */
 export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {
   readonly catalog?: { readonly indexes: StoreIndexes; readonly history?: StoreHistory } | undefined
 }
 
-/** For a copy that is made record by record, after its records. The indexes are then built in the background. */
+/**
+ * Copies the catalog's settings according to `copyRules`, after the records have been copied one by one. Indexes are
+ * then built in the background.
+ */
 export async function copyCatalog(method: CopyMethod, from: Catalog | undefined, to: CopyTarget): Promise<void> {
   const rules: Record<CopiedPart, CopyTreatment> = copyRules[method]
   const kept = fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept')
-  // A catalog raises the format of a directory, and a counter alone is no reason for that.
+  // Write the catalog only if there are real settings. A catalog raises the directory's format, which a counter alone
+  // does not justify.
   if (Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
     await to.bareCatalog!.change((own) => ({ ...own, ...kept }))
   if (rules.indexes === 'renewed')
@@ -73,7 +94,10 @@ export async function copyCatalog(method: CopyMethod, from: Catalog | undefined,
     await to.catalog!.history!.set({ keepMs: from.history.keepMs, bytesMax: from.history.bytesMax })
 }
 
-/** Resolves when all indexes are ready, or to one that cannot be built. */
+/**
+ * Polls until all indexes are ready, then resolves to `undefined`. If an index cannot be built, resolves to its status
+ * instead.
+ */
 export async function waitForIndexBuilds(
   indexes: StoreIndexes,
   pause: () => Promise<void>,
@@ -85,7 +109,7 @@ export async function waitForIndexBuilds(
   }
 }
 
-/** What the original has. `unknown`: whoever copies cannot see it. */
+/** The metadata that the source database has. `'unknown'` means that the copying command cannot inspect that part. */
 export interface SourceContents {
   readonly indexes?: readonly { readonly name: string }[] | 'unknown' | undefined
   readonly history?: unknown
@@ -94,7 +118,7 @@ export interface SourceContents {
   readonly buckets?: readonly { readonly prefix: string }[] | 'unknown' | undefined
 }
 
-/** A sentence for each thing that the copy lacks. */
+/** Returns one warning for each item of the source that the copy method leaves out. */
 export function omissionMessages(
   method: CopyMethod,
   { indexes = [], history, users = [], eviction, buckets = [] }: SourceContents,

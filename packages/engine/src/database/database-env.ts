@@ -3,7 +3,7 @@ import type { Runtime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
 import type { TaskRound, Tasks } from './tasks.js'
 
-/** A page with values ends with the record that reaches so many bytes. */
+/** Limit on the value bytes in one listed page. The record that reaches the limit is the page's last. */
 export const pageBytesMax = 1 << 20
 
 export interface PageRange {
@@ -11,30 +11,37 @@ export interface PageRange {
   readonly lt: Uint8Array | undefined
   readonly after?: Uint8Array | undefined
   readonly reverse?: boolean | undefined
-  /** Absent: as many as one step of the background should have. */
+  /** Maximum number of entries in the page. The default is a size that suits one step of a background task. */
   readonly limit?: number
-  /** For entries of an index: each has its own key, and all else from its record. Otherwise only keys are listed. */
+  /**
+   * Joins index entries with their records: each result has the index entry's key, and the record's value and metadata.
+   * Without this option or `withValues`, only keys are listed.
+   */
   readonly withRecords?: boolean
-  /** For a sample of other records: each has its value. */
+  /** Includes each record's value, for sampling ordinary records. */
   readonly withValues?: boolean
-  /** All keys of the range have the slot of `gte`, so only one leader is asked. */
+  /** Declares that all keys in the range share the hash slot of `gte`, so that a cluster queries only one leader. */
   readonly isInOneSlot?: boolean
 }
 
 export interface Page {
-  /** There may be none, although others follow. */
+  /** The listed entries. A page can be empty even though more pages follow. */
   readonly entries: Entry[]
-  /** The next page begins after it. `undefined`: nothing follows. */
+  /** Key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
-  /** With `withRecords`: no record has changed since its entry was read. */
+  /**
+   * With `withRecords`: whether the index entries and their records were read atomically, so that they are known to
+   * match.
+   */
   readonly isOfOneMoment?: boolean
 }
 
 /**
- * - `add`: writes the entries of these records.
- * - `find-missing`: tells which of these records lack an entry.
- * - `find-extra`: tells the records of those entries that should not exist.
- * - `remove`: deletes these entries.
+ * A batch of background work on an index, for `workOnIndex`. `action` determines the meaning of `keys`:
+ * - `add`: writes the index entries of the records with these keys.
+ * - `find-missing`: reports which of these records are missing an index entry.
+ * - `find-extra`: reports the record keys of those index entries that should not exist.
+ * - `remove`: deletes the index entries with these keys.
  */
 export type IndexWork =
   | {
@@ -44,74 +51,90 @@ export type IndexWork =
     }
   | { readonly action: 'remove'; readonly index?: undefined; readonly keys: readonly Uint8Array[] }
 
-/** One step of removing the hidden records of a collection that has no head any more. */
+/** One atomic step in deleting the hidden records of a collection whose head record is gone. */
 export interface GarbageStep {
   readonly ownerKey: Uint8Array
-  /** Of the owner record, as the first step has returned it. 0: this is the first step. */
+  /** Version of the owner record, as returned by the first step. 0 in the first step itself. */
   readonly version: number
-  /** Pages, or the owner record. */
+  /** Keys to delete: pages or, in the last step, the owner record. */
   readonly deleted: readonly Uint8Array[]
 }
 
 export interface BuildProgress {
   /** Number of records since the previous report. */
   readonly count: number
-  /** All records up to this key have their entries. `undefined`: the index is complete. */
+  /** All records up to this key have been indexed. `undefined` once the index is complete. */
   readonly last: Uint8Array | undefined
 }
 
 export type CatalogEdit = (catalog: Catalog) => Catalog
 
-/** What the features need of a database, be it a directory or a cluster. Puts and gets do not pass it. */
+/**
+ * The interface through which history, indexes and background tasks use a database, whether it is a standalone store
+ * (`StoreEnv`) or a cluster. Ordinary puts and gets bypass it. See docs/engine/tasks.md.
+ */
 export interface DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
-  /** The records in this process. In a cluster they are only a part, and may be behind. */
+  /** This process's local store. In a cluster it holds only some partitions, and may be stale. */
   readonly store: Store
-  /** Whether this process orders the writes of the stored key. */
+  /** Returns whether this process is the leader for the stored key. A standalone store always is. */
   leads(key: Uint8Array): boolean
-  /** Throws if the database cannot be used through this ground now. */
+  /** Throws if the database cannot currently be used through this environment. */
   admit(): void
 
-  /** `undefined`: no feature has ever been switched on. */
+  /** The current catalog, or `undefined` if no feature has ever been enabled. */
   readonly catalog: Catalog | undefined
   /**
-   * Resolves when the result is on disk. `edit` is called again if another change came first. `isBare`: the change needs no
-   * derived records, so a directory keeps its plain writes.
+   * Applies `edit` to the catalog, and resolves when the result is on disk. `edit` is called again if a concurrent
+   * change wins. Set `isBare` if the change needs no derived records, so that a standalone store keeps its plain write
+   * path.
    */
   change(edit: CatalogEdit, isBare?: boolean): Promise<void>
-  /** The listener gets the new catalog, maybe before `catalog` has it. It may also be called without a change. */
+  /**
+   * Subscribes to catalog changes. The listener may receive the new catalog before `catalog` returns it, and may also
+   * be called without a change.
+   */
   onChange(listener: (catalog: Catalog | undefined) => void): void
 
-  // These three resolve, or throw. None gives up in silence.
+  // `announce`, `spread` and `catchUp` either establish their guarantee or throw. They never time out silently.
 
-  /** All later writes follow the present catalog, and listings have all earlier ones. */
+  /** Resolves once all later writes use the current catalog, and listings include all earlier writes. */
   announce(): Promise<void>
-  /** All living nodes have the present catalog. */
+  /** Resolves once all live nodes have the current catalog. */
   spread(): Promise<void>
-  /** `catalog` has all changes that were acknowledged through any node. `undefined`: there are no others. */
+  /**
+   * Resolves once `catalog` includes every change acknowledged by any node. Returns `undefined` if there are no other
+   * nodes.
+   */
   catchUp(): Promise<void> | undefined
 
-  /** It has all that was acknowledged before. No step of it holds the event loop for long. */
+  /**
+   * Lists one page of a key range, reflecting all writes acknowledged before the call. It never blocks the event loop
+   * for long.
+   */
   list(range: PageRange): Promise<Page>
-  /** Whether the key has a record, by all that was acknowledged before. */
+  /** Returns whether the key exists, reflecting all writes acknowledged before the call. */
   has(key: Uint8Array): Promise<boolean>
 
-  // Steps read and write with nothing in between, where their keys are led.
+  // The following steps read and write atomically, at the leader of their keys.
 
-  /** Calls `workOnIndex` for all keys, and resolves to what it has found. */
+  /** Runs `workOnIndex` until all keys are processed, and resolves to the record keys that it reported. */
   work(work: IndexWork): Promise<Uint8Array[]>
-  /** Adds the entries for all records of the range, at all leaders at once. Absent: the builder uses `list` and `work`. */
+  /**
+   * Indexes all records in the range, on all leaders concurrently. If absent, `IndexBuilder` uses `list` and `work`
+   * instead.
+   */
   build?(index: CatalogIndex, range: PageRange): AsyncIterable<BuildProgress>
-  /** Calls `runGarbageStep`. */
+  /** Runs `runGarbageStep` at the leader of the collection, and resolves to its result. */
   collect(step: GarbageStep): Promise<number>
-  /** Deletes entries of indexes that are no longer kept up. */
+  /** Deletes a range of entries that belong to dropped indexes. */
   remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void>
-  /** Resolves when no crash can take back the work so far. */
+  /** Resolves when the work done so far is durable. */
   sync(): Promise<void>
 }
 
-/** The pages of a range, with a pause of the round between two. */
+/** Yields the successive pages of a range, calling `round.pause` between pages. */
 export async function* pagesOf(
   env: Pick<DatabaseEnv, 'list'>,
   range: PageRange,

@@ -20,14 +20,21 @@ import { dropsIndex, withIndexesReset } from './indexes/index-policy.js'
 import { Indexes } from './indexes/indexes.js'
 import { StoreEnv } from './store-env.js'
 
-/** While a program writes, background tasks take at most this part of the time. */
+/** Maximum fraction of the time that background tasks may use while the application is writing. */
 const busyShare = 0.25
 const readOnlyProblem = {
   code: 'CASKADE_READ_ONLY',
   message: 'an index cannot be built in a store that was opened with readOnly',
 } as const
 
-/** The catalog of a store in its manifest, with the times of its commits. It gives the store its history and indexes. */
+/**
+ * Keeps a store's catalog in its manifest, and connects the features that depend on it: commit timestamps, history,
+ * indexes and background tasks. Opening a store creates one, and the backend calls it through `StoreFeatures`.
+ *
+ * It is *active*, and routes all writes through `Commits`, once the store has more than a bare catalog (one with only
+ * users or eviction settings). It is inactive after `handOver` has passed the catalog to a cluster. See
+ * docs/engine/history.md#the-catalog.
+ */
 export class ManifestCatalog implements StoreFeatures {
   readonly env: StoreEnv
   readonly history: StoredHistory
@@ -35,11 +42,11 @@ export class ManifestCatalog implements StoreFeatures {
   readonly #host: FeatureHost
   readonly #runtime: Runtime
   #state: CatalogState | undefined
-  /** Only while this store derives hidden writes itself. */
+  /** Set only while this store assigns commit timestamps and writes derived records itself. */
   #active: { readonly commits: Commits; readonly times: CommitTimes } | undefined
   #isHandedOver = false
   #isStopped = false
-  /** What the open has found and not written yet: see `#finishStart`. */
+  /** Recovery results from `open` that have not been persisted yet. See `#finishStart`. */
   #pendingStart: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
   readonly #jumps = new ClockJumps()
   #witness: HistoryWitness | undefined
@@ -52,7 +59,7 @@ export class ManifestCatalog implements StoreFeatures {
     this.#state = host.initialState
     const env = new StoreEnv(host.store, runtime, {
       plain: host.plain,
-      // Until `#finishStart` has noted it.
+      // Present stale indexes as unbuilt until `#finishStart` has persisted their reset.
       catalog: () =>
         this.#state?.hasStaleIndexes === true ? withIndexesReset(this.value!, runtime.random()) : this.value,
       admit: () => {
@@ -100,7 +107,7 @@ export class ManifestCatalog implements StoreFeatures {
     const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
     this.#activate(latest, lastCommit)
     const { isReadOnly, store } = this.#host
-    // Below the first time that is closed, and the one before it.
+    // Begin two ticks early, so that neither the first closed time nor the tick before it counts as downtime.
     const began = hybridTimeOf(store.clock.now()) - 2
     if (!isReadOnly) this.#pendingStart = { from: this.latest, began, mayHaveLost }
     this.#bestEffort(() => this.#finishStart())
@@ -138,8 +145,9 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Tells readers what may have happened since the last close. On a full disk the store opens without that, and no reader
-   * gets a change until it has been done.
+   * Persists the outcome of recovery: a new timeline, a reset if writes may have been lost, a new id for a copy, and
+   * the rebuild of stale indexes. On a full disk the store opens without this step, but readers get no changes until it
+   * has succeeded.
    */
   #finishStart(): void {
     if (this.#pendingStart === undefined) return
@@ -160,11 +168,15 @@ export class ManifestCatalog implements StoreFeatures {
     }
     this.#persist({ ...state, value })
     this.#pendingStart = undefined
-    // Until the new witness is in the manifest, the next open needs the old one.
+    // Remove the old witness only once the new one is durable in the manifest. Until then, the next open needs the old
+    // one.
     this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
-  /** A shared timeline gets its id before its first cursor. */
+  /**
+   * Prepares the catalog for a history reader. In particular, a shared timeline must get its id before its first cursor
+   * is issued.
+   */
   #beginReading(): void {
     this.#finishStart()
     this.#recordClockLead()
@@ -173,7 +185,10 @@ export class ManifestCatalog implements StoreFeatures {
       this.#persistHistory(withLastId(history, newTimelineId(this.#runtime)))
   }
 
-  /** Notes it for backups if commits get times ahead of the clock. */
+  /**
+   * Records a span in `history.ahead` if commit timestamps are ahead of the clock, so that backups offer no restore
+   * point in that span.
+   */
   #recordClockLead(): void {
     const history = this.value?.history
     if (history === undefined || !this.#canPersist) return
@@ -191,7 +206,7 @@ export class ManifestCatalog implements StoreFeatures {
     this.#persist({ ...this.#state!, value: { ...this.value!, history } })
   }
 
-  /** If it throws, nothing has changed. */
+  /** Appends a new state to the manifest and makes it current. If it throws, nothing has changed. */
   #persist(state: CatalogState): void {
     const { witnesses, persist } = this.#host
     const active = this.#active
@@ -202,7 +217,8 @@ export class ManifestCatalog implements StoreFeatures {
     if (active !== undefined) (witness ?? this.#witness)?.recordClosed(this.latest)
     const next = { ...state, reserved, ...(witness && { openIn: witness.id }) }
     try {
-      // Otherwise a power cut could bring an index back, and keep writes that have not kept it up.
+      // Fsync immediately if an index is dropped. Otherwise a power loss could restore the index, yet keep later writes
+      // that did not maintain it.
       this.#persisted = persist(next, dropsIndex(this.value, next.value))
     } catch (error) {
       witness?.close()
@@ -213,7 +229,7 @@ export class ManifestCatalog implements StoreFeatures {
       this.#witness?.close()
       this.#witness = witness
     }
-    // The store has noted the failure, and readers get it.
+    // Suppress the unhandled rejection. The store has already recorded the failure, and readers receive it.
     this.#persisted.catch(() => {})
     const isChanged = next.value !== this.value
     this.#state = next
@@ -224,7 +240,7 @@ export class ManifestCatalog implements StoreFeatures {
     if (isChanged) this.env.changed()
   }
 
-  /** For work that no caller waits for. It is tried again later. */
+  /** Runs work that no caller waits for, ignoring storage errors. Such work is retried later. */
   #bestEffort(work: () => void): void {
     try {
       work()
@@ -250,7 +266,10 @@ export class ManifestCatalog implements StoreFeatures {
     await this.#persisted
   }
 
-  /** It takes over a bare catalog. A copy of a store must not have the id of the original. */
+  /**
+   * Returns the state with which the catalog first becomes active, keeping the contents of a bare catalog. A copied
+   * store gets a new id, because it must not share the original's.
+   */
   #firstState(): CatalogState {
     const { value, past } = this.#state ?? {}
     return {
@@ -306,7 +325,7 @@ export class ManifestCatalog implements StoreFeatures {
     const state = this.#state
     if (state !== undefined && state.isBare !== true && !this.#isHandedOver) {
       this.#beginReading()
-      // Without the rest of the reservation, or the cluster would begin ahead of the clock.
+      // Release the unused part of the reservation. Otherwise the cluster's timestamps would start ahead of the clock.
       const reserved = this.#active!.times.close()
       this.#persist({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
       this.#stopTimer?.()
@@ -337,13 +356,19 @@ export class ManifestCatalog implements StoreFeatures {
     else if (this.value!.history !== undefined) this.#witness?.recordClosed(times.latest)
   }
 
-  /** A commit does not wait for the sync, but its readers do. */
+  /**
+   * Extends the timestamp reservation in the manifest if that is due. Commits do not wait for the fsync, but history
+   * readers do.
+   */
   #reserve(nowMs: number): void {
     const reserved = this.#active!.times.reservationDue(nowMs)
     if (reserved !== 0) this.#bestEffort(() => this.#persist({ ...this.#state!, reserved }))
   }
 
-  /** Without a reservation, as on a full disk, time passes only with commits. */
+  /**
+   * Closes time for a history reader, and returns the closed time. If no reservation can be written, as on a full disk,
+   * the closed time advances only with commits.
+   */
   #closeForReaders(): number {
     const { store, isReadOnly } = this.#host
     const { times } = this.#active!

@@ -2,25 +2,31 @@ import { hashKey } from '../bytes/key-hash.js'
 import { isHiddenKey } from '../hidden-key-format.js'
 import type { Store } from '../store.js'
 
-/** Four pairs of a hash and a time: one cache line. */
+/** Numbers per set of the hash table: four pairs of a key hash and a time, which is the size of one cache line. */
 const numbersPerSet = 8
 const setsMin = 1 << 12
 const setsMax = 1 << 20
 
-/** When keys were last read, by their hash. A new key takes the place of the oldest of four. */
+/**
+ * Tracks when keys were last read, for LRU eviction. It is a four-way set-associative table of key hashes, in which a
+ * new key replaces the least recently read key of its set.
+ */
 export class RecentReads {
   readonly #store: Store
   readonly #now: () => number
   #table = new Float64Array()
   #mask = 0
 
-  /** `now`: see `WalkScope.timeOf`. */
+  /** `now` returns the current logical time, on the same scale as `WalkScope.timeOf`. */
   constructor(store: Store, now: () => number) {
     this.#store = store
     this.#now = now
   }
 
-  /** Notes the reads of the store from now on. It keeps what it knows, unless the limit needs a larger table. */
+  /**
+   * Starts tracking the store's reads, with a table sized for the `maxmemory` value `limit`. Existing entries are kept
+   * unless the table has to grow.
+   */
   start(limit: number): void {
     const sets = Math.min(Math.max(2 ** Math.floor(Math.log2(limit / 256)), setsMin), setsMax)
     if (sets * numbersPerSet > this.#table.length) {
@@ -35,7 +41,7 @@ export class RecentReads {
     this.#table = new Float64Array()
   }
 
-  /** 0: it is not known. */
+  /** Returns the time at which the key with this hash was last read, or 0 if unknown. */
   timeOf(hash: number): number {
     const at = this.#slotOf(hash)
     return this.#table[at] === hash ? this.#table[at + 1]! : 0
@@ -61,7 +67,7 @@ export class RecentReads {
   }
 }
 
-/** For background work: its reads must not keep keys from being evicted. */
+/** Runs `read` without recording its reads for LRU, so that background work does not protect keys from eviction. */
 export function withoutReadTracking<T>(store: Pick<Store, 'onRead'>, read: () => T): T {
   const { onRead } = store
   if (onRead === undefined) return read()

@@ -21,25 +21,32 @@ import { recordKeyOf } from './indexes/index-key-format.js'
 import { workOnIndex } from './indexes/index-writes.js'
 import { Tasks } from './tasks.js'
 
-/** What a store with derived records gives its ground. */
+/** The services that `ManifestCatalog` provides to a `StoreEnv`, for a store that supports derived records. */
 export interface DerivingHost {
   readonly plain: PlainWrites
   catalog(): Catalog | undefined
-  /** Throws unless the store has all records of its database. */
+  /** Throws if the store is closed, or holds only part of a cluster's records. */
   admit(): void
-  /** Throws unless the store takes writes now. */
+  /** Throws unless the store currently accepts writes. */
   admitWrite(): void
   isDiskFull(): boolean
 }
 
-/** A step of the background takes a millisecond or two. */
+/** Default number of keys in a listed page, chosen so that a background step takes a millisecond or two. */
 const keysPerStep = 256
 
-/** A store with a catalog has its ground, which ends with it. Any other gets a new one, whose tasks the caller closes. */
+/**
+ * Returns a store's `DatabaseEnv`. A store with catalog support owns one, which closes with the store. Any other store
+ * gets a new one, whose `tasks` the caller must close.
+ */
 export const envOf = (store: Store, runtime: Runtime = realRuntime): DatabaseEnv =>
   (store.catalog as { env?: DatabaseEnv } | undefined)?.env ?? new StoreEnv(store, runtime)
 
-/** The ground of a database that is one store. */
+/**
+ * The `DatabaseEnv` of a standalone store. The store is the leader for all keys, so catalog changes take effect
+ * immediately and steps run directly on it. `ManifestCatalog` owns one, and `envOf` creates one for a store without
+ * catalog support.
+ */
 export class StoreEnv implements DatabaseEnv {
   readonly runtime: Runtime
   readonly tasks: Tasks
@@ -47,7 +54,7 @@ export class StoreEnv implements DatabaseEnv {
   readonly #host: DerivingHost | undefined
   readonly #listeners: Parameters<DatabaseEnv['onChange']>[0][] = []
 
-  /** Without `host` it has no indexes. */
+  /** Without a `host`, the environment does not support indexes. */
   constructor(store: Store, runtime: Runtime, host?: DerivingHost) {
     this.store = store
     this.runtime = runtime
@@ -79,12 +86,12 @@ export class StoreEnv implements DatabaseEnv {
     this.#listeners.push(listener)
   }
 
-  /** For the host: a new catalog is in force. */
+  /** Notifies the `onChange` listeners. The host calls it when a new catalog has taken effect. */
   changed(): void {
     for (const listener of this.#listeners) listener(this.catalog)
   }
 
-  /** Writes follow a catalog at once, if the store takes any. */
+  /** Writes use a new catalog immediately, so this only checks that the store accepts writes. */
   async announce(): Promise<void> {
     this.#host?.admitWrite()
   }

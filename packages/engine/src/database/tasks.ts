@@ -3,56 +3,72 @@ import { inTurns, type Steps } from '../listing.js'
 import type { Cancel, Runtime } from '../runtime.js'
 
 /**
- * - `full`: somebody waits for the work, so it only lets requests through between its steps.
- * - `shared`: all such work together keeps to `Tasks.share`.
- * - `slow`: the same, and this work alone takes 1 % of the time.
+ * How strongly a background task is throttled:
+ * - `full`: unthrottled, because a client is waiting. The task only yields to requests between its steps.
+ * - `shared`: all such tasks together use at most `Tasks.share` of the time.
+ * - `slow`: like `shared`, and this task alone averages 1 % of the time.
  */
 export type Pace = 'full' | 'shared' | 'slow'
 
 /** One run of a task. */
 export interface TaskRound {
   pace: Pace
-  /** Progress, in the task's own unit. `total` 0: it is not known. */
+  /** Progress so far, in a unit that the task chooses. `total` is 0 if unknown. */
   done: number
   total: number
   /** Aborts when the task is stopped. */
   readonly signal: AbortSignal
-  /** Call it after each bounded step. It throws if the round must end. Default: all time since the last pause was work. */
+  /**
+   * Yields and throttles. Call it after each bounded step. Throws if the round must end. `workedMs` defaults to all the
+   * time since the last pause.
+   */
   pause(workedMs?: number): Promise<void>
-  /** As `inTurns`, with pauses of this round. */
+  /** Runs `steps` like `inTurns`, calling this round's `pause` between slices of work. */
   through<T>(steps: Steps<T>): T | Promise<T>
 }
 
 export interface Task {
   /** Tasks with the same name share their status. */
   readonly name: string
-  /** Asked before each round, and at each pause. Absent: always. */
+  /**
+   * Returns whether the task should run. It is checked before each round and at each pause. If absent, the task is
+   * always wanted.
+   */
   isWanted?(): boolean
-  /** With which each round begins. Default: `shared`. */
+  /**
+   * The pace at which each round starts.
+   * @default 'shared'
+   */
   readonly pace?: Pace
-  /** Its pauses do not keep the process alive. */
+  /** If set, the task's pauses do not keep the process alive. */
   readonly endsWithProcess?: boolean
   run(round: TaskRound): Promise<void>
-  /** From the end of a round to the next. Absent: the task runs when it is woken, and again after a failure. */
+  /**
+   * Returns the delay from the end of one round to the start of the next, in milliseconds. If absent, the task runs
+   * only when woken, and a second after a failure.
+   */
   everyMs?(): number
-  /** Not called again while the message stays the same. */
+  /** Called when a round fails, unless the previous round failed with the same message. */
   onError?(error: Error): void
 }
 
 export interface TaskHandle {
-  /** A round begins so long after the call, or after the present round. It never begins within the call. */
+  /**
+   * Schedules a round `afterMs` milliseconds from now or, if a round is running, from that round's end. The round never
+   * starts synchronously.
+   */
   wake(afterMs?: number): void
   stop(): void
 }
 
 export interface TaskStatus {
   readonly name: string
-  /** `failing`: it has made no progress since its last error. */
+  /** The task's state. `failing` means that it has made no progress since its last error. */
   readonly state: 'idle' | 'running' | 'failing'
-  /** Of the present round, or the last. */
+  /** Progress of the current round, or of the last round if none is running. */
   readonly done: number
   readonly total: number
-  /** When a round last ended without an error, in milliseconds since 1970. 0: never. */
+  /** Time at which a round last ended without an error, in milliseconds since the epoch. 0 if none has. */
   readonly succeededAt: number
   readonly failures: number
   readonly lastError?: { readonly at: number; readonly code?: string | undefined; readonly message: string }
@@ -69,19 +85,32 @@ interface TaskStats extends Pick<TaskStatus, 'lastError'> {
 const retryMs = 1000
 const sharedPauseMsMax = 1000
 const slowShare = 0.01
-/** Slow work rests only after so much work. Each scan sorts what was written since the last, so scans should be close together. */
+/**
+ * A slow task rests only after this many milliseconds of work. Each scan sorts what was written since the previous
+ * scan, so scans are cheaper in bursts.
+ */
 const burstMs = 500
 
-/** Runs the background work of one database in one process: docs/engine/tasks.md. */
+/**
+ * Cooperative scheduler for the background tasks of one database in one process, available as `DatabaseEnv.tasks`.
+ * Tasks work in short steps on the event loop, and call `TaskRound.pause` between steps, where the scheduler throttles
+ * them according to their `Pace`.
+ *
+ * The rounds of a task registered with `add` never overlap, and a failed round is retried. The scheduler also keeps
+ * each task's status. See docs/engine/tasks.md.
+ */
 export class Tasks {
-  /** The part of the time that the work may take now, up to 1. `undefined`: half, as it is not known whether clients wait. */
+  /**
+   * Returns the fraction of the time that throttled tasks may currently use, up to 1. `undefined` means that the client
+   * load is unknown, and gives them half.
+   */
   share: () => number | undefined = () => undefined
   readonly runtime: Runtime
   readonly #stats = new Map<string, TaskStats>()
   readonly #controllers = new Set<AbortController>()
-  /** By name: these end the rests of slow rounds. */
+  /** Callbacks that wake sleeping rounds early, each mapped to its task's name. */
   readonly #sleepers = new Map<() => void, string>()
-  /** Until then, earlier steps have used up the share. */
+  /** Time until which earlier steps have used up the shared time budget, in milliseconds. */
   #freeAtMs = 0
   #isClosed = false
 
@@ -117,7 +146,7 @@ export class Tasks {
       isBusy = true
       wokenMs = undefined
       if (isWanted()) await this.#round(task, controller.signal).catch((error: Error) => (failure = error))
-      // Another node may have taken the work over, and then the error no longer holds.
+      // Clear the error of a task that has stopped being wanted, since another node may have taken over its work.
       if (!isWanted() && (failure ?? reported) !== undefined) {
         failure = undefined
         this.#statsOf(task.name).isFailing = false
@@ -141,7 +170,7 @@ export class Tasks {
     }
   }
 
-  /** One round, which begins within the call. The caller gets its error, and it is not tried again. */
+  /** Runs a single round, which starts synchronously. Its error goes to the caller, and it is not retried. */
   async runOnce(name: string, pace: Pace, run: Task['run'], signal?: AbortSignal): Promise<void> {
     const controller = this.#newController()
     const stop = () => this.#stop(controller)
@@ -154,7 +183,7 @@ export class Tasks {
     }
   }
 
-  /** Rounds end at their next pause. */
+  /** Stops all tasks. Running rounds end at their next pause. */
   close(): void {
     this.#isClosed = true
     for (const controller of this.#controllers) this.#stop(controller)
@@ -181,7 +210,8 @@ export class Tasks {
           burstWorkMs = 0
         } else if (task.endsWithProcess === true) await this.#sleep(task.name, pauseMs, signal)
         else if (pauseMs >= 1) await runtime.sleep(pauseMs)
-        // Also after a timer: those of two tasks can take turns without a look at the sockets.
+        // Yield a full turn even after a timer. Otherwise the timers of two tasks could alternate without the event
+        // loop ever polling the sockets.
         await runtime.nextTurn()
         if (mustEnd()) throw new CaskadeError('CASKADE_CLOSED', `the task ${task.name} was stopped`)
         beganMs = runtime.nowMs()

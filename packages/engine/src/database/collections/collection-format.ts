@@ -1,4 +1,4 @@
-// The global `Buffer` is a getter, which costs 20 ns for each use.
+// Import `Buffer`, because the global one is a getter that takes 20 ns on each use.
 import { Buffer } from 'node:buffer'
 import { u32At, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, FastBuffer } from '../../bytes/copy-bytes.js'
@@ -14,10 +14,10 @@ import {
 } from '../../hidden-key-format.js'
 
 /*
- * docs/engine/collections.md#collection-format
+ * Binary format of a collection's head record and B-tree pages. See docs/engine/collections.md#collection-format.
  *
  *   head   format u8 | length, attributes | next page | id (8 bytes, if next page is not 0) | trees
- *   tree   count | root | if root is 0: length, leaf | else: height, lacking at the first and at the last leaf (i32 each)
+ *   tree   count | root | if root is 0: length, leaf | else: height, pending count of first and last leaf (i32 each)
  *   page   entries: key length | value length | key | value. The value in an inner page is child u32 | count u32
  *
  * Numbers without a size are varints. The others are little-endian.
@@ -31,11 +31,14 @@ export const noPage: Buffer = Buffer.alloc(0)
 
 export interface TreeRoot {
   count: number
-  /** Not above 0: its only leaf is in the head. */
+  /** Number of the root page. 0 or negative if the tree's only leaf is stored inline in the head record. */
   root: number
-  /** Levels of inner pages. */
+  /** Number of levels of inner pages. 0 if the root is a leaf. */
   height: number
-  /** What the counts on the way to the first leaf lack, and those on the way to the last one. */
+  /**
+   * Pending changes to the member counts on the paths to the first and the last leaf. The head record buffers these
+   * changes, so that pushes and pops write no inner pages.
+   */
   lackingFirst: number
   lackingLast: number
 }
@@ -45,9 +48,9 @@ interface TreeHead extends TreeRoot {
 }
 
 export interface Head {
-  /** What the type keeps besides its members. */
+  /** Type-specific metadata, such as a stream's last id. */
   attributes: Buffer
-  /** Absent while the collection has never had a page. */
+  /** The collection's 8-byte id, which is part of its page keys. `undefined` if the collection has never had a page. */
   id: Buffer | undefined
   nextPage: number
   readonly trees: TreeHead[]
@@ -55,7 +58,10 @@ export interface Head {
 
 export const emptyRoot = (root: number): TreeRoot => ({ count: 0, root, height: 0, lackingFirst: 0, lackingLast: 0 })
 
-/** The records of a collection can be read, but do not fit together. */
+/**
+ * Error with the code `CASKADE_CORRUPTION`: a collection's records are readable but inconsistent, for example because a
+ * page is missing or a count is wrong.
+ */
 export class DamagedCollection extends CaskadeError {}
 
 export const damagedCollection = (what: string): CaskadeError =>
@@ -69,7 +75,7 @@ function writeVarint(bytes: Uint8Array, at: number, value: number): number {
   return at + 1
 }
 
-/** Where the varint that was read last ends. */
+/** Offset just after the varint that `readVarint` read last. */
 let varintEnd = 0
 
 function readVarint(bytes: Uint8Array, at: number): number {
@@ -91,7 +97,7 @@ const poolBytes = 256 << 10
 let pool: ArrayBufferLike = noPage.buffer
 let poolOffset = poolBytes
 
-/** As `Buffer.allocUnsafe`, whose pool has room for only a few pages. */
+/** Allocates like `Buffer.allocUnsafe`, but from a larger pool, because Node's pool holds only a few pages. */
 export function allocatePooled(length: number): Buffer {
   if (length > poolBytes / 16) return Buffer.allocUnsafeSlow(length)
   if (poolOffset + length > poolBytes) {
@@ -109,7 +115,11 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Buffer {
   return copy
 }
 
-/** The memory of copies is used again after `run`, while the processor still has it. So none of them may outlive it. */
+/**
+ * Calls `run(argument)`, then reuses the pooled memory of the keys, values and pages that were copied out of
+ * collections during the call, while that memory is still in the CPU cache. No such copy may be used after `run`
+ * returns.
+ */
 export function withShortLivedPages<Argument>(run: (argument: Argument) => void, argument: Argument): void {
   const poolBefore = pool
   const poolOffsetBefore = poolOffset
@@ -122,10 +132,12 @@ export function withShortLivedPages<Argument>(run: (argument: Argument) => void,
 
 // Pages
 
-/** Where the parts of the entry are that `readEntry` has read last. Its value ends with the entry. */
+/** Key offsets of the entry that `readEntry` parsed last. The value extends from `keyEnd` to the end of the entry. */
 export const entryParts = { keyStart: 0, keyEnd: 0 }
 
-/** Returns where the entry ends. */
+/**
+ * Parses the entry at offset `at`, stores its key offsets in `entryParts`, and returns the offset just after the entry.
+ */
 export function readEntry(page: Uint8Array, at: number): number {
   let keyLength = page[at]!
   let valueLength = page[at + 1]!
@@ -140,7 +152,10 @@ export function readEntry(page: Uint8Array, at: number): number {
   return keyStart + keyLength + valueLength
 }
 
-/** The first four bytes of a key, filled up with zeros. If those of two keys differ, these numbers have the order of the keys. */
+/**
+ * Returns the first four bytes of a key, padded with zeros, as a signed integer. If the integers of two keys differ,
+ * they compare in the same order as the keys.
+ */
 export function firstWordOf(key: Uint8Array, start: number, end: number): number {
   if (end - start >= 4)
     return ((key[start]! - 128) << 24) | (key[start + 1]! << 16) | (key[start + 2]! << 8) | key[start + 3]!
@@ -149,14 +164,14 @@ export function firstWordOf(key: Uint8Array, start: number, end: number): number
   return word
 }
 
-/** By the lengths of its key and its value. */
+/** Encoded size of an entry, in bytes, given the lengths of its key and value. */
 export const entryBytes = (key: number, value: number): number => varintBytes(key) + varintBytes(value) + key + value
 
-/** Begins an entry. Returns where its key goes. */
+/** Writes the two lengths that begin an entry, and returns the offset at which the key goes. */
 export const writeLengths = (page: Uint8Array, at: number, key: number, value: number): number =>
   writeVarint(page, writeVarint(page, at, key), value)
 
-/** Of the entry of an inner page that ends there. */
+/** Reads the child page number from the inner page entry that ends at offset `end`. */
 export const childBefore = (page: Uint8Array, end: number): number => u32At(page, end - linkBytes)
 export const countBefore = (page: Uint8Array, end: number): number => u32At(page, end - 4)
 export const setCountBefore = (page: Uint8Array, end: number, count: number): void =>
@@ -171,7 +186,7 @@ export const scoreBytes = 8
 
 const double = new DataView(new ArrayBuffer(scoreBytes))
 
-/** The bytes have the order of the numbers. -0 becomes 0. */
+/** Encodes a score so that byte order equals numeric order. -0 becomes 0. */
 export function writeScore(view: DataView, at: number, score: number): void {
   double.setFloat64(0, score + 0)
   const flipped = double.getInt32(0) >> 31
@@ -186,12 +201,12 @@ export function scoreAt(view: DataView, at: number): number {
   return double.getFloat64(0, true)
 }
 
-// Heads. These functions return where their part ends.
+// Head records. The functions that read or write a section of a head return the offset just after that section.
 
-/** Besides its attributes and leaves. */
+/** Maximum size of a head record, in bytes, excluding its attributes and inline leaves. */
 export const headBytesMax = 80
 
-/** All before the trees. The id begins at `id[idStart]`. */
+/** Writes the fields of a head record that precede the trees. The collection's id begins at `id[idStart]`. */
 export function writeHeadStart(
   bytes: Uint8Array,
   attributes: Uint8Array,
@@ -206,7 +221,9 @@ export function writeHeadStart(
   return nextPage === 0 ? at : copyBytes(id, idStart, idStart + idBytes, bytes, at)
 }
 
-/** Without the bytes of its leaf, which follow. */
+/**
+ * Writes a tree's section of a head record. If the tree has an inline leaf, the caller must append the leaf's bytes.
+ */
 export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leafLength: number): number {
   const { count, root, height, lackingFirst, lackingLast } = tree
   const at = writeVarint(bytes, writeVarint(bytes, start, count), Math.max(0, root))
@@ -214,7 +231,10 @@ export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leaf
   return writeU32(bytes, writeU32(bytes, writeVarint(bytes, at, height), lackingFirst), lackingLast)
 }
 
-/** What `readHeadStart` and `readTree` have found last. A leaf ends with its tree. */
+/**
+ * Offsets and fields that `readHeadStart` and `readTree` parsed last. An inline leaf extends from `leafStart` to the
+ * end of its tree's section.
+ */
 export const headParts = { attributesStart: 0, attributesEnd: 0, nextPage: 0, idStart: 0, leafStart: 0 }
 
 export function readHeadStart(bytes: Uint8Array, start: number, end: number): number {
@@ -227,7 +247,7 @@ export function readHeadStart(bytes: Uint8Array, start: number, end: number): nu
   return varintEnd
 }
 
-/** Where the id begins. -1: the head has none, or is damaged. */
+/** Returns the offset of the collection's id in a head record, or -1 if the head has no id or is corrupt. */
 export function idInHead(head: Uint8Array): number {
   try {
     readHeadStart(head, 0, head.length)
@@ -237,7 +257,7 @@ export function idInHead(head: Uint8Array): number {
   return headParts.nextPage === 0 ? -1 : headParts.idStart
 }
 
-/** Into a root that is empty. */
+/** Parses a tree's section of a head record into `tree`, which must be an empty root. */
 export function readTree(bytes: Uint8Array, start: number, end: number, tree: TreeRoot): number {
   tree.count = readVarint(bytes, start)
   tree.root = readVarint(bytes, varintEnd)
@@ -251,7 +271,12 @@ export function readTree(bytes: Uint8Array, start: number, end: number, tree: Tr
   return varintEnd
 }
 
-/** The result has copies. */
+/**
+ * Decodes the value of a collection's head record, the record stored under the user's key. The result holds copies of
+ * the bytes.
+ *
+ * @throws `DamagedCollection` if the head is truncated or has an unknown format.
+ */
 export function decodeHead(bytes: Uint8Array, start = 0, end = bytes.length): Head {
   let at = readHeadStart(bytes, start, end)
   const { attributesStart, attributesEnd, nextPage, idStart } = headParts
@@ -265,7 +290,7 @@ export function decodeHead(bytes: Uint8Array, start = 0, end = bytes.length): He
   return { attributes: copyOf(bytes, attributesStart, attributesEnd), id, nextPage, trees }
 }
 
-/** Moves `varintEnd` over so many bytes of a head, and returns where they begin. */
+/** Advances `varintEnd` past `length` bytes of a head record, and returns the offset at which those bytes begin. */
 function skipBytes(length: number, end: number): number {
   varintEnd += length
   if (varintEnd > end) throw damagedCollection('its head is too short')
@@ -274,19 +299,21 @@ function skipBytes(length: number, end: number): number {
 
 // Keys of hidden records
 
-/** Of the key of an owner record, and of the prefix of the pages of a collection. */
+/** Length of an owner record's key, in bytes. The prefix that a collection's page keys share has the same length. */
 export const ownerKeyBytes: number = hiddenPrefixBytes + slotMarkBytes + idBytes
 const pagePrefix = hiddenPrefix(hiddenSpace.page)
 
-/** Where such a key has the id. */
+/** Offset of the collection's id in a page key or an owner record's key. */
 export const idAt: number = ownerKeyBytes - idBytes
 
-/** Writes the part of a page's key that comes before the id. `key`: of the collection. */
+/**
+ * Writes the part of a page key that precedes the id: the hidden prefix, and the slot mark of the collection's `key`.
+ */
 export function writePagesSlot(prefix: Uint8Array, key: Uint8Array): void {
   writeSlotMark(prefix, copyBytes(pagePrefix, 0, hiddenPrefixBytes, prefix, 0), slotMark(slotOfKey(key, 0, key.length)))
 }
 
-/** What the keys of its pages begin with. */
+/** Returns the prefix shared by all page keys of the collection with this key and id. */
 export function pagesPrefix(key: Uint8Array, id: Uint8Array): Buffer {
   const prefix = allocatePooled(ownerKeyBytes)
   writePagesSlot(prefix, key)
@@ -296,9 +323,12 @@ export function pagesPrefix(key: Uint8Array, id: Uint8Array): Buffer {
 
 export const pageNumberBytesMax = 5
 
-/** Makes a prefix with spare bytes the key of a page. Returns its length. */
+/**
+ * Appends a page number to a page key prefix, which must have spare capacity. Returns the length of the resulting key.
+ */
 export const writePageNumber = (prefix: Uint8Array, page: number): number => writeVarint(prefix, ownerKeyBytes, page)
 
+/** Returns the key under which a collection's page is stored. `prefix` is the collection's `pagesPrefix`. */
 export function pageKey(prefix: Uint8Array, page: number): Buffer {
   const key = allocatePooled(ownerKeyBytes + varintBytes(page))
   key.set(prefix)
@@ -306,9 +336,13 @@ export function pageKey(prefix: Uint8Array, page: number): Buffer {
   return key
 }
 
+/** Returns the page number in the key of a collection's page. */
 export const pageNumberOf = (key: Uint8Array): number => readVarint(key, ownerKeyBytes)
 
-/** The beginning of a page's key or of an owner record's, in this space. */
+/**
+ * Copies the collection's prefix from a page key or an owner record's key, and replaces its hidden key space. With
+ * `hiddenSpace.owner` the result is the owner record's key, and with `hiddenSpace.page` the prefix of the page keys.
+ */
 export function inSpace(key: Uint8Array, space: number): Buffer {
   const other = Buffer.from(key.subarray(0, ownerKeyBytes))
   other[hiddenPrefixBytes - 1] = space

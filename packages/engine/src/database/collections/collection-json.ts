@@ -8,15 +8,24 @@ import { SortedMembers } from './sorted-members.js'
 import { storedCollection } from './stored-collections.js'
 import { Stream, streamIdMax, streamIdText } from './stream.js'
 
-/* What readers of values get in place of a head: docs/engine/collections.md#what-other-readers-see */
+/*
+ * JSON summaries that ordinary reads return in place of a collection's binary head record. See
+ * docs/engine/collections.md#what-other-readers-see.
+ */
 
-/** A read holds up all other clients, so a larger collection comes without its members. */
+/**
+ * Maximum size of a collection's members as JSON, in bytes. Reading them blocks all other clients, so larger
+ * collections are returned without members.
+ */
 const membersBytesMax = 1 << 20
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
 const text = (bytes: Buffer) => (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') })
 
-/** For listings, the type and the size. Without the bytes of the head only the type. Other records stay as they are. */
+/**
+ * Replaces the value of a collection's head record with the JSON `{ type, size }`, for listings. `size` is omitted if
+ * the record's value is empty. Other records are returned unchanged.
+ */
 export function withoutHead<T extends { readonly tag: number; readonly value: Uint8Array }>(record: T): T {
   const type = collectionTypeOf(record.tag)
   if (type === undefined) return record
@@ -24,14 +33,18 @@ export function withoutHead<T extends { readonly tag: number; readonly value: Ui
   return { ...record, value: json({ type, size }) }
 }
 
-/** For a read of one key, also the members. `key`: as `records` has it. */
+/**
+ * Replaces the value of a collection's head record with the JSON `{ type, size, members }`, for a read of one key.
+ * `members` is omitted above 1 MiB of JSON. Other records are returned unchanged. `key` is the head's key as stored in
+ * `records`.
+ */
 export function withMembers(
   records: Pick<CollectionRecords, 'borrow'>,
   key: Uint8Array,
   record: BorrowedRecord,
 ): BorrowedRecord {
   if (collectionTypeOf(record.tag) === undefined) return record
-  // Reading a page may change the borrowed object.
+  // Copy the metadata first, because reading a page may overwrite the borrowed `record`.
   const { sequence, expiresAt, tag, stamp } = record
   const collection = storedCollection(records, key, record)!
   const bytes = json({ type: collection.type, size: collection.size, members: membersIfSmall(collection) })
@@ -39,7 +52,7 @@ export function withMembers(
 }
 
 function membersIfSmall(collection: Collection): unknown[] | undefined {
-  // Each takes at least a character, two quotes and a comma.
+  // Assume at least 4 bytes of JSON per member: one character, two quotes and a comma.
   if (4 * collection.size > membersBytesMax) return undefined
   const members: unknown[] = []
   let bytes = 0

@@ -2,24 +2,40 @@ import type { Batches } from '../../batches.js'
 import type { Store } from '../../store.js'
 import type { PageCache } from './page-cache.js'
 
-/** A store, or what a command sees of it. */
+/** The record operations that collections need. Implemented by a store, or by a command's view of a store. */
 export type CollectionRecords = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
 
-/** Where collections are. All that a command does with them must be inside one `atomic`. */
+/**
+ * The storage context of a collection: where its records are stored, and how its pages are sized and cached. All of a
+ * command's work on collections must run inside one `atomic` batch.
+ */
 export interface CollectionPlace {
-  /** Has the heads. It may add a prefix to their keys. */
+  /** Holds the head records, which are stored under the users' keys. It may add a prefix to those keys. */
   readonly heads: CollectionRecords
-  /** Has the pages and the owner records, under their own keys. */
+  /**
+   * Holds the pages, and the owner records that point from a collection's id back to its key. It must use their keys
+   * unchanged.
+   */
   readonly hidden: CollectionRecords
-  /** The key of a head, as `hidden` would have it. */
+  /** Returns a head's full key in the store, including any prefix that `heads` adds. */
   storedKey(key: Uint8Array): Uint8Array
-  /** Returns 8 random bytes. */
+  /** Returns 8 random bytes, to be used as a collection's id. */
   newId(): Buffer
+  /** Size above which a page is split, in bytes. Usually `defaultPageBytes`. */
   readonly pageBytes: number
-  /** Is called for each page that is read, changed or written. A long one counts for several. It may throw, to end a command that takes too long. */
+  /**
+   * Called as pages are read, changed or written, so that the caller can meter the work. `count` is the work in pages:
+   * 1 if omitted, and more for a large page. The callback may throw to abort a command that takes too long.
+   */
   onPage?(count?: number): void
-  /** Its collections must be closed after use. Absent: each has memory of its own. */
+  /**
+   * Page cache shared between collections, which must then be closed after use.
+   * @default undefined (each collection has a private cache)
+   */
   readonly cache?: PageCache
-  /** Those of the store. Absent: pages of earlier commands are not used. */
+  /**
+   * The store's batch counter, through which the cache detects rolled-back writes.
+   * @default undefined (pages cached by earlier commands are not reused)
+   */
   readonly batches?: Batches | undefined
 }

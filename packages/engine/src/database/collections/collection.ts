@@ -24,7 +24,7 @@ import { Tree } from './tree.js'
 
 export type { CollectionPlace, CollectionRecords } from './collection-place.js'
 
-/** For each type: whether its trees are counted. */
+/** The trees of each collection type, and whether each tree is counted, that is, supports lookups by rank. */
 const countedTreesByType = {
   hash: [false],
   list: [true],
@@ -37,37 +37,51 @@ export type CollectionType = keyof typeof countedTreesByType
 
 const types = Object.keys(countedTreesByType) as CollectionType[]
 
-/** `undefined`: a record with this tag is no head of a collection. */
+/** Returns the collection type that a record's tag denotes, or `undefined` if the record is not a collection's head. */
 export const collectionTypeOf = (tag: number): CollectionType | undefined => types[tag - valueTag.hash]
 
+/** Default size above which a collection's page is split, in bytes. */
 export const defaultPageBytes = 1024
 
-/** So many removed pages are always deleted at once. */
+/** Up to this many removed pages are always deleted by `save`, rather than left to the collector. */
 const deletedPagesMax = 256
-/** To spare the deletion of a page, so many bytes may be written again, up to the most. */
+/**
+ * Budget for rewriting a collection under a new id: bytes per page deletion that the rewrite avoids, capped at
+ * `movedBytesMax`.
+ */
 const movedBytesPerPage = 512
 const movedBytesMax = 4 << 20
 
 const scratch = new Scratch()
 
-/** The trees under one key. Changes stay in memory until `save`. docs/engine/collections.md */
+/**
+ * A hash, list, set, sorted set or stream, stored as one or two B-trees. The user's key holds the *head* record. Small
+ * trees are inline in the head. Larger ones add pages and an *owner record*, which points back to the key, as hidden
+ * records in the head's slot.
+ *
+ * Redis commands open a collection, and use its trees directly or through `Members`, `Fields`, `SortedMembers` or
+ * `Stream`. Changes stay in memory until `save`, which must run in an atomic batch. See docs/engine/collections.md.
+ */
 export class Collection {
   readonly type: CollectionType
   readonly tag: number
   readonly trees: readonly Tree[]
   key: Uint8Array = noBytes
-  /** 0: never. */
+  /** Expiry time in milliseconds since the epoch, or 0 if the collection never expires. */
   expiresAt = 0
-  /** Whether its key has a record. */
+  /** Whether a record is stored under the collection's key. */
   exists = false
-  /** Its first `attributesLength` bytes are the `attributes`. */
+  /** Backing buffer of `attributes`. Only the first `attributesLength` bytes are stored. */
   attributeBytes: Uint8Array = new Uint8Array(40)
   attributesLength = 0
   readonly #pages: Pages
   readonly #roots: readonly TreeRoot[]
   #deletedPagesMax = deletedPagesMax
 
-  /** `record`: its head, which must be of this type. Without one it is empty. `key` must stay as it is. */
+  /**
+   * Opens a collection. `record` is its head, which must be of the given type, or `undefined` for a new, empty
+   * collection. `key` is not copied, so do not modify it.
+   */
   constructor(place: CollectionPlace, key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined) {
     this.type = type
     this.tag = valueTag[type]
@@ -77,7 +91,10 @@ export class Collection {
     this.open(place, key, record)
   }
 
-  /** Uses a closed one again, for a place with the same cache. */
+  /**
+   * Reuses this object after `close`, for another collection of the same type. `place` must have the same cache as
+   * before.
+   */
   open(place: CollectionPlace, key: Uint8Array, record: BorrowedRecord | undefined): void {
     this.#pages.place = place
     this.key = key
@@ -104,7 +121,7 @@ export class Collection {
     if (at !== valueEnd) throw damagedCollection('its head has too many trees')
   }
 
-  /** Gives its memory back to the cache. What was not saved is lost, and it is empty. */
+  /** Releases the collection's memory to the cache and discards unsaved changes. The object is empty afterwards. */
   close(): void {
     this.#pages.close()
     if (this.type === 'stream') this.attributeBytes.fill(0)
@@ -117,17 +134,17 @@ export class Collection {
     return this.#pages.place
   }
 
-  /** It must show the same records, and have the same cache. */
+  /** Switches to another storage context, which must expose the same records and have the same cache. */
   set place(place: CollectionPlace) {
     this.#pages.place = place
   }
 
-  /** Its members. */
+  /** Number of members. */
   get size(): number {
     return this.#roots[0]!.count
   }
 
-  /** What its type keeps in the head. Empty at first. */
+  /** Type-specific metadata stored in the head record, such as a stream's last id. Empty in a new collection. */
   get attributes(): Buffer {
     return copyOf(this.attributeBytes, 0, this.attributesLength)
   }
@@ -141,18 +158,21 @@ export class Collection {
     this.attributesLength = copyBytes(source, start, end, this.attributeBytes, 0)
   }
 
-  /** What the keys of its pages begin with. `undefined`: it is small, and has no hidden record. */
+  /**
+   * Prefix shared by the keys of all the collection's pages. `undefined` if the collection is inline in its head and
+   * has no hidden records.
+   */
   get pagesPrefix(): Buffer | undefined {
     return this.#pages.nextPage === 0 ? undefined : this.#pages.prefix
   }
 
-  // Pages by their numbers
+  // Access to pages by number
 
   get pageBytes(): number {
     return this.#pages.pageBytes
   }
 
-  /** Without a copy. Valid until the next call. */
+  /** Returns a page's bytes without copying them. The result is valid until the next call. */
   peek(page: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
     return this.#pages.peek(page)
   }
@@ -181,7 +201,10 @@ export class Collection {
     for (const tree of this.trees) yield* tree.pageNumbers()
   }
 
-  /** Estimates the bytes of its hidden records, from at most so many leaves of each tree. */
+  /**
+   * Estimates the total size of the collection's page records, in bytes, by sampling at most `leaves` leaves of each
+   * tree.
+   */
   estimatePageBytes(leaves: number): number {
     let bytes = 0
     for (const { root, height } of this.#roots)
@@ -191,17 +214,19 @@ export class Collection {
 
   // Storing
 
-  /** How many pages `save` would delete. */
+  /** Number of pages that `save` would delete. */
   get removedPages(): number {
     return this.#pages.removed.length
   }
 
-  /** Writes the head, and each changed page once. A collection without members is deleted, unless it is a stream. */
+  /**
+   * Writes the head record, and each changed page once. An empty collection is deleted instead, unless it is a stream.
+   */
   save(): void {
     const pages = this.#pages
     const isDeleted = this.size === 0 && this.type !== 'stream'
     if (pages.nextPage !== 0) {
-      // The head is written with each change, so it stays short.
+      // Move inline leaves into pages, to keep the head small: every change rewrites the head.
       for (let i = 0; i < this.trees.length; i++)
         if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.moveLeafOutOfHead()
       pages.write(!isDeleted)
@@ -231,13 +256,17 @@ export class Collection {
   }
 
   /**
-   * After a change that has removed most of its pages, it is cheaper to write the others under a new id than to delete these.
-   * True: `save` will do so, and leave the old id to the collector. Not without `batches`: a transaction would have to fetch the pages.
+   * If a change has removed most pages, prepares `save` to rewrite the remaining pages under a new id, which is cheaper
+   * than deleting the removed ones. Returns whether it did so, in which case the old id's records are left to the
+   * background collector.
+   *
+   * Always returns `false` if the place has no `batches`, because a cross-partition transaction would have to fetch the
+   * remaining pages.
    */
   leaveRemovedPages(): boolean {
     const pages = this.#pages
     if (pages.removed.length <= this.#deletedPagesMax || pages.place.batches === undefined) return false
-    // The next changes need not look again.
+    // Raise the threshold, so that the next changes do not repeat this check.
     this.#deletedPagesMax = 2 * pages.removed.length
     const keptPages: number[] = []
     let bytesLeft = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)
@@ -252,8 +281,9 @@ export class Collection {
   }
 
   /**
-   * Deletes its hidden records if they are few, and leaves the head to the caller, who must not use this object any more.
-   * False: they are left to the collector.
+   * Deletes the collection's pages and owner record if there are few pages. Returns `false` if they are left to the
+   * background collector instead. The caller must delete or replace the head record, and must not use this object
+   * again.
    */
   deletePages(): boolean {
     if (this.#pages.nextPage === 0) return true
@@ -264,8 +294,10 @@ export class Collection {
   }
 
   /**
-   * Writes it under another key, over any record there. Its own head stays. With `transfersPages` and a key in the same slot, the pages
-   * change their owner, and the result is true: then only delete the old head. Otherwise all pages are copied.
+   * Writes the collection under another key, overwriting any record there. The original head record remains.
+   *
+   * If `transfersPages` is set and the new key is in the same slot, the new head takes over the existing pages and the
+   * result is `true`. The caller must then delete only the old head. Otherwise all pages are copied.
    */
   writeTo(place: CollectionPlace, key: Uint8Array, transfersPages: boolean): boolean {
     const pages = this.#pages
@@ -292,18 +324,23 @@ export class Collection {
   }
 
   #copyPage(number: number, target: Pages): void {
-    // So it does not begin again for each page beyond those that it has waited for.
+    // Count each page as a search, so that the request soon reads the disk synchronously instead of restarting for
+    // every page that was not preloaded.
     this.#pages.cache.loads.searches++
     const { bytes, valueStart, valueEnd } = this.#pages.peek(number)
     if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)
     else {
-      // A write may change what was borrowed.
+      // Copy the page first, because a write may overwrite borrowed bytes.
       const copy = scratch.withCapacity(valueEnd - valueStart)
       target.put(number, copy, 0, copyBytes(bytes, valueStart, valueEnd, copy, 0))
     }
   }
 
-  /** Reads all pages, and throws if one is missing or a count is wrong. */
+  /**
+   * Verifies the collection by reading all its pages.
+   *
+   * @throws `DamagedCollection` if a page is missing or a count is wrong.
+   */
   check(): void {
     for (const tree of this.trees) tree.check()
     if (this.type === 'zset' && this.trees[1]!.count !== this.size) throw damagedCollection('its trees differ')

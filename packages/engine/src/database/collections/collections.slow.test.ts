@@ -42,7 +42,7 @@ function setUp(type: CollectionType, pageBytes: number, seed = 1) {
     expect(stored(hiddenSpace.owner).length).toBe(Number(collection.pagesPrefix !== undefined))
   }
   const below = (limit: number) => Math.floor(random.next() * limit)
-  /** Now and then longer than a page. */
+  /** Returns a random string, which is occasionally longer than a page. */
   const text = (choices: number) => {
     const number = below(choices)
     return `${number % 37 === 0 ? 'x'.repeat(2 * pageBytes) : ''}${number}`
@@ -50,7 +50,7 @@ function setUp(type: CollectionType, pageBytes: number, seed = 1) {
   return { store, place, written, open, change, stored, expectIntact, below, text }
 }
 
-/** The collection grows and shrinks several times. */
+/** Yields the test's steps, with weights that make the collection grow and shrink several times. */
 function* steps() {
   for (let step = 0; step < rounds(6000, 1200); step++) yield { step, grows: step % 600 < 330 ? 7 : 2 }
 }

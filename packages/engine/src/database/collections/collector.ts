@@ -10,38 +10,50 @@ import type { TaskHandle, TaskRound } from '../tasks.js'
 import { inSpace } from './collection-format.js'
 import { isHeadOf } from './stored-collections.js'
 
-/** Has the plan of a restore into a running database, until that is complete. */
+/** Key that holds the plan of a restore into a running database. It exists until the restore is complete. */
 export const restoreKey = 'caskade-restore:unfinished'
 
-/** An owner record whose head has gone. */
+/** A collection whose owner record still exists, although its head has been deleted or replaced. */
 type OrphanedCollection = Omit<GarbageStep, 'deleted'>
 
 const name = 'collector'
 const ownerPrefix = hiddenPrefix(hiddenSpace.owner)
 const pagePrefix = hiddenPrefix(hiddenSpace.page)
 const recordsPerStep = 256
-/** Between two rounds, unless a command has left garbage. */
+/** Interval between collector rounds, in milliseconds, unless a command has reported garbage. */
 const idleMs = 60_000
-/** From such a command to the next round. It may not be committed by then, so the following waits grow slowly. */
+/**
+ * Delay from a report of garbage to the next round, in milliseconds. The reporting command may not have committed by
+ * then, so later delays grow only gradually to `idleMs`.
+ */
 const wakeMs = 100
 
 const isPage = (tag: number): boolean => kindOf(tag) === 'page'
 const mapKeyOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
 
-/** Deletes the pages that no head reaches: docs/engine/collections.md#the-collector. */
+/**
+ * Background task that deletes the pages and owner records of collections whose head is gone, for example after `SET`,
+ * expiry or `FLUSHDB`. The server's router and each embedded database own one.
+ *
+ * It finds candidates in the local store, then confirms and deletes each through `DatabaseEnv.collect`, which runs
+ * atomically at the leader. It deletes no pages during a restore. See docs/engine/collections.md#the-collector.
+ */
 export class Collector {
   readonly #env: DatabaseEnv
   readonly #task: TaskHandle
   #round: TaskRound | undefined
   #waitMs = idleMs
 
-  /** `isEmbedded`: nobody creates collections here, so the task ends when none has pages, or with the program. */
+  /**
+   * Set `isEmbedded` for an embedded database, which never creates collections. The task then stops once no collection
+   * has pages, and does not keep the process alive.
+   */
   constructor(env: DatabaseEnv, onError: (error: Error) => void, isEmbedded = false) {
     this.#env = env
     this.#task = env.tasks.add({
       name,
       endsWithProcess: isEmbedded,
-      // Otherwise the store has never had a collection.
+      // A store whose format has never been raised has never held a collection.
       isWanted: () => env.store.isFormatRaised !== false,
       everyMs: () => (this.#waitMs = Math.min(4 * this.#waitMs, idleMs)),
       run: async (round) => {
@@ -54,7 +66,7 @@ export class Collector {
     })
   }
 
-  /** There may be garbage. */
+  /** Schedules a round soon, because a command may have orphaned pages. */
   wake(): void {
     this.#waitMs = wakeMs
     if (this.#round !== undefined) this.#round.pace = 'shared'
@@ -65,14 +77,17 @@ export class Collector {
     this.#task.stop()
   }
 
-  /** Removes the garbage of the whole database, also that of other leaders. */
+  /** Removes the orphaned pages of the entire database, including partitions that other nodes lead. */
   collectEverywhere(): Promise<void> {
     return this.#env.tasks.runOnce(name, 'full', async (round) => {
       for await (const keys of this.#keysUnder(ownerPrefix, round)) await this.collect(keys, round)
     })
   }
 
-  /** The store of this process may be behind, so it only tells which collections to ask about. */
+  /**
+   * Scans the local owner records for orphaned collections. The local store may be stale, so the scan yields only
+   * candidates, which `collect` confirms at the leader.
+   */
   async #collectLocal(round: TaskRound): Promise<void> {
     const env = this.#env
     const { store } = env
@@ -91,22 +106,28 @@ export class Collector {
     } while (after !== undefined)
   }
 
-  /** Removes those of the collections with these owner records that have no head. */
+  /**
+   * Checks the collections with these owner record keys, and deletes the hidden records of each collection whose head
+   * is gone.
+   */
   async collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void> {
     const env = this.#env
     const checked = await Promise.all(
       ownerKeys.map(async (ownerKey) => ({ ownerKey, version: await this.#step({ ownerKey, version: 0 }, []) })),
     )
     const garbage = checked.filter(({ version }) => version !== 0)
-    // A restore writes pages before their heads.
+    // Delete no pages during a restore, which may write pages before their heads.
     if (garbage.length === 0 || (await env.has(Buffer.from(restoreKey)))) return
     if (round.pace === 'slow') round.pace = 'shared'
-    // An unordered store looks at all keys for a prefix, so all its collections share one pass.
+    // An unordered store scans all keys to list a prefix, so all orphaned collections share one pass.
     if (!env.store.capabilities.ordered) await this.#removePages(pagePrefix, garbage, round)
     else for (const each of garbage) await this.#removePages(inSpace(each.ownerKey, hiddenSpace.page), [each], round)
   }
 
-  /** The owner records go last, so it can stop anywhere. */
+  /**
+   * Deletes the pages of orphaned collections. The owner records are deleted last, so that an interrupted run can be
+   * resumed.
+   */
   async #removePages(prefix: Uint8Array, garbage: readonly OrphanedCollection[], round: TaskRound): Promise<void> {
     const byOwner = new Map(garbage.map((each) => [mapKeyOf(each.ownerKey), each]))
     for await (const keys of this.#keysUnder(prefix, round)) {
@@ -136,7 +157,10 @@ export class Collector {
   }
 }
 
-/** Returns the version of the owner record. 0: the collection is no garbage, and nothing was done. */
+/**
+ * Atomically checks that a collection is orphaned, and deletes the keys in `deleted`. Returns the owner record's
+ * version. Returns 0, and does nothing, if the head exists or the owner record has changed or is gone.
+ */
 export function runGarbageStep(
   store: Pick<Store, 'borrow' | 'atomic' | 'deleteSync'>,
   { ownerKey, version, deleted }: GarbageStep,
@@ -149,7 +173,7 @@ export function runGarbageStep(
   const head = store.borrow(key, 0, key.length)
   if (isHeadOf(ownerKey, key, head)) return 0
   store.atomic(() => {
-    // It may have expired, and a clock that is behind must not find it again.
+    // Delete a missing head explicitly: it may merely have expired, and a lagging clock must not resurrect it.
     if (version === 0 && head === undefined) store.deleteSync(key)
     for (const each of deleted) store.deleteSync(each)
   })

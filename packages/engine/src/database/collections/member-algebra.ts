@@ -3,22 +3,25 @@ import { hashBytes, scoreAt } from './collection-format.js'
 import type { Tree } from './tree.js'
 import type { TreeCursor } from './tree-cursor.js'
 
-/* Unions, intersections and differences. All sets have their members in the order of the same hash, so these are merges. */
+/*
+ * Unions, intersections and differences of sets and sorted sets. All inputs order their members by the same hash, so
+ * the operations are merges.
+ */
 
 export interface MemberSource {
-  /** That of a set, whose members have the score 1, or the second one of a sorted set. */
+  /** The tree of a set, whose members count as having score 1, or the second tree (by member) of a sorted set. */
   readonly tree: Tree
   weight: number
 }
 
 export type Aggregate = (a: number, b: number) => number
 
-/** Gets each member of the result once, in the order of the keys. True: it needs no more. */
+/** Receives each member of the result once, in key order. Returns `true` to stop the operation early. */
 export type VisitMember = (member: TreeCursor, score: number) => boolean
 
 export type SetOperation = (sources: readonly MemberSource[], aggregate: Aggregate, visit: VisitMember) => void
 
-/** A tree that has so many times more members than are looked up in it is searched, not scanned. */
+/** If a tree has more than this many members per lookup, each lookup searches the tree instead of scanning forward. */
 const searchedRatio = 16
 
 const zeroForNaN = (value: number): number => (Number.isNaN(value) ? 0 : value)
@@ -32,7 +35,7 @@ export const aggregates: Readonly<Record<'sum' | 'min' | 'max', Aggregate>> = {
 class MemberReader {
   readonly cursor: TreeCursor
   readonly sourceIndex: number
-  /** Whether the cursor shows a member. */
+  /** Whether the cursor is on a member. `false` once the tree is exhausted. */
   hasMember = false
   readonly #weight: number
   readonly #isSearched: boolean
@@ -54,7 +57,7 @@ class MemberReader {
     return this.#weight * (keyEnd === end ? 1 : scoreAt(view, keyEnd))
   }
 
-  /** Members must be asked for in their order. */
+  /** Returns whether the source contains the member. Calls must come in ascending key order. */
   has(member: TreeCursor): boolean {
     if (this.#isSearched) return this.cursor.seek(member.bytes, member.keyStart, member.keyEnd)
     for (; this.hasMember; this.next()) {
@@ -74,13 +77,16 @@ function compare(a: TreeCursor, b: TreeCursor): number {
 
 const hasMembers = ({ tree }: MemberSource): boolean => tree.count > 0
 
-/** Sums depend on their order, which is this one in Redis. */
+/** Sorts the sources by size, as Redis does. The order matters because floating-point sums depend on it. */
 const bySize = (sources: readonly MemberSource[]) => sources.toSorted((a, b) => a.tree.count - b.tree.count)
 
 const compareReaders = (a: MemberReader, b: MemberReader): number =>
   compare(a.cursor, b.cursor) || a.sourceIndex - b.sourceIndex
 
-/** The child of a place in a heap that comes first. It may lie behind the end. */
+/**
+ * Returns the index of the smaller child of a heap node. The index is past the end of the heap if the node has no
+ * children.
+ */
 function firstChild(heap: readonly MemberReader[], parent: number): number {
   const child = 2 * parent + 1
   return child + 1 < heap.length && compareReaders(heap[child + 1]!, heap[child]!) < 0 ? child + 1 : child
@@ -113,7 +119,10 @@ export const union: SetOperation = (sources, aggregate, visit) => {
   }
 }
 
-/** Each member of the first source is looked up in the others. None if it is empty. */
+/**
+ * Creates readers for looking up each member of the first source in the other sources. Returns no readers if the first
+ * source is empty.
+ */
 function readersOf(sources: readonly MemberSource[]): MemberReader[] {
   const { count } = sources[0]!.tree
   return count === 0

@@ -2,7 +2,8 @@ import { CaskadeError } from '../../errors.js'
 import { collectionTypeOf } from './collection.js'
 
 /*
- * The cursor of a page of members. No node keeps state for it. In base64url, with little-endian numbers:
+ * Pagination cursor for a collection's members. It is self-contained, so nodes keep no state for it. The encoding is
+ * base64url, with little-endian numbers:
  *
  *   version u8 = 1 | tag of the collection u8 | backward u8 | skip u32 | length of the anchor u16 | anchor
  */
@@ -11,9 +12,13 @@ import { collectionTypeOf } from './collection.js'
 export interface MemberCursor {
   readonly tag: number
   readonly isReverse: boolean
-  /** A key of the tree, cut to `anchorBytesMax`. Empty for lists and small hashes, which are not ordered by key. */
+  /**
+   * A key of the tree, truncated to `anchorBytesMax`. Empty for lists and small hashes, which are not ordered by key.
+   */
   readonly anchor: Buffer
-  /** How many members with this anchor are before the position. With the empty anchor, that is its rank. */
+  /**
+   * Number of members with this anchor that precede the position. If the anchor is empty, this is the position's rank.
+   */
   readonly skip: number
 }
 

@@ -12,7 +12,10 @@ import type { TreeCursor } from './tree-cursor.js'
  * writes elsewhere in the collection do not shift it. Lists and small hashes have no key order, and are paged by rank.
  */
 
-/** A page ends with the member that reaches one of these: stored bytes read, or bytes of JSON made. */
+/**
+ * A page of members ends once this many stored bytes have been read, or `jsonBytesMax` bytes of JSON have been
+ * produced.
+ */
 const readBytesMax = 4 << 20
 const jsonBytesMax = 256 << 10
 
@@ -25,11 +28,11 @@ export interface MemberPage {
   members: MemberPreview[]
   previous?: string
   next?: string
-  /** The cursor was for another type or member order, so this is the first page. */
+  /** Set if the cursor was issued for another collection type or member order, in which case this is the first page. */
   restarted?: true
 }
 
-/** For `Tree.cursorAt`: a rank, or the position before a key. */
+/** An argument of `Tree.cursorAt`: a rank, or a key, which denotes the position before that key. */
 type TreePosition = number | Uint8Array
 type AnchoredPosition = Pick<MemberCursor, 'anchor' | 'skip'>
 
@@ -52,7 +55,7 @@ function positionOf(tree: Tree, { anchor, skip }: AnchoredPosition): TreePositio
   return position
 }
 
-/** The position before the member with this key. */
+/** Returns the anchored position just before the member with this key. */
 function anchoredBefore(tree: Tree, key: Buffer): AnchoredPosition {
   const anchor = anchorOf(key)
   if (anchor.length === key.length) return { anchor, skip: 0 }
@@ -67,7 +70,7 @@ interface PageMember {
   readonly member: MemberPreview
 }
 
-/** The result is in the order of the tree, whatever the direction. */
+/** Reads up to `limit` members from a position, in either direction. The result is always in tree order. */
 function readMembers(
   { type, trees }: Collection,
   nameAt: number,
@@ -89,7 +92,7 @@ function readMembers(
   return isReverse ? entries.reverse() : entries
 }
 
-/** Reads 1 to `limit` members. Only an empty stream has an empty page. */
+/** Reads a page of 1 to `limit` members. Only an empty stream yields an empty page. */
 export function readMemberPage(collection: Collection, cursor: MemberCursor | undefined, limit: number): MemberPage {
   const { type, tag, size } = collection
   const tree = collection.trees[0]!

@@ -7,24 +7,27 @@ import type { TreeCursor } from './tree-cursor.js'
 export const previewBytesMax = 1024
 export const previewFieldsMax = 100
 
-/** Text if the bytes are UTF-8. `totalBytes` is present only if they were shortened. */
+/**
+ * A possibly truncated value: `text` if the bytes are valid UTF-8, otherwise `base64`. `totalBytes` is the full length,
+ * and is present only after truncation.
+ */
 export type BytesPreview = ({ text: string } | { base64: string }) & { totalBytes?: number }
 
 /** A member as JSON of bounded size. */
 export interface MemberPreview {
-  /** Hashes. */
+  /** The field name. Present only for hashes. */
   field?: BytesPreview
-  /** All types but streams. */
+  /** The member, or a hash field's value. Present for all types except streams. */
   value?: BytesPreview
-  /** Sorted sets. */
+  /** Present only for sorted sets. */
   score?: number | 'inf' | '-inf'
-  /** Streams. */
+  /** The entry's id. Present only for streams, as are `fields` and `hasMoreFields`. */
   id?: string
   fields?: { field: BytesPreview; value: BytesPreview }[]
   hasMoreFields?: true
 }
 
-/** JSON has no infinite numbers. */
+/** Converts a score for JSON, which cannot represent infinite numbers. */
 export const scoreJson = (score: number): number | 'inf' | '-inf' =>
   Number.isFinite(score) ? score : score > 0 ? 'inf' : '-inf'
 
@@ -34,7 +37,7 @@ function previewBytes(source: Uint8Array, start: number, end: number): BytesPrev
   const bytes = Buffer.from(source.buffer, source.byteOffset + start, end - start)
   const isShortened = bytes.length > previewBytesMax
   let length = Math.min(bytes.length, previewBytesMax)
-  // A cut inside a character would turn text into invalid UTF-8.
+  // Truncate at a character boundary, so that valid UTF-8 stays valid.
   while (isShortened && length > previewBytesMax - 3 && isContinuationByte(bytes[length]!)) length--
   const shown = bytes.subarray(0, length)
   const preview = isUtf8(shown) ? { text: shown.toString() } : { base64: shown.toString('base64') }
@@ -54,7 +57,10 @@ function previewStreamEntry({ bytes, keyStart, keyEnd, end }: TreeCursor): Membe
   return { id: streamIdText(decodeStreamId(bytes, keyStart)), fields, ...(at < end && { hasMoreFields: true }) }
 }
 
-/** `entry`: of the collection's first tree. `nameAt`: for hashes and sets, see `Members.nameAt`. */
+/**
+ * Builds a preview of the entry under a cursor of the collection's first tree. `nameAt` applies only to hashes and
+ * sets: see `Members.nameAt`.
+ */
 export function previewMember(type: CollectionType, entry: TreeCursor, nameAt: number): MemberPreview {
   const { bytes, view, keyStart, keyEnd, end } = entry
   switch (type) {

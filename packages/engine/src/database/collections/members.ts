@@ -4,19 +4,22 @@ import { hashBytes, noPage } from './collection-format.js'
 import { Scratch } from './scratch.js'
 import { entriesFrom, entryAt, type Tree, type TreeEntry, valueAt } from './tree.js'
 
-/* The members of hashes and sets. Those of lists and streams are plain entries of their trees. */
+/* Member access for hashes and sets. Lists and streams store their members as plain tree entries instead. */
 
-/** The key of the name that was sought last. */
+/** Holds the tree key of the name that `Members.find` looked up last. */
 const searchKey = new Scratch()
 let searchKeyEnd = 0
 
-/** A part of a scan. `cursor` 0: it is the last. */
+/** One batch of a scan over members. `cursor` continues the scan, and is 0 after the last batch. */
 export interface ScannedMembers {
   readonly entries: TreeEntry[]
   readonly cursor: number
 }
 
-/** Names with values, in the order of the hashes of the names. So the cursor of a scan is a hash. */
+/**
+ * A map from names to values, stored in one tree of a collection: a set's members, a hash's fields, or a sorted set's
+ * members with their scores. Entries are ordered by a 4-byte hash of the name, which also serves as the scan cursor.
+ */
 export class Members {
   readonly tree: Tree
 
@@ -28,12 +31,15 @@ export class Members {
     return this.tree.count
   }
 
-  /** Where the name begins in a key of the tree. */
+  /** Offset of the name within a tree key: the length of the hash prefix, or 0 if the keys are unhashed. */
   get nameAt(): number {
     return this.tree.staysInHead ? 0 : hashBytes
   }
 
-  /** Moves the cursor of the tree to the name, or to where it would be. True: the cursor shows it. */
+  /**
+   * Moves the tree's cursor to the name `name[start, end)`, or to its insertion point. Returns whether the name exists,
+   * in which case the cursor is on its entry.
+   */
   find(name: Uint8Array, start: number, end: number): boolean {
     const { cursor } = this.tree
     const key = searchKey.withCapacity(hashBytes + end - start)
@@ -43,12 +49,15 @@ export class Members {
     return cursor.seek(key, 0, searchKeyEnd)
   }
 
-  /** Gives a value to the name of the last `find`, which has returned `exists`. No other name may have been sought since. */
+  /**
+   * Sets the value of the name that the last `find` looked up. `exists` is the result of that call. No other lookup,
+   * even in another collection, may come in between.
+   */
   putFound(exists: boolean, value: Uint8Array, start: number, end: number): void {
     this.tree.cursor.put(exists, searchKey.bytes, hashBytes - this.nameAt, searchKeyEnd, value, start, end)
   }
 
-  /** Returns whether the name was there. */
+  /** Deletes the name `name[start, end)`. Returns whether it existed. */
   deleteFrom(name: Uint8Array, start: number, end: number): boolean {
     const exists = this.find(name, start, end)
     if (exists) this.tree.cursor.remove()
@@ -59,14 +68,14 @@ export class Members {
     return this.find(name, 0, name.length) ? valueAt(this.tree.cursor) : undefined
   }
 
-  /** Returns whether the name is new. */
+  /** Sets a name's value. Returns whether the name is new. */
   put(name: Uint8Array, value: Uint8Array = noPage): boolean {
     const exists = this.find(name, 0, name.length)
     this.putFound(exists, value, 0, value.length)
     return !exists
   }
 
-  /** Returns whether the name was there. */
+  /** Deletes a name. Returns whether it existed. */
   delete(name: Uint8Array): boolean {
     return this.deleteFrom(name, 0, name.length)
   }
@@ -75,13 +84,16 @@ export class Members {
     yield* entriesFrom(this.tree.cursorAt(0), false, this.nameAt)
   }
 
-  /** There must be one. */
+  /** Returns a random entry. There must be at least one. `random` supplies numbers in [0, 1). */
   random(random: () => number): TreeEntry {
     this.tree.cursor.seekRandom(random)
     return entryAt(this.tree.cursor, this.nameAt)
   }
 
-  /** At least `count` entries, if so many follow. Those of a small collection come at once, as in Redis. */
+  /**
+   * Returns the next batch of a scan, which starts with `cursor` 0. A batch has at least `count` entries, unless fewer
+   * remain. A small collection is returned in a single batch, as in Redis.
+   */
   scan(cursor: number, count: number): ScannedMembers {
     if (this.tree.headBytes > 0) return { entries: [...this.entries()], cursor: 0 }
     const start = Buffer.allocUnsafe(hashBytes)
@@ -98,12 +110,18 @@ export class Members {
   }
 }
 
-/** Up to these sizes Redis keeps the order in which the fields were added, and programs rely on it. */
+/**
+ * Up to this many fields of at most `orderedFieldBytesMax` bytes, Redis keeps a hash in insertion order, and
+ * applications rely on that order.
+ */
 const orderedFieldsMax = 128
 const orderedFieldBytesMax = 64
 const hashedAttributes = Buffer.of(1)
 
-/** The fields of a hash. A small one has them without hashes, in the order in which they were added. */
+/**
+ * The fields of a hash. A small hash keeps its fields unhashed and in insertion order, inline in the head record. When
+ * the hash outgrows that layout, its fields are reordered by hash.
+ */
 export class Fields extends Members {
   readonly #collection: Collection
 

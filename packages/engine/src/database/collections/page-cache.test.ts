@@ -28,7 +28,7 @@ function setUp(type: CollectionType, pageBytes: number, cacheBytes: number) {
     return result
   }
   const change = (work: (collection: Collection) => unknown) => use((each) => [work(each), each.save()])
-  /** Without the cache. */
+  /** Verifies the stored collection, bypassing the cache. */
   const expectIntact = () => {
     const head = store.borrow(key, 0, key.length)
     const stored = head && storedCollection(store, key, head)
@@ -120,7 +120,7 @@ test('a trim reads few pages, and does not delete most of them one by one', () =
     list.trees[0]!.deleteAt(2, 9996)
     expect(list.leaveRemovedPages()).toBe(true)
   })
-  // Of 1,000 leaves and 12 inner pages.
+  // The list had 1,000 leaves and 12 inner pages.
   expect(cache.misses).toBeLessThan(30)
   expect(store.stats().sequence - sequence).toBeLessThan(10)
   batches.invalidateAll()

@@ -5,17 +5,19 @@ import { PageLoads } from './page-loads.js'
 import { PageMemory } from './page-memory.js'
 
 /*
- * docs/engine/collections.md#the-cache
- *
- * In memory, the pages of a collection belong to a *generation*, which is a number. A *marker* tells, for the id of a collection, which
- * generation has the pages of which version of its head. To forget a collection is to remove its marker: the hand takes the pages later.
+ * Cached pages are keyed by a *generation* number and their page number. For each collection id, a *marker* records
+ * which generation holds the pages of which version of the head. Invalidating a collection only clears its marker: the
+ * clock hand of `PageMemory` evicts the unreachable pages later. See docs/engine/collections.md#the-cache.
  */
 
 const versionAt = 0
 const batchAt = 8
 const generationAt = 16
 const markerBytes = 20
-/** Markers are found as pages of negative generations. */
+/**
+ * Markers are stored in `PageMemory` like pages. This bit makes their generation negative, so that they cannot collide
+ * with pages.
+ */
 const markerBit = 1 << 31
 const generationsMax = 2 ** 30
 
@@ -28,24 +30,35 @@ export interface PageCacheStats {
   readonly writes: number
 }
 
-/** The pages of collections that stay in memory between commands. An id is given as 8 bytes of `source`, from `at` on. */
+/**
+ * Buffer pool that keeps collection pages in memory between commands. A server's collections share one, and access it
+ * through `Pages`. Cached pages are reused only if the head's version is unchanged and the batch that wrote or first
+ * read that version has not been rolled back.
+ *
+ * Methods take a collection's id as the 8 bytes at `source[at]`.
+ */
 export class PageCache {
   readonly loads: PageLoads = new PageLoads()
   hits = 0
   misses = 0
-  /** Of pages to the store. */
+  /** Number of pages written to the store. */
   writes = 0
-  /** Counts what is done to open collections. */
+  /** Counts modifications of open collections, so that callers can detect whether a command has changed anything. */
   changes = 0
-  /** Of the pages that were changed, each with the length that it had then, and of what was added to them. */
+  /**
+   * Approximate size of the changed pages, in bytes: each page's length at its first change, plus the bytes inserted
+   * since. Write groups reset it.
+   */
   changedBytes = 0
   readonly #bytesMax: number
   #memory: PageMemory | undefined
   #generations = 0
   #earlierEvictions = 0
-  /** Of the store that the markers are for. It is another one when a node has joined a cluster. */
+  /** Identifies the store that the markers belong to. It changes when a standalone node joins a cluster. */
   #batches: Batches | undefined
-  /** Markers with a lower generation are for an earlier store. */
+  /**
+   * First generation of the current store. Markers with a lower generation belong to an earlier store, and are invalid.
+   */
   #firstGeneration = 0
 
   constructor(bytesMax: number) {
@@ -63,12 +76,15 @@ export class PageCache {
     return { bytes: this.#memory?.usedBytes ?? 0, bytesMax: this.#bytesMax, hits, misses, evictions, writes }
   }
 
-  /** The pages that it has used may leave the memory from now on. */
+  /** Marks the end of a command, which makes the pages that the command used evictable. */
   endCommand(): void {
     this.#memory?.endRound()
   }
 
-  /** Call it when no collection is open. Returns whether it has given up its memory, which had grown for a large command. */
+  /**
+   * Drops the entire cache if it has grown for a large command or has run out of generation numbers, and returns
+   * whether it did. Call it only while no collection is open.
+   */
   shrink(): boolean {
     if (this.#memory?.hasGrown !== true && this.#generations < generationsMax) return false
     this.#earlierEvictions = this.stats.evictions
@@ -77,12 +93,12 @@ export class PageCache {
     return true
   }
 
-  /** One without pages. */
+  /** Allocates a generation number that has no cached pages. */
   newGeneration(): number {
     return ++this.#generations
   }
 
-  /** That of the pages of the head with this version. 0: there is none. */
+  /** Returns the generation that holds a collection's pages for this version of its head, or 0 if there is none. */
   generationOf(source: Uint8Array, at: number, version: number, batches: Batches): number {
     const marker = this.#find(source, at)
     if (marker === 0 || batches !== this.#batches) return 0
@@ -93,7 +109,7 @@ export class PageCache {
     return isSame && isBatchValid && generation >= this.#firstGeneration ? generation : 0
   }
 
-  /** The pages of the generation are those of the head with this version. */
+  /** Records that `generation` holds a collection's pages for this version of its head. */
   mark(source: Uint8Array, at: number, version: number, batches: Batches, generation: number): void {
     if (batches !== this.#batches) {
       this.#batches = batches
@@ -107,7 +123,10 @@ export class PageCache {
     memory.view.setInt32(marker + generationAt, generation, true)
   }
 
-  /** A head with these bytes has got another version and nothing else, as with EXPIRE. */
+  /**
+   * Keeps a collection's cached pages valid when its head is rewritten with the same value but a new version, as by
+   * `EXPIRE`. `before` is the old version.
+   */
   carryOverPages(head: Uint8Array, before: number, version: number, batches: Batches | undefined): void {
     const at = idInHead(head)
     if (at < 0 || batches === undefined) return
@@ -115,7 +134,10 @@ export class PageCache {
     if (generation !== 0) this.mark(head, at, version, batches, generation)
   }
 
-  /** Call it before a page changes. So whatever keeps the change from being written, nobody else sees it. */
+  /**
+   * Invalidates a collection's cached pages. Call it before modifying a page, so that no other command sees the
+   * modification if it is never written.
+   */
   invalidate(source: Uint8Array, at: number): void {
     const marker = this.#find(source, at)
     if (marker !== 0) this.memory.view.setInt32(marker + generationAt, 0, true)

@@ -1,30 +1,44 @@
 import type { RecordLoader } from '../../store.js'
 
-/** Thrown while a page is on its way from the disk. The request must have no effect, and run again. */
+/**
+ * Thrown when a request needs a page that is still being loaded from disk. The request must be aborted without effect
+ * and retried.
+ */
 export const pageNotLoaded: unique symbol = Symbol('a page is being loaded')
 
-/** A request that waits begins again from its start. After so many searches it rather reads the disk itself. */
+/**
+ * Number of tree searches after which a request reads the disk synchronously instead of waiting for pages, because each
+ * wait restarts the request.
+ */
 const searchesMax = 64
-/** The random numbers of so many commands that wait are kept. */
+/** Maximum number of waiting commands whose random numbers are saved for their retry. */
 const savedDrawsMax = 1024
 
-/** The pages that the running request waits for: docs/engine/collections.md#pages-on-disk */
+/**
+ * Tracks the asynchronous page reads of the running request, so that a cache miss does not block the event loop. The
+ * server brackets each retryable request with `begin` and `end`. In between, a miss starts a read and throws
+ * `pageNotLoaded`, and the server retries the request once the reads finish. See
+ * docs/engine/collections.md#pages-on-disk.
+ */
 export class PageLoads {
-  /** In trees, by this request. */
+  /** Number of tree searches by the running request, plus other work that a retry would repeat. */
   searches = 0
   #loader: RecordLoader | undefined
   #pending: Promise<void>[] = []
-  /** The random numbers of the running request's commands, and of those that wait. */
+  /**
+   * Random numbers drawn by the running request's commands. `#savedDraws` keeps those of commands that are waiting for
+   * pages.
+   */
   readonly #draws: [command: string, numbers: number[]][] = []
   readonly #savedDraws: [command: string, numbers: number[]][] = []
 
-  /** A request begins that can run again. */
+  /** Starts a request that can be retried, and may therefore wait for pages. */
   begin(loader: RecordLoader): void {
     this.#loader = loader
     this.searches = 0
   }
 
-  /** Returns what the request has to wait for. */
+  /** Ends the request. Returns a promise for the page reads that it started, or `undefined` if there are none. */
   end(): Promise<unknown> | undefined {
     this.#loader = undefined
     const draws = this.#draws.length === 0 ? undefined : this.#draws.splice(0)
@@ -34,7 +48,10 @@ export class PageLoads {
     return Promise.all(this.#pending.splice(0))
   }
 
-  /** Random numbers for a command. If an equal one has waited, they begin with those that led it to its pages. */
+  /**
+   * Returns a random number source for a command. If an identical command has waited for pages, the source first
+   * replays that command's numbers, so that the retry visits the pages that were loaded.
+   */
   repeatableRandom(command: string, random: () => number): () => number {
     const at = this.#savedDraws.findIndex(([each]) => each === command)
     const numbers = at < 0 ? [] : this.#savedDraws.splice(at, 1)[0]![1]
@@ -51,7 +68,10 @@ export class PageLoads {
     return this.#loader !== undefined
   }
 
-  /** A script has done much work of its own, which each wait would repeat. */
+  /**
+   * Records that a script has done substantial work of its own, which every retry would repeat. The work counts as half
+   * of `searchesMax`.
+   */
   recordWork(): void {
     this.searches += searchesMax / 2
   }
@@ -60,7 +80,10 @@ export class PageLoads {
     return this.#loader !== undefined && (this.searches <= searchesMax || this.#pending.length > 0)
   }
 
-  /** Begins to load the record if it is not in memory, and tells whether that is so. Only while `mayWait`. */
+  /**
+   * Starts loading the record `key[0, end)` if reading it would block on the disk. Returns whether the record is being
+   * loaded. Call it only while `mayWait` is true.
+   */
   startLoading(key: Uint8Array, end: number): boolean {
     const loading = this.#loader!.load(key, 0, end)
     if (loading !== undefined && loading !== this.#pending.at(-1)) this.#pending.push(loading)

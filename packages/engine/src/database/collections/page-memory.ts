@@ -3,29 +3,32 @@ import { LimitError } from '../../errors.js'
 import { entryParts, firstWordOf, readEntry } from './collection-format.js'
 
 /*
- * All pages lie in one array, and a page is the address of its bytes there. So the garbage collector of V8 sees none of them.
- * The array is a row of blocks. Each has a header of eight words, then a page, then spare room.
+ * All pages live in one byte array, and a page is identified by the address (offset) of its bytes, so V8's garbage
+ * collector never sees them. The array is a sequence of blocks. Each block has a header of eight 32-bit words, then a
+ * page, then spare capacity.
  */
 
 const headerBytes = 32
-// The words of the header, counted from the page.
+// Offsets of the block header's fields, in words relative to the page's address.
 const sizeAt = -8
 const lengthAt = -7
-/** 0: it cannot be found. */
+/** Header field: the page's generation, or 0 if the page is not in the hash table. */
 const generationAt = -6
 const numberAt = -5
-/** In its chain of the hash table. */
+/** Header field: address of the next page in the same hash table chain. */
 const nextAt = -4
-/** The last round that has used it. 0: the hand has passed it since. */
+/** Header field: the last round that used the page, or 0 if the clock hand has passed the page since. */
 const usedAt = -3
 const pinnedAt = -2
-/** How many entries its index has. 0: it has no index. */
+/** Header field: number of entries in the page's search index, or 0 if the page has no index. */
 const indexedAt = -1
 
-/** A page of 1 KiB can grow past its split in such a block. */
+/**
+ * Default capacity of a block, in bytes. It leaves space for a 1 KiB page to exceed its split threshold without moving.
+ */
 export const defaultPageCapacity = 1120
 const pooledBlocksMax = 64
-/** For one new page, the hand passes over so many used ones. */
+/** Maximum number of recently used pages that the clock hand spares during one allocation. */
 const secondChancesMax = 64
 const bytesMin = 8192
 export const pageMemoryBytesMax: number = 2 ** 31 - 64
@@ -33,25 +36,30 @@ export const pageMemoryBytesMax: number = 2 ** 31 - 64
 const blockBytes = (capacity: number): number => (capacity + headerBytes + 63) & -64
 
 /**
- * Memory for pages. A hand goes round it, and gives the place of pages that were not used lately to new ones. A page stays while
- * it is held, and until the end of the round that has used it. If nothing can go, the memory grows: then `bytes` is another array.
+ * Arena that holds the pages of a `PageCache`, with a hash table keyed by generation and page number, and clock
+ * (second-chance) eviction. `Pages` and the tree cursors read and modify the bytes in place.
+ *
+ * A page is never evicted while it is pinned, or before the end of the *round* (one command) that last used it. If
+ * nothing can be evicted, the arena grows. Addresses then stay valid, but `bytes`, `view` and `words` are replaced.
  */
 export class PageMemory {
   bytes: Uint8Array
   view: DataView
   words: Int32Array
-  /** Of the pages that can be found. */
+  /** Total size of the blocks in the hash table, in bytes. */
   usedBytes = 0
   evictions = 0
   hasGrown = false
-  /** Keeps the compiler from dropping the reads of `prefetch`. */
+  /** Stores the result of `prefetch`, so that the compiler cannot eliminate its reads. */
   touched = 0
   #chains: Int32Array
   #clockHand = headerBytes
   #round = 1
-  /** Of the pages that this round has used. */
+  /** Total size of the blocks used in the current round, in bytes. */
   #roundBytes = 0
-  /** Free blocks of the usual size, which the processor probably still has. */
+  /**
+   * Recently freed blocks of the default size. They are reused first, because they are probably still in the CPU cache.
+   */
   readonly #pooledBlocks: number[] = []
 
   constructor(bytes = 0) {
@@ -62,13 +70,13 @@ export class PageMemory {
     this.#clear(headerBytes, this.bytes.length)
   }
 
-  /** The addresses of pages that are not held may be wrong from now on. */
+  /** Ends the current round. Unpinned pages become evictable, so their addresses must not be used afterwards. */
   endRound(): void {
     this.#round = (this.#round & 0xfff_ffff) + 1
     this.#roundBytes = 0
   }
 
-  /** This round has used so much that a scan should leave the rest to others. */
+  /** Whether the current round has used over a quarter of the arena. A scan should then stop caching its pages. */
   get isUnderPressure(): boolean {
     return this.#roundBytes > this.bytes.length >> 2
   }
@@ -77,7 +85,7 @@ export class PageMemory {
     return this.words[(page >> 2) + lengthAt]!
   }
 
-  /** It must fit into the room. */
+  /** Sets a page's length, which must fit its block, and discards the page's search index. */
   setLength(page: number, length: number): void {
     this.words[(page >> 2) + lengthAt] = length
     this.words[(page >> 2) + indexedAt] = 0
@@ -91,7 +99,7 @@ export class PageMemory {
     this.words[(page >> 2) + pinnedAt] = isPinned ? 1 : 0
   }
 
-  /** 0: it is not here. */
+  /** Returns a page's address and marks the page as used in this round. Returns 0 if the page is not cached. */
   find(generation: number, number: number): number {
     const { words } = this
     const page = this.peek(generation, number)
@@ -102,7 +110,7 @@ export class PageMemory {
     return page
   }
 
-  /** The same, but it does not count as used: it may go as soon as another page is added. */
+  /** Like `find`, but does not mark the page as used, so the page may be evicted as soon as another is added. */
   peek(generation: number, number: number): number {
     const { words } = this
     let page = this.#chains[this.#chainOf(generation, number)]!
@@ -114,7 +122,10 @@ export class PageMemory {
     return page
   }
 
-  /** Reads the lines of what is probably this page. The processor then waits for all of them at once, not for one after another. */
+  /**
+   * Touches the cache lines of the first page in this page's hash chain, which is probably the page itself. The CPU
+   * then overlaps the cache misses instead of taking them one by one.
+   */
   prefetch(generation: number, number: number): void {
     const { words } = this
     const at = this.#chains[this.#chainOf(generation, number)]! >> 2
@@ -124,7 +135,7 @@ export class PageMemory {
     this.touched = sum & 1
   }
 
-  /** An empty page. With the generation 0 it cannot be found. */
+  /** Allocates an empty page and returns its address. With generation 0, the page is not entered in the hash table. */
   add(generation: number, number: number, capacity: number): number {
     const size = blockBytes(capacity)
     const page = (capacity === defaultPageCapacity && this.#pooledBlocks.pop()) || this.#allocate(size)
@@ -145,7 +156,10 @@ export class PageMemory {
     else if (page + size === this.#clockHand) this.#clockHand = page
   }
 
-  /** Returns the address of the page, which moves if it has less room. */
+  /**
+   * Ensures that a page can hold `capacity` bytes, moving it to a larger block if necessary. Returns the page's
+   * address.
+   */
   withCapacity(page: number, capacity: number): number {
     return capacity + headerBytes <= this.words[(page >> 2) + sizeAt]! ? page : this.#move(page, capacity)
   }
@@ -165,9 +179,9 @@ export class PageMemory {
     return moved
   }
 
-  // The index of an inner page, for a binary search, lies in its spare room.
+  // Search index. An inner page keeps an index for binary search in its block's spare capacity.
 
-  /** Gives the page an index, unless it has one. Returns its address, which may be another one. */
+  /** Builds a page's search index if it has none. Returns the page's address, which changes if the page had to move. */
   withIndex(page: number): number {
     return this.words[(page >> 2) + indexedAt] === 0 ? this.#addIndex(page) : page
   }
@@ -186,7 +200,10 @@ export class PageMemory {
     return page
   }
 
-  /** From there on, `words` has two numbers for each entry: `firstWordOf` its key, and where in the page it ends. */
+  /**
+   * Returns the offset of a page's search index in `words`. The index has two words per entry: `firstWordOf` the key,
+   * and the entry's end offset in the page.
+   */
   indexOf(page: number): number {
     return (page + this.lengthOf(page) + 3) >> 2
   }
@@ -233,7 +250,10 @@ export class PageMemory {
     return first
   }
 
-  /** Returns the address behind the last block. The caller makes blocks of the new bytes. */
+  /**
+   * Enlarges the arena and returns the address just past its last block. The caller must divide the new space into
+   * blocks.
+   */
   #grow(size: number): number {
     const old = this.bytes
     if (old.length + size > pageMemoryBytesMax)

@@ -1,32 +1,38 @@
 import { countBefore, entryParts, readEntry } from './collection-format.js'
 
-/* Where a page that is too long is cut. A page, or a part of one, is `bytes` from `start` to `end`. */
+/* Chooses where to split an oversized page. The functions take a page, or part of a page, as `bytes[start, end)`. */
 
-/** `first`, `last`: the page has grown at that end of its tree. Then the old entries stay together. */
+/**
+ * Where a page has grown. At the `first` or `last` end of the tree, a split keeps the old entries together, so that
+ * queues have full pages.
+ */
 export type GrowthSide = 'first' | 'last' | 'inside'
 
-/** Where the entries begin, and where the last one ends, counted from `start`. */
+/** Returns the start offset of each entry, followed by the end of the last entry, all relative to `start`. */
 export function boundsOf(bytes: Uint8Array, start: number, end: number): number[] {
   const bounds = [0]
   for (let at = start; at < end; bounds.push(at - start)) at = readEntry(bytes, at)
   return bounds
 }
 
-/** Where the last entry begins. */
+/** Returns the start offset of the last entry before `end`. */
 export function entryBefore(bytes: Uint8Array, start: number, end: number): number {
   let last = start
   for (let at = start; at < end; at = readEntry(bytes, at)) last = at
   return last
 }
 
-/** The members in a page or below it. */
+/** Counts the members in a leaf, or in the subtrees of an inner page. */
 export function countMembers(bytes: Uint8Array, start: number, end: number, isLeaf: boolean): number {
   let count = 0
   for (let at = start; at < end; count += isLeaf ? 1 : countBefore(bytes, at)) at = readEntry(bytes, at)
   return count
 }
 
-/** The last cut first. An entry that is longer than `pageBytes` gets a leaf of its own. */
+/**
+ * Returns the offsets at which to split a leaf, in descending order. An entry longer than `pageBytes` gets its own
+ * leaf.
+ */
 export function leafSplitPoints(
   bounds: readonly number[],
   pageBytes: number,
@@ -42,11 +48,14 @@ export function leafSplitPoints(
   ]
 }
 
-/** Each piece has two children or more, so a tree with long keys stays low too. */
+/**
+ * Returns the offset, if any, at which to split an inner page. Both halves get at least two children, so that the tree
+ * stays shallow even with long keys.
+ */
 export const innerSplitPoints = (bounds: readonly number[], growth: GrowthSide): number[] =>
   bounds.length <= 4 ? [] : [bounds[splitIndex(bounds, 0, bounds.length - 1, 2, growth)]!]
 
-/** Before which entry, with at least `entriesMin` on each side. */
+/** Returns the index of the entry before which to split, leaving at least `entriesMin` entries on each side. */
 function splitIndex(
   bounds: readonly number[],
   from: number,
@@ -61,7 +70,10 @@ function splitIndex(
   return split
 }
 
-/** How many bytes of the key of the entry at `after` are enough to be above the key of the entry at `before`. */
+/**
+ * Returns the length of the shortest separator between two entries: the shortest prefix of the key at `after` that
+ * sorts above the key at `before`.
+ */
 export function separatorBytes(bytes: Uint8Array, before: number, after: number): number {
   readEntry(bytes, before)
   const { keyStart, keyEnd } = entryParts

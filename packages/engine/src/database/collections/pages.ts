@@ -22,39 +22,45 @@ import { defaultPageCapacity, type PageMemory } from './page-memory.js'
 
 const fewPages = 32
 
-/** For `onPage`. */
+/** Converts a page's size to the count that `onPage` receives: 1, plus 1 for each 4 KiB. */
 const pagesFor = (bytes: number): number => 1 + (bytes >> 12)
 
-/** The number that stands for the leaf in the head, for the first tree or the second. */
+/** Returns the negative pseudo page number of a tree's inline leaf: -1 for the first tree, and -2 for the second. */
 export const leafInHead = (tree: number): number => ~tree
 
 /**
- * The pages of one collection. They are read into memory, change there in place, and are held until `write`. Methods take the number
- * of a page, and return its address in `memory`.
+ * The pages of one open collection, owned by its `Collection` and shared by its trees. Pages are loaded into the cache
+ * on demand and modified in place. Dirty pages stay pinned until `write`, and the first change invalidates the
+ * collection's cache marker until `mark` renews it.
+ *
+ * Unless stated otherwise, methods take a page number and return the page's address in `memory`.
  */
 export class Pages {
   readonly cache: PageCache
   readonly memory: PageMemory
   place: CollectionPlace
-  /** A longer page is split. */
+  /** Size above which a page is split, in bytes. */
   readonly pageBytes: number
-  /** 0: the collection has never had a page, and has no id. */
+  /** Next page number to allocate. 0 if the collection has never had a page, and therefore has no id. */
   nextPage = 0
-  /** Of the page that was used last. It always has the id. */
+  /** Reusable buffer for page keys. It always holds the collection's id, at `idAt`. */
   readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax)
-  /** Pages that the store has, and that `write` deletes. */
+  /** Numbers of removed pages that are still in the store. `write` deletes them. */
   removed: number[] = []
-  /** See `PageCache`. */
+  /** The `PageCache` generation under which the collection's pages are cached. */
   generation = 0
   readonly #storedKey: () => Uint8Array
   #hasSlot = false
-  /** The store has no page from this one on. 0: it has no owner record either. */
+  /**
+   * Page numbers from this one on have not been written to the store. 0 if the owner record has not been written
+   * either.
+   */
   #firstNew = 0
   #isMarked = false
   readonly #leaves = [0, 0]
   readonly #dirty: number[] = []
 
-  /** `storedKey`: returns that of the head. */
+  /** `storedKey` returns the full key of the collection's head in the store. */
   constructor(place: CollectionPlace, storedKey: () => Uint8Array) {
     this.place = place
     this.cache = place.cache ?? new PageCache(0)
@@ -63,7 +69,10 @@ export class Pages {
     this.#storedKey = storedKey
   }
 
-  /** For a head with pages, whose id begins at `source[at]`. */
+  /**
+   * Opens the pages of an existing collection, whose id begins at `source[at]`. Cached pages are reused if they belong
+   * to this `version` of the head.
+   */
   open(nextPage: number, source: Uint8Array, at: number, version: number): void {
     const { batches } = this.place
     this.nextPage = this.#firstNew = nextPage
@@ -75,14 +84,14 @@ export class Pages {
     this.mark(version)
   }
 
-  /** The pages in memory are those of the head with this version. */
+  /** Records in the cache that the pages in memory belong to this version of the head. */
   mark(version: number): void {
     const { batches } = this.place
     this.#isMarked = true
     if (batches !== undefined) this.cache.mark(this.key, idAt, version, batches, this.generation)
   }
 
-  /** Drops what was not written. Afterwards it is like a new one. */
+  /** Discards unwritten changes, and resets this object for reuse. */
   close(): void {
     while (this.#dirty.length > 0) this.#drop(this.#dirty.pop()!)
     this.#drop(leafInHead(0))
@@ -94,11 +103,12 @@ export class Pages {
 
   // Reading
 
-  /** 0: it is not in memory. */
+  /** Returns a page's address, or 0 if the page is not in memory. */
   find(number: number): number {
     return number < 0 ? this.#leaves[~number]! : this.memory.find(this.generation, number)
   }
 
+  /** Returns a page's address, loading the page from the store if necessary. */
   at(number: number): number {
     if (number < 0) return this.#leaves[~number] || this.#addLeaf(number, 0)
     const page = this.memory.find(this.generation, number)
@@ -126,12 +136,12 @@ export class Pages {
     return page
   }
 
-  /** Takes the leaf of a head that is being opened. */
+  /** Copies an inline leaf from the head record into memory, while the collection is being opened. */
   openLeaf(number: number, source: Uint8Array, start: number, end: number): void {
     if (end > start) this.#fill(this.#addLeaf(number, end - start), source, start, end)
   }
 
-  /** Without bringing it into memory. Valid until the next call. */
+  /** Returns a page's bytes without adding the page to the cache. The result is valid until the next call. */
   peek(number: number): Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> {
     const page = number < 0 ? this.at(number) : this.memory.peek(this.generation, number)
     if (page === 0) return this.#borrow(number)
@@ -145,18 +155,23 @@ export class Pages {
     return copyOf(bytes, valueStart, valueEnd)
   }
 
-  /** From the store. */
+  /**
+   * Reads a page from the store. Throws `pageNotLoaded` if the request should wait for an asynchronous read instead.
+   */
   #borrow(number: number): BorrowedRecord {
     if (this.cache.loads.mayWait && this.startLoading(number)) throw pageNotLoaded
     this.cache.misses++
-    // Never a plain read: the page stays in the cache, where a later command may change it.
+    // Always verify the checksum (no plain read): the page stays cached, and a later command may modify and store it.
     const record = borrowPlain(this.place.hidden, this.key, 0, this.#keyEnd(number), false)
     if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
     this.place.onPage?.(pagesFor(record.valueEnd - record.valueStart))
     return record
   }
 
-  /** See `PageLoads.isOnItsWay`. */
+  /**
+   * Starts reading a page from disk unless it is already in memory. Returns whether the page is being loaded. See
+   * `PageLoads.startLoading`.
+   */
   startLoading(number: number): boolean {
     return (
       number > 0 &&
@@ -171,7 +186,7 @@ export class Pages {
     return writePageNumber(this.key, number)
   }
 
-  /** What the keys of its pages begin with. */
+  /** Prefix shared by the keys of all the collection's pages. */
   get prefix(): Buffer {
     this.#keyEnd(0)
     return inSpace(this.key, hiddenSpace.page)
@@ -185,7 +200,7 @@ export class Pages {
     this.#isMarked = false
   }
 
-  /** The caller changes bytes of it. */
+  /** Marks a page as dirty and pins it, so that the caller can modify its bytes. */
   change(number: number): number {
     const { memory } = this
     const page = this.find(number) || this.at(number)
@@ -198,7 +213,10 @@ export class Pages {
     return page
   }
 
-  /** Puts so many bytes, which the caller fills, in place of those from `start` to `end` of the page. */
+  /**
+   * Replaces the bytes `[start, end)` of a page with `gap` uninitialised bytes, which the caller must fill. The page
+   * may move.
+   */
   splice(number: number, start: number, end: number, gap: number): number {
     const { memory } = this
     let page = this.change(number)
@@ -212,7 +230,10 @@ export class Pages {
     return page
   }
 
-  /** Makes a page longer that is changed already, and still at this address. False: it is not, or the bytes and `wideBytes` more do not fit. */
+  /**
+   * Fast path for appends: lengthens a page by `added` bytes in place. Returns `false`, and does nothing, unless the
+   * page is dirty, is still at address `page`, and stays within `pageBytes` with `wideBytes` of capacity to spare.
+   */
   extend(number: number, page: number, added: number): boolean {
     const { memory } = this
     if (memory.peek(this.generation, number) !== page || !memory.isPinned(page)) return false
@@ -223,7 +244,7 @@ export class Pages {
     return true
   }
 
-  /** Returns the number of a new page, with the bytes of `memory` from `start` to `end`. */
+  /** Adds a page with a copy of `memory.bytes[start, end)`, and returns its page number. */
   add(start = 0, end = 0): number {
     const { memory } = this
     if (this.nextPage === 0) this.begin(this.place.newId(), 1)
@@ -235,13 +256,13 @@ export class Pages {
     return number
   }
 
-  /** Gives it all its bytes, without reading it. */
+  /** Replaces a page's entire content, without reading the old content from the store. */
   set(number: number, source: Uint8Array): void {
     if (number > 0 && this.find(number) === 0) this.memory.add(this.generation, number, defaultPageCapacity)
     this.#fill(this.splice(number, 0, 0, source.length), source, 0, source.length)
   }
 
-  /** Gives an id to a collection without one. */
+  /** Assigns an id to a collection that has none yet. */
   begin(id: Uint8Array, nextPage: number): void {
     this.key.set(id, idAt)
     this.nextPage = nextPage
@@ -254,7 +275,10 @@ export class Pages {
     if (number > 0 && number < this.#firstNew) this.removed.push(number)
   }
 
-  /** Of many pages that the store has as they are, the memory is not freed: nothing finds them any more, so they make room later. */
+  /**
+   * Removes several pages. If there are many and none is dirty, their cached copies are not freed one by one: they are
+   * unreachable, and are evicted later.
+   */
   removeAll(numbers: readonly number[]): void {
     const dirty = this.#dirty
     if (numbers.length > fewPages && dirty.length <= fewPages && !dirty.some((each) => numbers.includes(each))) {
@@ -269,7 +293,10 @@ export class Pages {
     if (number < 0) this.#leaves[~number] = 0
   }
 
-  /** Goes on under a new id, with only these pages. All records of the old id are left to the collector. */
+  /**
+   * Switches the collection to a new id, under which `write` stores the given pages and the dirty ones. All records of
+   * the old id are left to the collector.
+   */
   moveToNewId(numbers: readonly number[]): void {
     for (const number of numbers) this.change(number)
     this.key.set(this.place.newId(), idAt)
@@ -279,7 +306,10 @@ export class Pages {
 
   // Storing
 
-  /** Writes each changed page once. `hasHead`: the collection has a head afterwards. */
+  /**
+   * Writes each dirty page once, deletes the removed pages, and creates or deletes the owner record as needed.
+   * `hasHead` says whether the collection still exists afterwards.
+   */
   write(hasHead: boolean): void {
     const { memory, place, key, removed } = this
     const dirty = this.#dirty
@@ -298,7 +328,7 @@ export class Pages {
     this.#firstNew = hasHead ? this.nextPage : 0
   }
 
-  /** Straight to the store. */
+  /** Writes a page directly to the store, bypassing the cache. */
   put(number: number, source: Uint8Array, start: number, end: number): void {
     this.place.onPage?.(pagesFor(end - start))
     this.cache.writes++

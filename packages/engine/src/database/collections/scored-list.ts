@@ -11,26 +11,29 @@ interface SortKeys {
   readonly indexes: Int32Array
 }
 
-/** To merge so many members counts as reading a page. */
+/** Number of merged members that count as one page of work for `onPage`. */
 const mergedPerPage = 256
 
 const hashedKey = new Scratch()
 
-/** Collects different members with their scores, as the keys of the first tree of a sorted set, one behind the other. */
+/**
+ * Collects distinct members with their scores, in order to sort them or to bulk-load a sorted set. They are packed into
+ * one buffer, encoded as the keys of a sorted set's first tree (score, then member).
+ */
 export class ScoredList {
   bytes: Uint8Array = new Uint8Array(1024)
   view: DataView = viewOf(this.bytes)
-  /** Where each key begins, and where the last one ends. */
+  /** Start offset of each key in `bytes`, followed by the end of the last key. */
   readonly bounds: number[] = [0]
   readonly #scores: number[] = []
   readonly #place: Pick<CollectionPlace, 'onPage'>
 
-  /** The place hears of the work of sorting, and can end it. */
+  /** Sorting reports its work to `place.onPage`, which may throw to abort the command. */
   constructor(place: Pick<CollectionPlace, 'onPage'>) {
     this.#place = place
   }
 
-  /** The member is the key that the cursor shows, without so many first bytes. */
+  /** Adds a member: the key under the cursor, without its first `skipped` bytes. */
   add({ bytes, view, keyStart, keyEnd }: TreeCursor, skipped: number, score: number): void {
     const at = this.bounds[this.#scores.length]!
     const capacity = at + scoreBytes + keyEnd - keyStart + wideBytes
@@ -45,17 +48,20 @@ export class ScoredList {
     this.#scores.push(score)
   }
 
-  /** As it was given: the key has 0 for -0. */
+  /** Returns a member's score as passed to `add`. Unlike the encoded key, it preserves -0. */
   scoreOf(index: number): number {
     return this.#scores[index]!
   }
 
-  /** The indexes of the members, in the order of a sorted set. */
+  /** Returns the members' indexes in sorted set order: by score, then by member. */
   byScore(): Int32Array {
     return this.#sorted(new Float64Array(this.#scores))
   }
 
-  /** A merge sort that moves each number with its index, since looking it up would miss the cache of the processor. */
+  /**
+   * Returns the members' indexes sorted by `numbers`. The merge sort moves each number along with its index, because
+   * looking the number up would miss the CPU cache.
+   */
   #sorted(numbers: Float64Array): Int32Array {
     const { length } = numbers
     let from: SortKeys = { numbers, indexes: new Int32Array(length) }

@@ -6,16 +6,19 @@ export const loopedBytesMax = 64
 
 export interface BytesWithView {
   readonly bytes: Uint8Array
-  /** Of `bytes`. */
+  /** A view of the same memory as `bytes`. */
   readonly view: DataView
 }
 
-/** Memory in which one key or value after another is put together. That for a long one is not kept. */
+/**
+ * Reusable buffer for assembling one key or value at a time. After an oversized use, the buffer shrinks back on the
+ * next use.
+ */
 export class Scratch {
   bytes: Uint8Array = new Uint8Array(0)
   view: DataView = viewOf(this.bytes)
 
-  /** Returns `bytes`, whose content may be lost. */
+  /** Ensures that the buffer can hold `length` bytes, and returns it. The previous content may be lost. */
   withCapacity(length: number): Uint8Array {
     const capacity = Math.max(defaultBytes, length + wideBytes)
     if (this.bytes.length !== capacity) {
@@ -25,7 +28,10 @@ export class Scratch {
     return this.bytes
   }
 
-  /** As `copyBytes`, whose loop sees all kinds of arrays, and so checks the kinds for each byte. */
+  /**
+   * Copies into the buffer at `at`, and returns the end offset. Short copies use a local loop, because the loop in
+   * `copyBytes` is polymorphic and checks the array types for each byte.
+   */
   copy(source: Uint8Array, start: number, end: number, at: number): number {
     const { bytes } = this
     if (end - start > loopedBytesMax) return copyBytes(source, start, end, bytes, at)
@@ -33,7 +39,7 @@ export class Scratch {
     return at + end - start
   }
 
-  /** Returns where the copy ends. It may overwrite some bytes after that. */
+  /** Copies into the buffer at `at`, and returns the end offset. It may overwrite a few bytes after that offset. */
   copyWithViews(source: BytesWithView, start: number, end: number, at: number): number {
     return copyWithViews(source.bytes, source.view, start, end, this.bytes, this.view, at)
   }

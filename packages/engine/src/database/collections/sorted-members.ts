@@ -7,21 +7,21 @@ import { Scratch } from './scratch.js'
 import type { Tree } from './tree.js'
 import type { TreeCursor } from './tree-cursor.js'
 
-/** If more than one in so many members go, the tree of names is built anew. */
+/** If more than one in this many members are removed, the tree by name is rebuilt instead of edited. */
 const rebuiltShare = 8
 const rebuiltCountMin = 32
 
-/** A key of the first tree. */
+/** Scratch buffer for a key of the tree by score: the encoded score, then the member. */
 const scoreKey = new Scratch()
 
-/** Returns where it ends. */
+/** Encodes a score and a member into `scoreKey`, and returns the key's length. */
 function writeScored(score: number, member: Uint8Array, start: number, end: number): number {
   scoreKey.withCapacity(scoreBytes + end - start)
   writeScore(scoreKey.view, 0, score)
   return scoreKey.copy(member, start, end, scoreBytes)
 }
 
-/** Of a key of the first tree, or a value of the second. */
+/** Decodes the score at the start of a key of `SortedMembers.byScore`, or of a value of `SortedMembers.byName`. */
 export function scoreOf(bytes: Buffer): number {
   copyBytes(bytes, 0, scoreBytes, scoreKey.withCapacity(scoreBytes), 0)
   return scoreAt(scoreKey.view, 0)
@@ -32,16 +32,24 @@ export interface ScoredMember {
   readonly score: number
 }
 
-/** Compares an entry of the second tree with a key of the first. */
+/** Compares an entry of the tree by name with a key of the tree by score, in sorted set order. */
 const compareNamed = ({ bytes, keyStart, keyEnd, end }: TreeCursor, key: Uint8Array): number =>
   compareSlices(bytes, keyEnd, end, key, 0, scoreBytes) ||
   compareSlices(bytes, keyStart + hashBytes, keyEnd, key, scoreBytes, key.length)
 
-/** The members of a sorted set, by score and then by their bytes. */
+/**
+ * The members of a sorted set, ordered by score and then by their bytes. A member's *rank* is its zero-based position
+ * in that order. The class keeps the collection's two trees consistent: one ordered by score, and one that maps members
+ * to scores.
+ */
 export class SortedMembers {
-  /** For scans, with `scoreOf` for the values. Do not change it. */
+  /**
+   * Maps each member to its encoded score, which `scoreOf` decodes. Use it for scans, and do not modify it directly.
+   */
   readonly byName: Members
-  /** For ranges. Do not change it. */
+  /**
+   * Tree whose keys are an encoded score followed by the member. Use it for range reads, and do not modify it directly.
+   */
   readonly byScore: Tree
 
   constructor({ trees }: Collection) {
@@ -58,12 +66,15 @@ export class SortedMembers {
     return this.byName.find(member, start, end) ? scoreAt(cursor.view, cursor.keyEnd) : undefined
   }
 
-  /** `old`: its `score` so far. */
+  /** Adds a member or updates its score. `old` is the member's current score, or `undefined` if the member is new. */
   put(member: Uint8Array, score: number, old: number | undefined): void {
     this.putFound(member, 0, member.length, score, this.score(member) ?? old)
   }
 
-  /** Right after `score` has returned `old` for this member. */
+  /**
+   * Adds a member or updates its score, without looking the member up again. Call it immediately after `score` has
+   * returned `old` for this member.
+   */
   putFound(member: Uint8Array, start: number, end: number, score: number, old: number | undefined): void {
     const { cursor } = this.byScore
     if (old !== undefined) this.#deleteScored(old, member, start, end)
@@ -79,13 +90,16 @@ export class SortedMembers {
     this.byScore.cursor.remove()
   }
 
-  /** Reads the pages that `putFound` with this score will need. A wait for one in the middle of a change costs the cached ones. */
+  /**
+   * Preloads the pages that `putFound` needs in order to insert this score. Waiting for the disk in the middle of a
+   * change would invalidate the collection's cached pages.
+   */
   lookAt(member: Uint8Array, start: number, end: number, score: number): void {
     const keyEnd = writeScored(score, member, start, end)
     this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd)
   }
 
-  /** Returns whether it was there. */
+  /** Deletes a member. Returns whether it existed. */
   delete(member: Uint8Array): boolean {
     return this.deleteFrom(member, 0, member.length)
   }
@@ -98,7 +112,7 @@ export class SortedMembers {
     return true
   }
 
-  /** So many members must follow the rank. */
+  /** Deletes `count` members, starting at `rank`. They must all exist. */
   deleteAt(rank: number, count: number): void {
     const { byName, byScore, size } = this
     if (count <= 0) return
@@ -124,7 +138,7 @@ export class SortedMembers {
     })
   }
 
-  /** Removes up to so many of the lowest members, or of the highest, and returns them. */
+  /** Removes and returns up to `countMax` of the lowest members, or of the highest with `isReverse`. */
   pop(countMax: number, isReverse: boolean): ScoredMember[] {
     const count = Math.min(countMax, this.size)
     const rank = isReverse ? this.size - count : 0
@@ -133,16 +147,19 @@ export class SortedMembers {
     return popped
   }
 
-  /** How many come before a member with this score. Without `member`: how many have a lower score. */
+  /**
+   * Returns the number of members that sort before this score and member. If `member` is omitted, returns the number of
+   * members with a lower score.
+   */
   rankOf(score: number, member: Uint8Array = noPage): number {
     if (score === Number.NEGATIVE_INFINITY && member.length === 0) return 0
     return this.#rankOfScored(writeScored(score, member, 0, member.length))
   }
 
-  /** How many have this score or a lower one. */
+  /** Returns the number of members whose score is at most `score`. */
   rankAfter(score: number): number {
     if (score === Number.POSITIVE_INFINITY) return this.size
-    // Adds 1 to the bytes of the score.
+    // Increment the encoded score as a big-endian integer, which gives the next higher score.
     for (let at = writeScored(score, noPage, 0, 0) - 1; ++scoreKey.bytes[at]! > 255; ) at--
     return this.#rankOfScored(scoreBytes)
   }
@@ -152,7 +169,10 @@ export class SortedMembers {
     return this.byScore.cursor.rank()
   }
 
-  /** The members with the `count` ranks from this one on, which must exist. `isReverse`: the highest first. */
+  /**
+   * Yields `count` members, starting at `rank`. They must all exist. With `isReverse`, the same members are yielded
+   * highest first.
+   */
   *range(rank: number, count: number, isReverse = false): Generator<ScoredMember, undefined> {
     if (count <= 0) return
     const cursor = this.byScore.cursorAt(isReverse ? rank + count : rank)

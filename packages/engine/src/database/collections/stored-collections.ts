@@ -7,13 +7,18 @@ import type { BorrowedRecord, KeyRange, Store } from '../../store.js'
 import { Collection, type CollectionRecords, collectionTypeOf, defaultPageBytes } from './collection.js'
 import { damagedCollection, decodeHead, inSpace, pagesPrefix } from './collection-format.js'
 
-/* For those who read, copy or delete the records of a store without being commands over collections. */
+/*
+ * Collection support for code that reads, copies or deletes a store's records outside of the Redis collection commands.
+ */
 
 const refuse = (): never => {
   throw new TypeError('this collection is only for reading')
 }
 
-/** For reading. `key`: as `records` has it. `undefined`: the record is no head. */
+/**
+ * Opens a collection read-only from its head record. `key` is the head's key as stored in `records`. Returns
+ * `undefined` if the record is not a collection's head.
+ */
 export function storedCollection(
   records: Pick<CollectionRecords, 'borrow'>,
   key: Uint8Array,
@@ -26,14 +31,20 @@ export function storedCollection(
   return new Collection(place, key, type, record)
 }
 
-/** Whether `record`, that of `key`, is the head to which the owner record with the key `ownerKey` belongs. */
+/**
+ * Returns whether `record`, stored under `key`, is the head of the collection whose owner record has the key
+ * `ownerKey`. If not, that collection's pages are orphaned.
+ */
 export function isHeadOf(ownerKey: Uint8Array, key: Uint8Array, record: BorrowedRecord | undefined): boolean {
   if (record === undefined || collectionTypeOf(record.tag) === undefined) return false
   const { id } = decodeHead(record.bytes, record.valueStart, record.valueEnd)
   return id !== undefined && inSpace(pagesPrefix(key, id), hiddenSpace.owner).equals(ownerKey)
 }
 
-/** Reads all pages of all collections, and yields those that are damaged. */
+/**
+ * Verifies the pages, counts and owner record of every collection in the store. Yields the key and the error message of
+ * each corrupt collection.
+ */
 export function* damagedCollections(store: Store): Generator<{ key: Uint8Array; message: string }, undefined> {
   for (const { key, tag } of store.scan({ keysOnly: true })) {
     if (collectionTypeOf(tag) === undefined) continue
@@ -52,7 +63,10 @@ export function* damagedCollections(store: Store): Generator<{ key: Uint8Array; 
   }
 }
 
-/** What to delete in place of a range: pages may belong to heads outside of it, so they are left to the collector. */
+/**
+ * Splits a range that is about to be deleted into ranges that exclude collection pages. Pages may belong to heads
+ * outside the range, so they are left to the background collector. A range that covers all keys is returned unchanged.
+ */
 export function rangesSparingPages(store: Store, range: KeyRange): KeyRange[] {
   const { lower, upper } = scanRange(range)
   const { gte, lt } = pageKeys

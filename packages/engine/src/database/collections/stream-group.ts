@@ -2,24 +2,30 @@ import { noPage } from './collection-format.js'
 import { decodeStreamId, encodeNumbers, encodeStreamId, type Stream, type StreamId, streamIdMax } from './stream.js'
 import type { Tree, TreeEntry } from './tree.js'
 
-/* docs/engine/collections.md#streams */
+/* Consumer groups, which are stored in a stream's second tree. See docs/engine/collections.md#streams. */
 
 /** The first byte of a key in the second tree of a stream. */
 const kind = { group: 0, consumer: 1, pending: 2, pendingOfConsumer: 3 } as const
 
+/** A consumer in a stream's consumer group. */
 export interface Consumer {
   readonly name: Buffer
-  /** When it has last tried to read or claim. */
+  /** Time of the consumer's last attempt to read or claim entries, in milliseconds since the epoch. */
   seenMs: number
-  /** When it has last got a pending entry. -1: never. */
+  /**
+   * Time at which the consumer last received an entry that became pending, in milliseconds since the epoch. -1 if it
+   * never has.
+   */
   activeMs: number
+  /** Number of entries that were delivered to the consumer and are not yet acknowledged. */
   pending: number
 }
 
-/** An entry that was delivered, and is not acknowledged yet. */
+/** A stream entry that has been delivered to a consumer, but not yet acknowledged. */
 export interface PendingEntry {
   readonly id: StreamId
   readonly consumer: Buffer
+  /** Time of the last delivery, in milliseconds since the epoch. */
   readonly deliveredMs: number
   readonly deliveries: number
 }
@@ -32,7 +38,10 @@ function lengthPrefixed(name: Uint8Array): Buffer {
 
 const keyOf = (first: number, ...parts: Uint8Array[]) => Buffer.concat([Uint8Array.of(first), ...parts])
 
-/** Up to `limit` entries whose keys have the prefix, and then at least `from`. The keys come without the prefix. */
+/**
+ * Returns up to `limit` entries whose keys begin with `prefix`, starting at the key `prefix` + `from`. The returned
+ * keys omit the prefix.
+ */
 function entriesUnder(
   tree: Tree,
   prefix: Buffer,
@@ -51,7 +60,7 @@ const consumerOf = ({ key, value }: TreeEntry): Consumer => ({
   name: key,
   seenMs: value.readDoubleLE(0),
   pending: value.readDoubleLE(8),
-  // The release before writes one time, and only if the consumer gets something.
+  // Version 0.1.0 stores only one time, and updates it only when the consumer receives entries.
   activeMs: value.readDoubleLE(value.length > 16 ? 16 : 0),
 })
 
@@ -62,18 +71,21 @@ const pendingOf = (id: StreamId, value: Buffer): PendingEntry => ({
   consumer: value.subarray(16),
 })
 
-/** A consumer group. Call `store` after a change, and then save the collection. */
+/**
+ * A Redis stream consumer group, with its consumers and pending entries. All of these are stored in the stream's second
+ * tree. After a change, call `store` and then save the collection.
+ */
 export class StreamGroup {
   readonly stream: Stream
   readonly name: Buffer
-  /** Of the last entry that was delivered. */
+  /** Id of the last entry delivered to the group. */
   lastId: StreamId = 0n
-  /** How many entries were added up to that one. `undefined`: unknown. */
+  /** Number of entries ever added to the stream up to `lastId` (`entries-read` in Redis), or `undefined` if unknown. */
   read: number | undefined
   pendingCount = 0
   readonly #tree: Tree
   readonly #prefix: Buffer
-  /** Saves the search for the first entry. */
+  /** Whether `advance` has run on this object. Later calls then skip the lookup of the stream's first entry. */
   #hasAdvanced = false
 
   static find(stream: Stream, name: Buffer): StreamGroup | undefined {
@@ -87,7 +99,7 @@ export class StreamGroup {
     )
   }
 
-  /** Without `stored` it is new. */
+  /** Decodes a group from its `stored` value, or creates a new group if `stored` is omitted. */
   constructor(stream: Stream, name: Buffer, stored?: Buffer) {
     this.stream = stream
     this.name = name
@@ -110,17 +122,17 @@ export class StreamGroup {
     this.#tree.delete(keyOf(kind.group, this.name))
   }
 
-  /** The entry with this id is the next one that it gets. */
+  /** Records that the entry with this id is the next one delivered to the group, by updating `lastId` and `read`. */
   advance(id: StreamId): void {
     const { stream, lastId, read } = this
-    // Entries that were trimmed or deleted before it got them count as read.
+    // Entries that were trimmed or deleted before their delivery count as read.
     const maySkip = (!this.#hasAdvanced && lastId < stream.idAtEnd(false)) || stream.hasGapFrom(lastId)
     this.read = read === undefined || maySkip ? stream.addedUpTo(id) : read + 1
     this.#hasAdvanced = true
     this.lastId = id
   }
 
-  /** How many entries it has still to get. `undefined`: unknown. */
+  /** Number of entries not yet delivered to the group, or `undefined` if unknown. */
   get lag(): number | undefined {
     const { stream, lastId } = this
     const firstId = stream.idAtEnd(false)
@@ -140,7 +152,10 @@ export class StreamGroup {
     return entriesUnder(this.#tree, keyOf(kind.consumer, this.#prefix)).map(consumerOf)
   }
 
-  /** Returns whether it is new. `isActive`: it gets pending entries. */
+  /**
+   * Sets a consumer's `seenMs`, creating the consumer if necessary. Returns whether it is new. Set `isActive` if the
+   * consumer receives entries that become pending, to update `activeMs` too.
+   */
   see(name: Buffer, seenMs: number, isActive = false): boolean {
     const { pending = 0, activeMs = -1 } = this.consumer(name) ?? {}
     return this.#putConsumer({ name, seenMs, pending, activeMs: isActive ? seenMs : activeMs })
@@ -150,7 +165,7 @@ export class StreamGroup {
     return this.#tree.put(keyOf(kind.consumer, this.#prefix, name), encodeNumbers(seenMs, pending, activeMs))
   }
 
-  /** With its pending entries. */
+  /** Deletes a consumer and its pending entries. */
   deleteConsumer(name: Buffer): void {
     for (const { id } of this.pendingRange(0n, streamIdMax, Number.POSITIVE_INFINITY, name)) this.acknowledge(id)
     this.#tree.delete(keyOf(kind.consumer, this.#prefix, name))
@@ -163,7 +178,10 @@ export class StreamGroup {
     return value && pendingOf(id, value)
   }
 
-  /** Up to `limit` from `first` to `last`, of one consumer or of all. */
+  /**
+   * Returns up to `limit` pending entries with ids from `first` to `last` inclusive, for one consumer or for the entire
+   * group.
+   */
   pendingRange(first: StreamId, last: StreamId, limit: number, consumer?: Buffer): PendingEntry[] {
     if (first > last) return []
     const prefix =
@@ -176,7 +194,7 @@ export class StreamGroup {
     })
   }
 
-  /** The id of the newest one. There must be one. */
+  /** Highest id among the pending entries. The group must have at least one. */
   get lastPendingId(): StreamId {
     const { key } = this.#tree
       .before(keyOf(kind.pending, this.#prefix, encodeStreamId(streamIdMax), Uint8Array.of(0)))
@@ -184,7 +202,7 @@ export class StreamGroup {
     return decodeStreamId(key, 1 + this.#prefix.length)
   }
 
-  /** Adds or replaces one. Its consumer must exist. */
+  /** Adds or replaces a pending entry. The entry's consumer must exist. */
   deliver({ id, consumer, deliveredMs, deliveries }: PendingEntry): void {
     const before = this.pending(id)?.consumer
     if (before?.equals(consumer) !== true) {
@@ -195,7 +213,7 @@ export class StreamGroup {
     this.#tree.put(keyOf(kind.pending, this.#prefix, encodeStreamId(id)), value)
   }
 
-  /** Returns whether it was pending. */
+  /** Removes an entry from the pending entries. Returns whether it was pending. */
   acknowledge(id: StreamId): boolean {
     const found = this.pending(id)
     if (found === undefined) return false

@@ -4,24 +4,27 @@ import { allocatePooled, entryBytes, entryParts, readEntry, writeLengths } from 
 import { Scratch } from './scratch.js'
 import type { Tree, TreeEntry } from './tree.js'
 
-/* docs/engine/collections.md#streams */
+/* The entries of a stream, which are stored in its first tree. See docs/engine/collections.md#streams. */
 
-/** Milliseconds in the upper 64 bits, and a sequence number in the lower ones. */
+/**
+ * A stream entry's id as a 128-bit integer: milliseconds in the upper 64 bits, and a sequence number in the lower 64.
+ */
 export type StreamId = bigint
 
+/** Highest sequence number in a `StreamId`. */
 export const sequenceMax: bigint = 2n ** 64n - 1n
 export const streamIdMax: StreamId = 2n ** 128n - 1n
 export const streamIdText = (id: StreamId): string => `${id >> 64n}-${id & sequenceMax}`
 
 const idBytes = 16
-/** In the attributes, which begin with the last id. */
+/** Offset of `deletedId` in a stream's attributes, which hold `lastId`, `deletedId` and `added` in that order. */
 const deletedIdAt = idBytes
 const addedAt = 2 * idBytes
 const attributesLength = addedAt + 8
 
 const entryScratch = new Scratch()
 
-/** The methods of `Buffer` for such numbers take several times as long. */
+/** Scratch view for converting ids. The `bigint` methods of `Buffer` take several times as long. */
 const idView = new DataView(new ArrayBuffer(idBytes))
 const idScratch = new Uint8Array(idView.buffer)
 
@@ -42,6 +45,7 @@ export function decodeStreamId(bytes: Uint8Array, at = 0): StreamId {
   return (idView.getBigUint64(0) << 64n) | idView.getBigUint64(8)
 }
 
+/** Encodes numbers as consecutive little-endian doubles. */
 export function encodeNumbers(...numbers: number[]): Buffer {
   const bytes = Buffer.allocUnsafe(8 * numbers.length)
   for (const [i, number] of numbers.entries()) bytes.writeDoubleLE(number, 8 * i)
@@ -50,7 +54,7 @@ export function encodeNumbers(...numbers: number[]): Buffer {
 
 export interface StreamEntry {
   readonly id: StreamId
-  /** Names and values in turn. */
+  /** Field names and values, alternating. */
   readonly fields: Buffer[]
 }
 
@@ -63,7 +67,10 @@ function entryOf({ key, value }: TreeEntry): StreamEntry {
   return { id: decodeStreamId(key), fields }
 }
 
-/** The entries of a stream. Call `store` after a change, and then save the collection. */
+/**
+ * The entries of a Redis stream, ordered by id in the collection's first tree. The stream's counters are kept in the
+ * collection's attributes. After a change, call `store` and then save the collection.
+ */
 export class Stream {
   readonly collection: Collection
   readonly #tree: Tree
@@ -73,7 +80,7 @@ export class Stream {
     this.#tree = collection.trees[0]!
   }
 
-  /** The highest id that it has ever had. Its bytes are the first of the attributes. */
+  /** Highest id that the stream has ever held. It is encoded at the start of the collection's attributes. */
   get lastId(): StreamId {
     return decodeStreamId(this.collection.attributeBytes)
   }
@@ -82,7 +89,7 @@ export class Stream {
     writeStreamId(this.collection.attributeBytes, 0, id)
   }
 
-  /** The highest one that `delete` has removed. */
+  /** Highest id that `delete` has removed, or 0 if there is none. */
   get deletedId(): StreamId {
     return decodeStreamId(this.collection.attributeBytes, deletedIdAt)
   }
@@ -91,7 +98,7 @@ export class Stream {
     writeStreamId(this.collection.attributeBytes, deletedIdAt, id)
   }
 
-  /** How many entries it has ever had. */
+  /** Number of entries ever added to the stream, including those since removed. */
   get added(): number {
     copyBytes(this.collection.attributeBytes, addedAt, attributesLength, idScratch, 0)
     return idView.getFloat64(0, true)
@@ -110,19 +117,22 @@ export class Stream {
     return this.#tree.count
   }
 
-  /** Of the first entry, or of the last one. 0: it is empty. */
+  /** Returns the id of the first entry, or of the last with `isLast`. Returns 0 if the stream is empty. */
   idAtEnd(isLast: boolean): StreamId {
     return this.size === 0 ? 0n : decodeStreamId(this.#tree.at(isLast ? this.size - 1 : 0).key)
   }
 
-  /** The id must be above `lastId`. */
+  /** Appends an entry. `id` must be greater than `lastId`. `fields` alternates names and values. */
   add(id: StreamId, fields: readonly Uint8Array[]): void {
     const bounds = new Int32Array(2 * fields.length + 1)
     for (const [i, { length }] of fields.entries()) bounds.fill(bounds[2 * i]! + length, 2 * i + 1, 2 * i + 3)
     this.addFrom(encodeStreamId(id), Buffer.concat(fields), bounds, 0, fields.length)
   }
 
-  /** The same with an encoded id, and the fields from `first` to before `end`. Field `i` is `source[bounds[2 * i], bounds[2 * i + 1])`. */
+  /**
+   * Like `add`, but takes an encoded id, and the fields as slices of `source`. Slice `i` is
+   * `source[bounds[2 * i], bounds[2 * i + 1])`, and the entry consists of the slices `[first, end)`.
+   */
   addFrom(id: Uint8Array, source: Uint8Array, bounds: Int32Array, first: number, end: number): void {
     let length = idBytes
     for (let i = 2 * first; i < 2 * end; i += 4)
@@ -144,26 +154,32 @@ export class Stream {
     return value && entryOf({ key, value })
   }
 
-  /** Returns whether it was there. */
+  /** Deletes an entry. Returns whether it existed. */
   delete(id: StreamId): boolean {
     const isFound = this.#tree.delete(encodeStreamId(id))
     if (isFound && id > this.deletedId) this.deletedId = id
     return isFound
   }
 
-  /** How many entries have a lower id. */
+  /** Returns the number of entries whose id is lower than `id`. */
   rankOf(id: StreamId): number {
     return id > streamIdMax ? this.size : this.#tree.rankOf(encodeStreamId(id))
   }
 
-  /** Removes so many of the oldest entries. `byLeaves`: only those that fill leaves. Returns how many. */
+  /**
+   * Removes up to `count` of the oldest entries, and returns the number removed. With `byLeaves`, it removes only
+   * entire leaf pages, for approximate trimming.
+   */
   trim(count: number, byLeaves: boolean): number {
     const removed = count >= this.size ? this.size : byLeaves ? this.#tree.leafStart(count) : count
     this.#tree.deleteAt(0, removed)
     return removed
   }
 
-  /** Up to `limit` entries from `first` to `last`. `isReverse`: the highest first. */
+  /**
+   * Returns up to `limit` entries with ids from `first` to `last` inclusive. With `isReverse`, it starts at the highest
+   * id.
+   */
   range(
     first: StreamId,
     last: StreamId,
@@ -178,7 +194,7 @@ export class Stream {
     }
   }
 
-  /** How many entries `range` has, and the lowest of their ranks. */
+  /** Returns the number of entries that `range` would return, and the lowest rank (zero-based position) among them. */
   ranks(first: StreamId, last: StreamId, limit: number, isReverse = false): { rank: number; count: number } {
     const to = this.rankOf(last + 1n)
     const from = first === 0n ? 0 : this.rankOf(first)
@@ -186,12 +202,16 @@ export class Stream {
     return { rank: isReverse ? to - count : from, count }
   }
 
-  /** Whether `delete` has left a gap at this id or after it. */
+  /** Returns whether `delete` has left a gap in the stream at or after this id. */
   hasGapFrom(id: StreamId): boolean {
     return this.size > 0 && this.deletedId !== 0n && id <= this.deletedId && this.idAtEnd(false) <= this.deletedId
   }
 
-  /** How many entries were added up to this id. `undefined`: deletions hide it, or it lies in the future. */
+  /**
+   * Returns the number of entries ever added up to and including this id, if the stream's counters determine it.
+   * Returns `undefined` for an id between the first entry and `lastId`, beyond `lastId`, or before a gap that `delete`
+   * has left.
+   */
   addedUpTo(id: StreamId): number | undefined {
     if (this.added === 0) return 0
     if (id === this.lastId || (this.size === 0 && id < this.lastId)) return this.added

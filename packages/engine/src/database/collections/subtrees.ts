@@ -1,14 +1,21 @@
 import { childBefore, readEntry } from './collection-format.js'
 import type { Pages } from './pages.js'
 
-/* Work on all pages below one. A leaf has the level 0. */
+/*
+ * Operations on entire subtrees: loading, removal and size estimation. Levels count upwards from the leaves, which are
+ * level 0.
+ */
 
-/** One request asks for at most so many pages at a time. They must all be in memory when it runs again. */
+/**
+ * Maximum number of pages that a request loads at a time. They must all still be in memory when the request is retried.
+ */
 export const loadedPagesMax = 4096
-/** An inner page that is on its way counts for so many. */
+/** Assumed number of children of an inner page that is still being loaded. */
 const childrenEstimate = 32
 
-/** Of the links of an inner page from `start` to `end` in it. */
+/**
+ * Returns the child page numbers of an inner page, optionally only for the links between the offsets `start` and `end`.
+ */
 export function childrenOf(pages: Pages, number: number, start = 0, end?: number): number[] {
   const page = pages.at(number)
   const { bytes } = pages.memory
@@ -20,7 +27,10 @@ export function childrenOf(pages: Pages, number: number, start = 0, end?: number
   return children
 }
 
-/** Begins to load these pages and those below them, down to the level `lowest`. Returns what is left of `count` pages. */
+/**
+ * Starts loading these pages and their descendants, down to level `lowest`. `count` is a budget of pages, and the
+ * result is the unused budget.
+ */
 export function loadSubtrees(
   pages: Pages,
   roots: readonly number[],
@@ -38,7 +48,10 @@ export function loadSubtrees(
   return left
 }
 
-/** If the request can wait, it does so for all these pages together. */
+/**
+ * If the request may wait, loads these subtrees down to level `lowest` concurrently. Throws `pageNotLoaded` if any page
+ * has to come from disk.
+ */
 export function awaitSubtrees(pages: Pages, roots: readonly number[], level: number, lowest: number): void {
   const { loads } = pages.cache
   if (!loads.mayWait || level < lowest) return
@@ -46,19 +59,19 @@ export function awaitSubtrees(pages: Pages, roots: readonly number[], level: num
   loads.throwIfWaiting()
 }
 
-/** It reads only the inner pages. */
+/** Removes these pages and all their descendants, reading only the inner pages. */
 export function removeSubtrees(pages: Pages, roots: readonly number[], level: number): void {
   awaitSubtrees(pages, roots, level, 1)
   if (level > 0) for (const root of roots) removeSubtrees(pages, childrenOf(pages, root), level - 1)
   pages.removeAll(roots)
 }
 
-/** Estimated bytes of a page's record besides its value. */
+/** Estimated size of a page's record without its value, in bytes. */
 const pageOverheadBytes = 48
-/** Its multiples choose pages, so that the choice follows no period of the data. */
+/** Multiples of this ratio offset the samples, so that they do not fall in step with a periodic pattern in the data. */
 const goldenRatio = 0.618034
 
-/** Estimates the bytes of these pages and all below them, from at most so many leaves. */
+/** Estimates the total size of these subtrees, in bytes, by sampling at most `leaves` pages on each level. */
 export function estimateSubtrees(pages: Pages, roots: readonly number[], level: number, leaves: number): number {
   const length = Math.min(roots.length, leaves)
   const step = roots.length / length

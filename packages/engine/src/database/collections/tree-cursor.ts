@@ -13,42 +13,56 @@ import { countMembers, entryBefore } from './page-split.js'
 import type { Pages } from './pages.js'
 import { childrenOf, loadedPagesMax, loadSubtrees } from './subtrees.js'
 
-/** A scan that meets a page on disk loads so many further ones for each that it has passed. */
+/**
+ * Read-ahead factor: when a scan reaches a page on disk, it loads this many pages for each leaf that it has already
+ * passed.
+ */
 const readAhead = 16
 const randomTriesMax = 32
 
 /**
- * A position in a tree, before an entry or at the end of a leaf. After `read`, `next`, `previous`, or a search that has found its
- * key, `bytes` has the key of that entry from `keyStart` to `keyEnd`, and then its value up to `end`. Each command must begin
- * with a search, and so must a cursor whose tree has been changed by another one.
+ * A read cursor over a collection's B-tree, positioned before an entry or at the end of a leaf. `Tree` creates cursors
+ * for iteration, and `TreeEditor` adds modification.
+ *
+ * Entries are exposed without copying. After `read`, `next`, `previous` or a successful search, the key is
+ * `bytes[keyStart, keyEnd)` and the value is `bytes[keyEnd, end)`. Seek again at the start of each command, and after
+ * another cursor has modified the tree.
  */
 export class TreeCursor {
   bytes: Uint8Array
-  /** Of `bytes`. */
+  /** A view of the same memory as `bytes`. */
   view: DataView
   keyStart = 0
   keyEnd = 0
   end = 0
   protected readonly root: TreeRoot
   protected readonly pages: Pages
-  /** The pages on the way from the leaf up to the root, and where in each inner one the link ends that leads here. */
+  /**
+   * Page numbers on the path from the current leaf (index 0) up to the root. For each inner page, `linkEnds` holds the
+   * end offset of the link that the path follows.
+   */
   protected readonly pathPages: number[] = [0, 0, 0, 0]
   protected readonly linkEnds: number[] = [0, 0, 0, 0]
-  /** The leaf in `bytes`, and the position. */
+  /** The current leaf is `bytes[start, stop)`, and `at` is the cursor's offset in `bytes`. */
   protected start = 0
   protected stop = 0
   protected at = 0
-  /** Whether the last search has led to the first leaf, and to the last. */
+  /** Whether the last search ended in the tree's first leaf and, for `isLast`, in its last leaf. */
   protected isFirst = true
   protected isLast = true
-  /** Of the position. -1: not known. */
+  /** Rank of the current position, or -1 if unknown. */
   protected knownRank = -1
-  /** Leaves that it has passed since the search. */
+  /** Number of leaves passed since the last search. */
   #leavesVisited = 0
-  /** For `previous`: where the entries before the position begin, and how many they are. */
+  /**
+   * Start offsets of the leaf's entries before the position, cached for `previous`. The first `#earlierCount` are
+   * valid.
+   */
   readonly #earlierOffsets: number[] = []
   #earlierCount = 0
-  /** Has the leaf of a long scan, which would push all other pages out of the cache. */
+  /**
+   * Private copy of the current leaf during a long scan, which would otherwise evict all other pages from the cache.
+   */
   #copy: { readonly bytes: Uint8Array; readonly view: DataView } | undefined
 
   constructor(root: TreeRoot, pages: Pages) {
@@ -58,13 +72,13 @@ export class TreeCursor {
     this.view = pages.memory.view
   }
 
-  /** The tree is another one now. */
+  /** Discards cached state. Call it when the tree has been replaced or changed by other means. */
   reset(): void {
     this.knownRank = -1
     this.#copy = undefined
   }
 
-  /** Goes to this offset in the leaf with this address. */
+  /** Positions the cursor at `offset` within the leaf at address `leaf`. */
   protected enter(leaf: number, offset: number): void {
     const { memory } = this.pages
     this.bytes = memory.bytes
@@ -86,7 +100,7 @@ export class TreeCursor {
     this.knownRank = -1
   }
 
-  /** Notes the link that ends at `end`, and returns its child. */
+  /** Records the link that ends at address `end` in the cursor's path, and returns the link's child page number. */
   #followLink(level: number, number: number, page: number, end: number, isFirst: boolean): number {
     const { memory } = this.pages
     this.pathPages[level] = number
@@ -98,9 +112,12 @@ export class TreeCursor {
 
   // Searching
 
-  /** Goes to the first entry with at least this key, or to the end of the leaf before it. True: it has this key. */
+  /**
+   * Moves to the first entry whose key is at least `key[start, end)`, or to the end of the preceding leaf. Returns
+   * whether the key exists.
+   */
   seek(key: Uint8Array, start: number, end: number): boolean {
-    // Most keys differ in their first four bytes.
+    // Compare the first four bytes as one integer, which decides most comparisons.
     const word = firstWordOf(key, start, end)
     this.#descend(word, key, start, end)
     const { bytes, view, stop } = this
@@ -130,7 +147,7 @@ export class TreeCursor {
       const page = memory.withIndex(pages.at(number))
       const { bytes, words } = memory
       const index = memory.indexOf(page)
-      // The key of the first link does not count.
+      // Binary search for the last link whose key is not above the search key. The first link's key is ignored.
       let low = 0
       for (let high = memory.entriesOf(page) - 1; low < high; ) {
         const middle = (low + high + 1) >> 1
@@ -149,7 +166,10 @@ export class TreeCursor {
     this.#enterLeaf(number)
   }
 
-  /** As `seek`, in a leaf in the head whose entries may have any order. Without the key it goes to the end. */
+  /**
+   * Like `seek`, but searches an inline leaf linearly, so the entries may be in any order. If the key is missing, moves
+   * to the end of the leaf.
+   */
   seekInHead(key: Uint8Array, start: number, end: number): boolean {
     this.#resetPath()
     this.#enterLeaf(this.root.root)
@@ -160,7 +180,10 @@ export class TreeCursor {
     return false
   }
 
-  /** `rank` may be the count of the tree. In a tree that is not counted, only the ranks at its ends can be found. */
+  /**
+   * Moves to the position with this rank, which may equal the tree's count. An uncounted tree supports only the ranks
+   * at its ends.
+   */
   seekRank(rank: number): void {
     const { count } = this.root
     if (rank === this.knownRank && (this.at < this.stop || rank === count)) {
@@ -181,7 +204,7 @@ export class TreeCursor {
     this.at = at
   }
 
-  /** Returns the rank within the leaf. */
+  /** Descends to the leaf that contains `rank`, and returns the remaining rank within that leaf. */
   #descendToRank(rank: number): number {
     const { pages, root } = this
     let number = root.root
@@ -217,7 +240,10 @@ export class TreeCursor {
     this.#enterLeaf(number)
   }
 
-  /** Entries of pages that are half full are chosen twice as often as those of full ones. The tree must not be empty. */
+  /**
+   * Moves to a random entry and reads it. The tree must not be empty. The choice is biased: an entry of a half-full
+   * page is twice as likely as an entry of a full page.
+   */
   seekRandom(random: () => number): void {
     this.pages.cache.loads.searches++
     for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax; ) tries++
@@ -225,7 +251,10 @@ export class TreeCursor {
     this.read()
   }
 
-  /** False: try again. That is the more likely the shorter its pages are, whose few entries would else be chosen too often. */
+  /**
+   * Descends to a random leaf, and returns `false` if the caller should try again. Paths through pages under half full
+   * are rejected more often, because their few entries would otherwise be chosen too often.
+   */
   #descendAtRandom(random: () => number): boolean {
     const { pages } = this
     const { memory } = pages
@@ -249,12 +278,12 @@ export class TreeCursor {
     return chance === 1 || random() < chance
   }
 
-  /** The rank of the first entry in the leaf of this rank. */
+  /** Returns the rank of the first entry in the leaf that contains `rank`. */
   leafStart(rank: number): number {
     return rank - this.#descendToRank(rank)
   }
 
-  /** After a search in a counted tree: how many entries are before the position. */
+  /** Returns the number of entries before the position. Valid only after a search in a counted tree. */
   rank(): number {
     const { pages, root } = this
     let rank = countMembers(this.bytes, this.start, this.at, true) + (this.isFirst ? 0 : root.lackingFirst)
@@ -269,16 +298,16 @@ export class TreeCursor {
 
   // Reading
 
-  /** Shows the entry at the position, and stays there. */
+  /** Reads the entry at the position, without advancing. */
   read(): void {
     this.end = readEntry(this.bytes, this.at)
     this.keyStart = entryParts.keyStart
     this.keyEnd = entryParts.keyEnd
-    // Behind the leaf lie the pages of other collections.
+    // Never read past the end of the leaf: the memory there belongs to other pages, possibly of other collections.
     if (!(this.end <= this.stop)) throw damagedCollection('it has fewer members than it counts')
   }
 
-  /** Shows the entry at the position, and goes behind it. False: there is none. */
+  /** Reads the entry at the position, and advances past it. Returns `false` at the end of the tree. */
   next(): boolean {
     this.knownRank = -1
     if (this.at >= this.stop && !this.#stepToSibling(false)) return false
@@ -287,7 +316,10 @@ export class TreeCursor {
     return true
   }
 
-  /** Goes to the entry before the position, and shows it. False: there is none. Do not mix it with `next`. */
+  /**
+   * Moves back one entry and reads it. Returns `false` at the start of the tree. Do not mix calls of `previous` and
+   * `next`.
+   */
   previous(): boolean {
     this.knownRank = -1
     if (this.at === this.start && !this.#stepToSibling(true)) return false
@@ -299,12 +331,18 @@ export class TreeCursor {
     return true
   }
 
-  /** `previous` or `next`, where the counts say that there is an entry. */
+  /**
+   * Calls `previous` or `next` when the tree's counts guarantee another entry. Throws a corruption error if there is
+   * none.
+   */
   advance(isReverse: boolean): void {
     if (!(isReverse ? this.previous() : this.next())) throw damagedCollection('it has fewer members than it counts')
   }
 
-  /** To the next leaf, or to the end of the one before. */
+  /**
+   * Moves to the start of the next leaf or, in reverse, to the end of the previous leaf. Returns `false` if there is no
+   * such leaf.
+   */
   #stepToSibling(isReverse: boolean): boolean {
     const { pages, pathPages, linkEnds } = this
     const { memory } = pages
@@ -326,7 +364,8 @@ export class TreeCursor {
       const page = pages.at(number)
       linkEnds[level - 1] = isReverse ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
-    // After a wait, the pages up to here would have to come from the disk again.
+    // In a very long scan, count each leaf as a search, so that the request stops waiting for pages. A retry would have
+    // to read the earlier pages from disk again.
     if (++this.#leavesVisited > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
     this.#enterInScan(pathPages[0]!)
     if (isReverse) this.at = this.stop

@@ -28,14 +28,19 @@ import { TreeCursor } from './tree-cursor.js'
 
 const copier = new SliceCopier()
 
-/** A cursor that changes its tree where a search has ended. docs/engine/collections.md#the-tree */
+/**
+ * A cursor that also modifies its B-tree, at the position that the last search found. It inserts and removes entries,
+ * splits and merges pages, and maintains the subtree counts of a counted tree. Each `Tree` owns one. All changes are
+ * made in memory through `Pages`, and invalidate the tree's other cursors. See docs/engine/collections.md#the-tree.
+ */
 export class TreeEditor extends TreeCursor {
-  /** The leaf in the head is not split, however long it gets. */
+  /** If set, the inline leaf in the head record is never split, however large it grows. */
   staysInHead = false
+  /** Whether inner pages store the member count of each child, which allows lookups by rank. */
   readonly isCounted: boolean
   readonly #leafInHead: number
 
-  /** The tree is empty. */
+  /** `root` must describe an empty tree. Its negative root number is remembered as the number of the inline leaf. */
   constructor(root: TreeRoot, pages: Pages, isCounted: boolean) {
     super(root, pages)
     this.isCounted = isCounted
@@ -44,7 +49,10 @@ export class TreeEditor extends TreeCursor {
 
   // Entries
 
-  /** Adds an entry at the position, or `replaces` the one there. Its bytes must not lie in this tree. */
+  /**
+   * Inserts an entry at the position or, with `replaces`, overwrites the entry there. The key and value must not point
+   * into this tree's pages.
+   */
   put(
     replaces: boolean,
     key: Uint8Array,
@@ -69,7 +77,7 @@ export class TreeEditor extends TreeCursor {
     const page = needsOwnLeaf ? pages.splice(number, 0, 0, size) : pages.splice(number, at, end, size)
     const { bytes, view } = memory
     const keyAt = writeLengths(bytes, needsOwnLeaf ? page : page + at, keyEnd - keyStart, valueEnd - valueStart)
-    // See `Scratch.copy`.
+    // Copy short keys with a local loop, which is faster than `copyBytes`. See `Scratch.copy`.
     if (keyEnd - keyStart > loopedBytesMax) copyBytes(key, keyStart, keyEnd, bytes, keyAt)
     else for (let i = keyStart; i < keyEnd; i++) bytes[keyAt + i - keyStart] = key[i]!
     copier.copy(value, valueStart, valueEnd, bytes, view, keyAt + keyEnd - keyStart)
@@ -83,7 +91,10 @@ export class TreeEditor extends TreeCursor {
     }
   }
 
-  /** Adds an entry behind all others. Its value follows its key. While it fits into the leaf of the one before, it is only copied. */
+  /**
+   * Appends an entry after all others. The key is `source[keyStart, keyEnd)` and the value is `source[keyEnd, end)`. If
+   * the entry fits into the leaf of the previous append, it is just copied there.
+   */
   append(source: BytesWithView, keyStart: number, keyEnd: number, end: number): void {
     const { root, pages, start, stop } = this
     const size = entryBytes(keyEnd - keyStart, end - keyEnd)
@@ -107,13 +118,16 @@ export class TreeEditor extends TreeCursor {
     this.knownRank = root.count
   }
 
-  /** Whether a new entry that does not fit gets a leaf of its own: at an end of the tree, and beside a long entry. */
+  /**
+   * Returns whether a new entry that overflows its leaf gets a leaf of its own. It does at either end of the tree, and
+   * next to an oversized entry.
+   */
   #needsOwnLeaf(at: number, length: number): boolean {
     if ((this.isFirst && at === 0) || (this.isLast && at === length)) return true
     return length > this.pages.pageBytes && readEntry(this.bytes, this.start) === this.stop
   }
 
-  /** Removes up to so many entries from the position on, and at least one. Returns how many. */
+  /** Removes between 1 and `count` entries, starting at the position. Returns the number removed. */
   remove(count = 1): number {
     const { bytes, start, stop, at } = this
     this.knownRank = -1
@@ -128,7 +142,10 @@ export class TreeEditor extends TreeCursor {
     return removed
   }
 
-  /** Removes the largest subtrees that begin with this leaf and have at most so many entries, without reading their leaves. */
+  /**
+   * Removes entire subtrees, starting at the current leaf and holding at most `count` entries in total, without reading
+   * their leaves. Returns the number of entries removed.
+   */
   #dropSubtrees(count: number): number {
     const { pages, root, pathPages, linkEnds } = this
     const { memory } = pages
@@ -154,7 +171,7 @@ export class TreeEditor extends TreeCursor {
     return removed
   }
 
-  /** Makes the tree empty. Its pages are left to the caller. */
+  /** Resets the root to an empty tree. The caller must remove the old pages. */
   clear(): void {
     const { root } = this
     root.count = root.height = root.lackingFirst = root.lackingLast = 0
@@ -162,7 +179,7 @@ export class TreeEditor extends TreeCursor {
     this.reset()
   }
 
-  /** Moves the leaf in the head to a page of its own. */
+  /** Moves the inline leaf from the head record to a page of its own. */
   moveLeafOutOfHead(): void {
     const { pages, root } = this
     const leaf = pages.at(root.root)
@@ -177,7 +194,10 @@ export class TreeEditor extends TreeCursor {
     return countBefore(this.pages.memory.bytes, page + this.linkEnds[level]!)
   }
 
-  /** From this level up. The ends of a queue change all the time, so their counts are kept in the head. */
+  /**
+   * Adds `change` to the tree's count, and to the link counts on the path from level `lowest` upwards. Changes to the
+   * first or last leaf are buffered in the head instead, because the ends of a queue change constantly.
+   */
   #addToCounts(lowest: number, change: number): void {
     const { root, pages } = this
     pages.cache.changes++
@@ -190,14 +210,14 @@ export class TreeEditor extends TreeCursor {
         this.#addToLink(pages.change(this.pathPages[level]!) + this.linkEnds[level]!, change)
   }
 
-  /** Returns the child. */
+  /** Adds `change` to the count of the link that ends at address `end`. Returns the link's child page number. */
   #addToLink(end: number, change: number): number {
     const { bytes } = this.pages.memory
     setCountBefore(bytes, end, countBefore(bytes, end) + change)
     return childBefore(bytes, end)
   }
 
-  /** Writes what the counts lack into the pages, before these are split or joined. */
+  /** Applies the count changes buffered in the head to the inner pages. Call it before splitting or merging pages. */
   #flushPendingCounts(): void {
     const { root, pages } = this
     const { lackingFirst, lackingLast } = root
@@ -212,7 +232,7 @@ export class TreeEditor extends TreeCursor {
     root.lackingFirst = root.lackingLast = 0
   }
 
-  // Growing. A level stands for the page of the way there.
+  // Growing. A `level` argument denotes the page at that level of the cursor's path.
 
   #lengthOf(number: number): number {
     return this.pages.memory.lengthOf(this.pages.at(number))
@@ -230,7 +250,7 @@ export class TreeEditor extends TreeCursor {
     this.#split(1)
   }
 
-  /** Splits the page if it is too long, and then those above it. */
+  /** Splits the page at this level if it is oversized, and continues with its ancestors. */
   #split(level: number): void {
     const { pages, pathPages } = this
     const { memory, pageBytes } = pages
@@ -250,7 +270,10 @@ export class TreeEditor extends TreeCursor {
     this.#split(level + 1)
   }
 
-  /** The page is about to get a neighbour. */
+  /**
+   * Prepares the page at this level to get a sibling: flushes the pending counts, and adds a new root if the page is
+   * the root.
+   */
   #prepareParent(level: number): void {
     const { root, pages } = this
     this.#flushPendingCounts()
@@ -261,7 +284,10 @@ export class TreeEditor extends TreeCursor {
     this.#insertLink(root.root, 0, 0, 0, 0)
   }
 
-  /** In place of the bytes from `start` to `end`, with a key of the memory. Returns the address of its end, for `setLinkBefore`. */
+  /**
+   * Replaces the bytes `[start, end)` of an inner page with a link, whose key is copied from address `key` in the page
+   * memory. Returns the address of the link's end, for `setLinkBefore`.
+   */
   #insertLink(number: number, start: number, end: number, key: number, keyLength: number): number {
     const page = this.pages.splice(number, start, end, entryBytes(keyLength, linkBytes))
     const { bytes } = this.pages.memory
@@ -270,7 +296,9 @@ export class TreeEditor extends TreeCursor {
     )
   }
 
-  /** Makes the link of the way lead to `left`, and adds one to `right` behind it. */
+  /**
+   * In the parent of the page at this level, points the path's link to `left`, and inserts a link to `right` after it.
+   */
   #link(level: number, left: number, right: number): void {
     const { pages, isCounted } = this
     const { memory } = pages
@@ -301,7 +329,8 @@ export class TreeEditor extends TreeCursor {
       pages.splice(pathPages[level + 1]!, this.#linkStart(level + 1), this.linkEnds[level + 1]!, 0)
       this.#rebalance(level + 1)
     }
-    // The leaf at an end of a queue will soon be empty anyway.
+    // Merge a page that is under a quarter full, except the first or last leaf: in a queue, that leaf will soon be
+    // empty anyway.
     else if (length < pages.pageBytes / 4 && (level > 0 || !(this.isFirst || this.isLast))) {
       const start = this.#linkStart(level + 1)
       const end = this.linkEnds[level + 1]!
@@ -310,7 +339,10 @@ export class TreeEditor extends TreeCursor {
     }
   }
 
-  /** Joins the two pages whose links meet at `middle` in the parent. False: they do not fit into one. */
+  /**
+   * Merges the two sibling pages whose links meet at offset `middle` in their parent. Returns `false` if they do not
+   * fit into one page.
+   */
   #merge(level: number, middle: number): boolean {
     const { pages } = this
     const { memory } = pages
@@ -324,7 +356,8 @@ export class TreeEditor extends TreeCursor {
     if (leftLength + this.#lengthOf(right) > pages.pageBytes) return false
     this.#flushPendingCounts()
     if (level > 0) {
-      // The key of its first link counts from now on.
+      // Give the right page's first link the parent's separator key. A first link's key is ignored, but after the merge
+      // this link is not first.
       const page = pages.at(right)
       const linkEnd = readEntry(memory.bytes, page)
       const [child, count] = [childBefore(memory.bytes, linkEnd), countBefore(memory.bytes, linkEnd)]
@@ -341,7 +374,7 @@ export class TreeEditor extends TreeCursor {
     return true
   }
 
-  /** A root with one child gives way to it, and an empty tree has no page. */
+  /** Replaces the root with its child for as long as it has only one, and removes the root page of an empty tree. */
   #collapseRoot(): void {
     const { root, pages } = this
     while (root.root > 0) {

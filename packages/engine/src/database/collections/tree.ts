@@ -9,13 +9,15 @@ import { TreeEditor } from './tree-editor.js'
 
 let isLayoutSettled = false
 
-/** Its bytes stay valid, and must not be changed. */
+/**
+ * A key and value copied from a collection's tree. The bytes remain valid when the tree changes. Do not modify them.
+ */
 export interface TreeEntry {
   readonly key: Buffer
   readonly value: Buffer
 }
 
-/** A copy of the entry that the cursor shows, without so many first bytes of its key. */
+/** Copies the entry under the cursor, omitting the first `skipped` bytes of its key. */
 export const entryAt = ({ bytes, keyStart, keyEnd, end }: TreeCursor, skipped = 0): TreeEntry => ({
   key: copyOf(bytes, keyStart + skipped, keyEnd),
   value: copyOf(bytes, keyEnd, end),
@@ -28,12 +30,15 @@ export function* entriesFrom(cursor: TreeCursor, isReverse: boolean, skipped = 0
 }
 
 /**
- * A B-tree whose entries are found by key, or by rank if it is counted. A tree that is only used by rank may have equal keys.
- * It must not change while one of its iterators is used. Its methods return copies; its cursors show the bytes in the pages.
- * docs/engine/collections.md#the-tree
+ * One B-tree of a `Collection`. Entries are found by key and, if the tree is *counted* (inner pages store subtree
+ * sizes), also by *rank*, their zero-based position. A tree that is accessed only by rank, such as a list's, may hold
+ * equal keys.
+ *
+ * Methods return copies, whereas cursors expose the bytes in the pages. Do not modify the tree while one of its
+ * iterators is in use. See docs/engine/collections.md#the-tree.
  */
 export class Tree {
-  /** All methods but the iterators move it. */
+  /** The tree's shared cursor. Lookups and modifications move it, but iterators have their own cursors. */
   readonly cursor: TreeEditor
   readonly #root: TreeRoot
   readonly #pages: Pages
@@ -53,7 +58,7 @@ export class Tree {
     return this.#root.count
   }
 
-  /** The leaf in the head is not split, however long it gets. */
+  /** If set, the inline leaf in the head record is never split, however large it grows. */
   get staysInHead(): boolean {
     return this.cursor.staysInHead
   }
@@ -62,7 +67,7 @@ export class Tree {
     this.cursor.staysInHead = stays
   }
 
-  /** Of the leaf in the head. */
+  /** Size of the tree's inline leaf in the head record, in bytes. 0 if the tree is empty or stored in pages. */
   get headBytes(): number {
     const { root, count } = this.#root
     return root > 0 || count === 0 ? 0 : this.#pages.memory.lengthOf(this.#pages.at(root))
@@ -74,35 +79,43 @@ export class Tree {
     return this.cursor.seek(key, 0, key.length) ? valueAt(this.cursor) : undefined
   }
 
-  /** The rank of a key in the leaf in the head, whose entries may have any order. -1: it is not there. */
+  /**
+   * Returns the rank of a key in the inline leaf, whose entries may be in any order. Returns -1 if the key is missing
+   * or the tree is not inline.
+   */
   findInHead(key: Uint8Array): number {
     return this.#root.root < 0 && this.cursor.seekInHead(key, 0, key.length) ? this.cursor.rank() : -1
   }
 
-  /** How many keys are lower. */
+  /** Returns the number of entries with a lower key. The tree must be counted. */
   rankOf(key: Uint8Array): number {
     this.cursor.seek(key, 0, key.length)
     return this.cursor.rank()
   }
 
-  /** `rank` must be below `count`. */
+  /** Returns a copy of the entry with this rank, which must be less than `count`. */
   at(rank: number): TreeEntry {
     return entryAt(this.show(rank))
   }
 
-  /** Returns its own cursor, which shows the entry with this rank. */
+  /**
+   * Moves the shared `cursor` to the entry with this rank, reads the entry without copying it, and returns the cursor.
+   */
   show(rank: number): TreeEditor {
     this.cursor.seekRank(rank)
     this.cursor.read()
     return this.cursor
   }
 
-  /** The rank of the first entry in the leaf of this rank. */
+  /** Returns the rank of the first entry in the leaf that contains `rank`. */
   leafStart(rank: number): number {
     return this.cursor.leafStart(rank)
   }
 
-  /** Entries of short leaves are chosen more often, unless the tree is counted. It must not be empty. */
+  /**
+   * Returns a random entry. The tree must not be empty. The choice is uniform in a counted tree, and otherwise favours
+   * the entries of small leaves.
+   */
   random(random: () => number): TreeEntry {
     if (this.cursor.isCounted) return this.at(Math.floor(random() * this.count))
     this.cursor.seekRandom(random)
@@ -111,7 +124,9 @@ export class Tree {
 
   // Iterating
 
-  /** A further cursor, at a rank or a key. */
+  /**
+   * Creates an independent cursor, positioned at a rank, or before the first entry whose key is at least the given key.
+   */
   cursorAt(position: number | Uint8Array): TreeCursor {
     const cursor = new TreeCursor(this.#root, this.#pages)
     if (typeof position === 'number') cursor.seekRank(position)
@@ -119,34 +134,34 @@ export class Tree {
     return cursor
   }
 
-  /** The entries with at least this key. */
+  /** Iterates over the entries whose key is at least `key`, in ascending order. */
   from(key: Uint8Array = noPage): Generator<TreeEntry, undefined> {
     return entriesFrom(this.cursorAt(key), false)
   }
 
-  /** The entries with a lower key, the highest first. */
+  /** Iterates over the entries whose key is lower than `key`, in descending order. */
   before(key: Uint8Array): Generator<TreeEntry, undefined> {
     return entriesFrom(this.cursorAt(key), true)
   }
 
-  /** From this rank on. `rank` may be `count`. */
+  /** Iterates in ascending order, starting at `rank`, which may equal `count`. */
   fromRank(rank: number): Generator<TreeEntry, undefined> {
     return entriesFrom(this.cursorAt(rank), false)
   }
 
-  /** The entries with a lower rank, the highest first. */
+  /** Iterates over the entries whose rank is lower than `rank`, in descending order. */
   beforeRank(rank: number): Generator<TreeEntry, undefined> {
     return entriesFrom(this.cursorAt(rank), true)
   }
 
-  /** The numbers of its pages. It reads only the inner ones. */
+  /** Yields the numbers of all the tree's pages, reading only the inner pages. */
   *pageNumbers(page = this.#root.root, level = this.#root.height): Generator<number, undefined> {
     if (page > 0) yield page
     if (level === 1) yield* childrenOf(this.#pages, page)
     else if (level > 1) for (const child of childrenOf(this.#pages, page)) yield* this.pageNumbers(child, level - 1)
   }
 
-  /** Those on the ways to the first and the last leaf. */
+  /** Returns the numbers of the pages on the paths from the root to the first and the last leaf. */
   endPages(): number[] {
     const { root, height } = this.#root
     const found = new Set(root > 0 ? [root] : [])
@@ -160,27 +175,30 @@ export class Tree {
 
   // Changing
 
-  /** Returns whether the key is new. */
+  /** Inserts or replaces an entry. Returns whether the key is new. */
   put(key: Uint8Array, value: Uint8Array): boolean {
     const exists = this.cursor.seek(key, 0, key.length)
     this.cursor.put(exists, key, 0, key.length, value, 0, value.length)
     return !exists
   }
 
-  /** Returns whether the key was there. */
+  /** Deletes an entry. Returns whether the key existed. */
   delete(key: Uint8Array): boolean {
     const exists = this.cursor.seek(key, 0, key.length)
     if (exists) this.cursor.remove()
     return exists
   }
 
-  /** The entry gets this rank, which may be `count`. */
+  /** Inserts an entry at this rank, which may equal `count`. */
   insertAt(rank: number, key: Uint8Array, value: Uint8Array): void {
     this.cursor.seekRank(rank)
     this.cursor.put(false, key, 0, key.length, value, 0, value.length)
   }
 
-  /** Adds an entry behind all others, without a search. So entries that come in order build a tree of full pages from the bottom. */
+  /**
+   * Appends an entry after all others, without a key search. Appending sorted entries thus bulk-loads a tree of full
+   * pages. The key is `source[keyStart, keyEnd)` and the value is `source[keyEnd, end)`.
+   */
   append(source: BytesWithView, keyStart: number, keyEnd: number, end: number): void {
     this.cursor.append(source, keyStart, keyEnd, end)
   }
@@ -190,13 +208,19 @@ export class Tree {
     this.cursor.put(true, key, 0, key.length, value, 0, value.length)
   }
 
-  /** So many entries must follow the rank. Of the leaves that go, it reads only a few. */
+  /**
+   * Deletes `count` entries, starting at `rank`. They must all exist. Most of the removed leaves are dropped without
+   * being read.
+   */
   deleteAt(rank: number, count = 1): void {
     if (count > 0 && count === this.count) this.#removePages(this.#detach())
     else for (let left = count; left > 0; left -= this.cursor.remove(left)) this.cursor.seekRank(rank)
   }
 
-  /** Builds it anew from some of its entries, which is faster than to delete many. It must have pages. */
+  /**
+   * Rebuilds the tree from the entries that `isKept` accepts, which is faster than deleting many entries. The tree must
+   * be stored in pages, not inline.
+   */
   keepOnly(isKept: (entry: TreeCursor) => boolean): void {
     const old = this.#detach()
     const from = new TreeCursor(old, this.#pages)
@@ -204,7 +228,7 @@ export class Tree {
     this.#removePages(old)
   }
 
-  /** Makes it empty, and returns what it was. */
+  /** Empties the tree without removing its pages, and returns the old root. */
   #detach(): TreeRoot {
     const old = { ...this.#root }
     this.#pages.cache.changes++
@@ -218,7 +242,11 @@ export class Tree {
 
   // Checking
 
-  /** Reads all pages, and throws if one is missing or a count is wrong. */
+  /**
+   * Verifies the tree by reading all its pages.
+   *
+   * @throws `DamagedCollection` if a page is missing or a count is wrong.
+   */
   check(): void {
     const { root, height, count, lackingFirst, lackingLast } = this.#root
     const members = (page: number, level: number, first: number, last: number): number => {

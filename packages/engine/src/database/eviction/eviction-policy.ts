@@ -1,23 +1,29 @@
 import type { EvictionSettings } from '../../catalog.js'
 import { ranksByUse } from './eviction-settings.js'
 
-/* Which keys are evicted, and when they are counted: docs/engine/tasks.md#the-evictor. */
+/*
+ * Decides which keys to evict, and when to measure the database again. A *walk* is one pass over all records. See
+ * docs/engine/tasks.md#the-evictor.
+ */
 
-/** The lowest ranks are evicted first. A rank is a key's last use, unless there is a `Ranking`. The key's hash breaks ties. */
+/**
+ * Eviction threshold: keys at or below it are evicted. A key's rank is the time of its last use, unless a `Ranking`
+ * applies, and the key's hash breaks ties.
+ */
 export type Cutoff = readonly [rank: number, hash: number]
 
-/** Another order than LRU. */
+/** An eviction order other than LRU. */
 export type Ranking = { readonly by: 'expiry' } | { readonly by: 'random'; readonly seed: number }
 
-/** `undefined`: LRU, which also runs for the LFU policies. */
+/** Returns the ranking for a policy, or `undefined` for LRU. The LFU policies also run as LRU. */
 export function rankingOf({ policy }: EvictionSettings, random: () => number): Ranking | undefined {
   if (ranksByUse(policy)) return undefined
   return policy === 'volatile-ttl' ? { by: 'expiry' } : { by: 'random', seed: Math.floor(random() * 2 ** 32) }
 }
 
 /**
- * A walk evicts by the ranking of its order, and takes its samples by this one, for the next walk. With a constant seed, the
- * same keys would be evicted each time they are written.
+ * Returns the ranking for the next walk. A walk evicts by its request's ranking, but samples by this one. Random
+ * rankings get a new seed, because a constant seed would evict the same keys each time they are written.
  */
 export const nextRanking = (ranking: Ranking | undefined): Ranking | undefined =>
   ranking?.by === 'random' ? { by: 'random', seed: (ranking.seed + 0x9e3779b9) >>> 0 } : ranking
@@ -28,28 +34,34 @@ export function rankBy(ranking: Ranking, hash: number, expiresAt: number): numbe
   return 1 + (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 0)
 }
 
-/** One key that stands for so many bytes. */
+/** A sampled key, which represents `bytes` bytes of data. */
 type Sample = readonly [rank: number, hash: number, bytes: number]
 
-/** What a walk has left in a store. It is sent as JSON. */
+/**
+ * The result of one walk over a store: the size of the remaining data, and a sample of its ranks. Nodes exchange it as
+ * JSON.
+ */
 export interface Census {
-  /** Of live keys and values. */
+  /** Total size of the live keys and values. */
   readonly bytes: number
-  /** The part of them that the policy does not let go. */
+  /** The portion of `bytes` that is exempt from eviction under the policy. */
   readonly sparedBytes: number
-  /** Of the keys that the walk has chosen to evict. They are no part of `bytes`. */
+  /** Size of the records that the walk chose to evict. It is not included in `bytes`. */
   readonly chosenBytes: number
-  /** Samples of the keys that may be evicted: the highest that fit within the limit, and one more. */
+  /** Samples of the evictable keys: the highest-ranked ones that fit within the limit, plus one more. */
   readonly samples: readonly Sample[]
 }
 
-/** So many samples stand for data of the size of the limit. The cutoff is then right to about 2 % of it. */
+/** Number of samples per `maxmemory` bytes of data. It makes the cutoff accurate to about 2 % of the limit. */
 const sampleCount = 4096
 
 export const isWithinCutoff = (cutoff: Cutoff, rank: number, hash: number): boolean =>
   rank < cutoff[0] || (rank === cutoff[0] && hash <= cutoff[1])
 
-/** Sorts them, the highest first. Returns the index of the first that does not fit, or -1. */
+/**
+ * Sorts the samples in place, highest rank first. Returns the index of the first sample that does not fit within
+ * `bytesMax`, or -1 if all fit.
+ */
 function firstOverLimit(samples: Sample[], bytesMax: number): number {
   let bytes = 0
   samples.sort((a, b) => b[0] - a[0] || b[1] - a[1])
@@ -59,7 +71,7 @@ function firstOverLimit(samples: Sample[], bytesMax: number): number {
   })
 }
 
-/** Its memory does not grow with the number of keys. */
+/** Accumulates a `Census` during a walk, in memory that does not grow with the number of keys. */
 export class CensusBuilder {
   readonly #limit: number
   readonly #random: () => number
@@ -67,7 +79,6 @@ export class CensusBuilder {
   #bytes = 0
   #sparedBytes = 0
   #chosenBytes = 0
-  /** Since the last sample. */
   #bytesSinceSample = 0
   #gapBytes = 0
 
@@ -91,7 +102,7 @@ export class CensusBuilder {
     if (this.#bytesSinceSample < this.#gapBytes) return
     if (this.#samples.push([rank, hash, this.#bytesSinceSample]) > 2 * sampleCount) this.#dropLowest()
     this.#bytesSinceSample = 0
-    // With equal gaps, the samples could be in step with a pattern of old and new keys.
+    // Randomise the gap, because evenly spaced samples could fall in step with a periodic pattern of old and new keys.
     this.#gapBytes = ((0.5 + this.#random()) * this.#limit) / sampleCount
   }
 
@@ -111,13 +122,13 @@ export class CensusBuilder {
 export interface EvictionPlan {
   readonly bytes: number
   readonly chosenBytes: number
-  /** What eviction can reach: the limit, or more if the spared keys take more. */
+  /** Size that eviction aims for: the limit, or the size of the exempt keys if that is larger. */
   readonly targetBytes: number
-  /** The keys up to this one must go. `undefined`: none. */
+  /** Keys at or below this threshold must be evicted. `undefined` if no key must be. */
   readonly cutoff: Cutoff | undefined
 }
 
-/** From the censuses of all parts of a database. */
+/** Combines the censuses of all of a database's stores into one plan with a global cutoff. */
 export function planEviction(censuses: readonly Census[], limit: number): EvictionPlan {
   const sum = (field: 'bytes' | 'sparedBytes' | 'chosenBytes') =>
     censuses.reduce((total, census) => total + census[field], 0)
@@ -131,28 +142,40 @@ export function planEviction(censuses: readonly Census[], limit: number): Evicti
   }
 }
 
-/** If the data exceeds its target by this part, a round begins at once. */
+/** If the data exceeds its target size by more than this fraction, an eviction round starts immediately. */
 export const toleratedExcess = 0.2
-/** If it does so by this part, the evictor takes the time that it needs to keep up with the writers. */
+/**
+ * If the data exceeds its target size by more than this fraction, the evictor takes as much time as it needs to keep up
+ * with the writers.
+ */
 export const urgentExcess = 0.5
 
-/** By which part the data exceeds its target, if all that was written since the plan has added to it. */
+/**
+ * Returns the fraction by which the data exceeds its target size, assuming that all `writtenBytes` since the plan are
+ * new data.
+ */
 export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0): number =>
   (bytes + writtenBytes) / targetBytes - 1
 
-/** It is sent as JSON. */
+/** The parameters of one walk. Nodes exchange them as JSON. */
 export interface WalkRequest {
   readonly settings: EvictionSettings
-  /** Absent: LRU, whatever the policy, as the evictor of an older release expects. */
+  /**
+   * The eviction order. If absent, the walk uses LRU regardless of the policy, as the evictor of an older release
+   * expects.
+   */
   readonly ranking?: Ranking | undefined
-  /** Absent: the walk only counts. */
+  /** Keys at or below this threshold are evicted. If absent, the walk only measures. */
   readonly cutoff?: Cutoff | undefined
-  /** Only writes count as uses. */
+  /** If set, LRU ranks consider only writes, not reads. */
   readonly ignoresReads?: boolean | undefined
   readonly isUrgent?: boolean
 }
 
-/** The next walk of a round, if any. `before` and `plan` are the plans before and after the walk for `request`. */
+/**
+ * Returns the next walk of an eviction round, or `undefined` if the round is finished. `before` and `plan` are the
+ * plans from before and after the walk that ran `request`.
+ */
 export function nextWalk(
   request: WalkRequest,
   plan: EvictionPlan,
@@ -163,16 +186,20 @@ export function nextWalk(
   const hasEvicted = request.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
   if (hasEvicted && ignoresReads) return undefined
-  // Clients may read all keys again between two walks. After a small excess, that may have been chance.
+  // If the walk evicted very little, clients may be rereading all keys between walks, so rank by writes only. Do this
+  // only after a large excess: after a small one, the low yield may be chance.
   const wasFarAbove = hasEvicted && excessOf(before!) > toleratedExcess
   if (wasFarAbove && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10)
     return { settings, ranking, ignoresReads: true }
   return { settings, ranking, ignoresReads, cutoff: plan.cutoff, isUrgent: excessOf(plan) > urgentExcess }
 }
 
-/** How long to wait after a walk that took `walkMs`. Keys expire also without writes. */
+/**
+ * Returns how long to wait after a walk that took `walkMs`, in milliseconds. Walks continue even without writes,
+ * because keys also expire.
+ */
 export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
-  // The round has given up.
+  // The last round ended without reaching the target, so back off.
   if (excessOf(plan) > toleratedExcess) return 4 * walkMs
   const excess = excessOf(plan, writtenBytes)
   if (excess > toleratedExcess) return 0

@@ -13,7 +13,9 @@ export const evictionPolicies: readonly EvictionPolicy[] = [
 
 export const noEviction: EvictionSettings = { maxmemory: 0, policy: 'noeviction' }
 
-/** A policy of a later release evicts nothing. */
+/**
+ * Returns whether these settings enable eviction. An unknown policy, such as one from a later release, evicts nothing.
+ */
 export const evicts = ({ maxmemory, policy }: EvictionSettings): boolean =>
   maxmemory > 0 && policy !== 'noeviction' && evictionPolicies.includes(policy)
 
@@ -31,7 +33,7 @@ export const policyWarning = (policy: EvictionPolicy): string | undefined =>
 export const areSameSettings = (a: EvictionSettings, b: EvictionSettings): boolean =>
   a.maxmemory === b.maxmemory && a.policy === b.policy
 
-/** A number of bytes with Redis's units, or NaN. */
+/** Parses a size with Redis's units, such as `100mb`, into bytes. Returns `NaN` if the text is invalid. */
 export function readMemorySize(text: string): number {
   const parts = /^([0-9]+)(b|k|kb|m|mb|g|gb)?$/i.exec(text)
   if (parts === null) return Number.NaN

@@ -22,7 +22,9 @@ import {
 } from './eviction-policy.js'
 import { mayEvict } from './eviction-settings.js'
 
-/** A key to delete, if its record still has this time. */
+/**
+ * A key chosen for eviction. It is deleted only if its record still has this `time`, as given by `WalkScope.timeOf`.
+ */
 export interface Victim {
   readonly key: Uint8Array
   readonly time: number
@@ -30,27 +32,33 @@ export interface Victim {
 
 type TimeOf = (record: Pick<BorrowedRecord, 'sequence' | 'stamp'>) => number
 
-/** The keys in the store of this process that one walk is about. */
+/** The set of keys in the local store that one walk covers, and the means to evict them. */
 export interface WalkScope {
   readonly reads: RecentReads
-  /** It grows with each write of the key: the sequence in a directory, the version in a cluster. */
+  /**
+   * Returns a record's logical time, which increases with each write of the key: the sequence in a standalone store,
+   * and the version in a cluster.
+   */
   readonly timeOf: TimeOf
   readonly victimsPerStep: number
   has(key: Uint8Array): boolean
-  /** Calls `deleteVictims` where the keys are led. */
+  /** Runs `deleteVictims` at the leader of the keys. */
   evict(victims: readonly Victim[]): Promise<void> | void
-  /** Collections have been evicted. */
+  /** Called after collections have been evicted, which may leave orphaned pages for the collector. */
   onGarbage(): void
 }
 
 const stepMs = 2
-/** An urgent step takes so many times as long as the other work before it. */
+/** An urgent step runs this many times as long as the other work that preceded it. */
 const urgentWeight = 4
 const urgentStepMsMax = 40
 const keyBytesPerStep = 1 << 20
 const restoreKeyBytes = Buffer.from(restoreKey)
 
-/** Evicts the keys up to the cutoff, and counts the others. Pages count with their head. */
+/**
+ * Makes one pass over the local store: evicts the keys at or below the cutoff, and measures and samples the rest. A
+ * collection's pages share the rank of its head.
+ */
 export async function walk(
   { store, runtime }: Pick<DatabaseEnv, 'store' | 'runtime'>,
   scope: WalkScope,
@@ -70,7 +78,8 @@ export async function walk(
     if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.addExempt(bytes)
     const hash = hashKey(key, 0, key.length)
     const time = scope.timeOf({ sequence, stamp: stampOf(owner) })
-    // A record above the limit keeps rank 0 and goes first, or it would take all lower ranks with it.
+    // A record larger than the limit keeps rank 0, so that it is evicted first. Otherwise the cutoff would rise to its
+    // rank, and evict all lower-ranked keys too.
     let rank = 0
     let sampleRank = 0
     if (bytes <= settings.maxmemory) {
@@ -112,14 +121,17 @@ export async function walk(
   return census.finish()
 }
 
-/** Of a page or an owner record. `undefined`: it is garbage. */
+/**
+ * Returns the head record of the collection that a page or owner record belongs to, or `undefined` if the record is
+ * orphaned.
+ */
 function headOf(store: Store, pageKey: Uint8Array): Entry | undefined {
   const ownerKey = inSpace(pageKey, hiddenSpace.owner)
   const key = store.getEntry(ownerKey)?.value
   return key && isHeadOf(ownerKey, key, store.borrow(key, 0, key.length)) ? store.getEntry(key) : undefined
 }
 
-/** Spares the keys that have been written since the walk. A new expiry is a write too. */
+/** Deletes the victims, except those written since the walk chose them. Changing the expiry counts as a write. */
 export function deleteVictims(
   store: Pick<Store, 'borrow' | 'deleteSync'>,
   victims: readonly Victim[],

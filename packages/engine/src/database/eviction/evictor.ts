@@ -17,29 +17,35 @@ import { deleteVictims, type WalkScope, walk } from './eviction-walk.js'
 
 export const evictorName = 'evictor'
 
-/** What the evictor needs of a directory or a cluster. */
+/** The evictor's interface to a standalone store or a cluster. */
 export interface EvictionTarget {
-  /** Some parts may run a release that ignores `WalkRequest.ranking`. */
+  /** Set if some nodes may run a release that ignores `WalkRequest.ranking`. */
   readonly hasOnlyLru?: boolean
-  /** About so many bytes were written to one copy. It only grows. */
+  /** Approximate number of bytes written so far, counting one replica. It never decreases. */
   writtenBytes(): number | Promise<number>
-  /** Walks all parts of the database. No key is in two of them. */
+  /** Walks all of the database's data, split into disjoint parts. Resolves to one census or error for each part. */
   walk(request: WalkRequest, round: TaskRound): Promise<(Census | Error)[]>
 }
 
 const checkIntervalMs = 200
 const retryMs = 1000
 
-/** Keeps a database within its limit: docs/engine/tasks.md#the-evictor. Other settings need a new one. */
+/**
+ * Background task that keeps a database within its `maxmemory` limit. It decides when a round is due, and drives the
+ * round's walks through an `EvictionTarget`: the first walk measures, and later ones evict.
+ *
+ * Servers and embedded caches create one. Its settings are fixed, so a change of settings requires a new evictor. See
+ * docs/engine/tasks.md#the-evictor.
+ */
 export class Evictor {
   readonly #tasks: Tasks
   readonly #settings: EvictionSettings
   readonly #database: EvictionTarget
   readonly #task: TaskHandle
   readonly #onCounted: ((bytes: number) => void) | undefined
-  /** Of the last walk. `writtenBytes`: at its start. */
+  /** Result and timing of the last walk. `writtenBytes` is the target's write counter at the start of that walk. */
   #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
-  /** How long the last round took, if it has failed. */
+  /** Duration of the last round in milliseconds (capped) if that round failed, otherwise `undefined`. */
   #failedMs: number | undefined
 
   constructor(
@@ -68,8 +74,9 @@ export class Evictor {
   }
 
   /**
-   * Stops, and evicts what the task has had no time for. A short program may never count its keys. It then counts with a chance
-   * that grows with its writes, so many of them together count as often as one long program.
+   * Stops the task, and runs a final eviction if one is overdue. A short-lived process may never have measured the
+   * database. It then does so with a probability proportional to its writes, so that many short processes together
+   * measure as often as one long one.
    */
   async finish(): Promise<void> {
     this.stop()
@@ -87,7 +94,10 @@ export class Evictor {
     return this.#tasks.runtime.nowMs() >= last.endedAtMs + idleMsAfter(last.plan, written, last.walkMs)
   }
 
-  /** It counts first: since the last round, keys may have gone by themselves. */
+  /**
+   * Runs one eviction round. The first walk only measures, because keys may have expired or been deleted since the last
+   * round.
+   */
   async #evict(round: TaskRound, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks
     const settings = this.#settings
@@ -99,7 +109,7 @@ export class Evictor {
         const beganMs = runtime.nowMs()
         const results = await this.#database.walk(request, round)
         const endedAtMs = runtime.nowMs()
-        // Without a part, fewer keys are evicted than with it.
+        // Data whose walk failed goes uncounted. That is safe, because the plan then evicts fewer keys.
         const failure = results.find((result) => result instanceof Error)
         const censuses = results.filter((result): result is Census => !(result instanceof Error))
         const plan = planEviction(censuses, settings.maxmemory)
@@ -118,12 +128,12 @@ export class Evictor {
 }
 
 export interface StoreEvictionHooks extends Pick<WalkScope, 'reads' | 'onGarbage'> {
-  /** Called before each step. It throws if no key may be deleted now. */
+  /** Called before each batch of deletions. Throws if keys must not be deleted now. */
   admit?(): void
   onEvicted?(key: Uint8Array): void
 }
 
-/** A database that is one store. */
+/** Creates the `EvictionTarget` of a standalone store. */
 export function storeEvictionTarget(
   env: DatabaseEnv,
   { admit, onEvicted = () => {}, ...hooks }: StoreEvictionHooks,

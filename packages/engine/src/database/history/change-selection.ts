@@ -8,16 +8,19 @@ import { positionBefore } from './cursor-format.js'
 export const pageBytes: number = 256 << 10
 const limitDefault = 1000
 
-/** The changes that one request wants. The last one that it wants of each commit has `last`. */
+/**
+ * Collects one page of the changes that match a history request. It sets `last` on the last matching change of each
+ * commit.
+ */
 export class ChangeSelection {
   readonly changes: HistoryChange[] = []
-  /** All changes up to here have been looked at. */
+  /** Position up to which all changes have been examined. */
   end: HistoryPosition
   readonly #prefix: Uint8Array
   readonly #database: number | undefined
   readonly #limit: number
   #bytes = 0
-  /** It is not known yet whether the last of `changes` is the last of its commit. */
+  /** Set while it is still unknown whether the newest selected change is the last match of its commit. */
   #isOpen = false
 
   constructor({ prefix = noBytes, database, limit = limitDefault }: HistoryRequest, after: HistoryPosition) {
@@ -31,12 +34,18 @@ export class ChangeSelection {
     return this.changes.length >= this.#limit || this.#bytes >= pageBytes
   }
 
-  /** A change that is open is left for the next request, which must not be the same as this one. */
+  /**
+   * Whether the page may end here. `result` defers a change whose `last` flag is unknown to the next page, so the page
+   * needs another change for the reader to make progress.
+   */
   get canEnd(): boolean {
     return !this.#isOpen || this.changes.length > 1
   }
 
-  /** Looks at the changes from the index `first` on. False: it has no room for all that it wants. */
+  /**
+   * Selects the matching changes of a span, starting at index `first`. Returns `false` if the page filled up before all
+   * matches were added.
+   */
   add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number): boolean {
     const { changes } = this
     for (let i = first; i < span.changes.length; i++) {

@@ -2,13 +2,14 @@ import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
 import type { CatalogHistory, TimeSpan } from '../../catalog.js'
 
 /*
- * The times of commits never go back, so they can be ahead of the clock. A write that is acknowledged then has a later time
- * than the moments that follow it, and a restore to one of these would lack it: docs/engine/history.md#times-ahead-of-the-clock
+ * Tracks the periods in which commit timestamps run ahead of the clock, which can happen because timestamps never
+ * decrease. A write acknowledged in such a period has a timestamp in the future, so a point-in-time restore to a moment
+ * just after the write would miss it. See docs/engine/history.md#times-ahead-of-the-clock.
  */
 
-/** Clocks that work differ by less. */
+/** Tolerated lead of a timestamp over the clock. Correctly working clocks differ by less. */
 const clockToleranceMs = 250
-/** Beyond so many spans, the two oldest become one. */
+/** Maximum number of recorded spans. Beyond it, the two oldest are merged. */
 const spansMax = 100
 
 export const isAheadOfClock = (time: number, clockMs: number): boolean => wallMsOf(time) - clockMs > clockToleranceMs
@@ -16,7 +17,10 @@ export const isAheadOfClock = (time: number, clockMs: number): boolean => wallMs
 export const coversAheadSpan = ({ ahead = [] }: CatalogHistory, span: TimeSpan): boolean =>
   ahead.some(({ from, to }) => from <= span.from && span.to <= to)
 
-/** Adds a span, up to the end of its last millisecond. Drops those that ended before the history begins. */
+/**
+ * Adds a span to `history.ahead`, extended to the end of its last millisecond. Drops the spans that ended before the
+ * retained history begins.
+ */
 export function withAheadSpan(history: CatalogHistory, span: TimeSpan): CatalogHistory {
   const added = { from: span.from, to: hybridTimeOf(wallMsOf(span.to) + 1) - 1 }
   const ahead = mergeSpans([...(history.ahead ?? []), added].filter(({ to }) => to > history.since))
@@ -24,7 +28,7 @@ export function withAheadSpan(history: CatalogHistory, span: TimeSpan): CatalogH
   return { ...history, ahead }
 }
 
-/** Joins the spans that touch or overlap. The result ascends. */
+/** Merges spans that touch or overlap, and returns them in ascending order. */
 export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   const all: { from: number; to: number }[] = []
   for (const { from, to } of spans.toSorted((a, b) => a.from - b.from)) {
@@ -35,13 +39,19 @@ export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
   return all
 }
 
-/** A clock is looked at once a second. A longer step is a jump, or a pause of the process. As a hybrid time. */
+/**
+ * Threshold for a clock jump: 2 seconds, in hybrid time units. The clock is observed once a second, so a longer step is
+ * a jump or a pause of the process.
+ */
 const jumpMin = 2000 * 4096
 const jumpsMax = 16
 
-/** Remembers which hybrid times a clock has skipped. If it is set back to one of them, it has been wrong since that jump. */
+/**
+ * Remembers the ranges of hybrid time that the clock has jumped over. If the clock is later set back into such a range,
+ * it has been wrong since that jump.
+ */
 export class ClockJumps {
-  /** The latest that the clock has shown. 0: none yet. */
+  /** Highest hybrid time observed so far, or 0 before the first observation. */
   latest = 0
   #jumps: TimeSpan[] = []
 
@@ -51,7 +61,7 @@ export class ClockJumps {
     this.latest = Math.max(this.latest, time)
   }
 
-  /** Where the jump over this time began. 0: there was none. */
+  /** Returns the time at which the jump that skipped `time` began, or 0 if no known jump skipped it. */
   jumpStartBefore(time: number): number {
     return this.#jumps.find(({ from, to }) => from <= time && time < to)?.from ?? 0
   }

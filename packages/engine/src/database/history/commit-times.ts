@@ -1,13 +1,19 @@
 import { hybridTimeOf, versionMin } from '../../bytes/hybrid-time.js'
 
-/** Times are reserved so far beyond the clock: 3 seconds, as a hybrid time. After a power cut they go on from there. */
+/**
+ * How far ahead of the clock timestamps are reserved: 3 seconds, in hybrid time units. After a power loss, timestamps
+ * resume from the reservation.
+ */
 const reservationLead = 3000 * 4096
 
-/** The hybrid times of a store alone. They rise from commit to commit, also across crashes and with a clock that is put back. */
+/**
+ * The hybrid logical clock of a standalone store. Its timestamps increase from commit to commit, even across crashes
+ * and when the wall clock is set back. `ManifestCatalog` owns it, and persists its reservations.
+ */
 export class CommitTimes {
-  /** Of the latest commit, or up to which readers were told that they have everything. */
+  /** Timestamp of the latest commit, or the latest closed time if that is higher. */
   latest: number
-  /** Noted in the manifest. */
+  /** Timestamps up to this one are reserved in the manifest. */
   reserved: number
   readonly #clock: () => number
 
@@ -16,19 +22,22 @@ export class CommitTimes {
     this.#clock = clock
   }
 
-  /** `nowMs`: what the clock has just told. */
+  /** Assigns the next commit's timestamp. `nowMs` is a fresh reading of the clock. */
   next(nowMs: number): number {
     this.latest = Math.max(this.latest + 1, hybridTimeOf(nowMs))
     return this.latest
   }
 
-  /** No later commit has this time or a lower one. */
+  /** Closes time up to the present, and returns the closed time: every future commit will have a higher timestamp. */
   close(): number {
     this.latest = Math.max(this.latest, hybridTimeOf(this.#clock()) - 1)
     return this.latest
   }
 
-  /** What should be reserved now; 0: nothing. It is not counted from `latest`, or each crash would add to the lead. */
+  /**
+   * Returns the timestamp that should be reserved now, or 0 if the current reservation suffices. The lead is measured
+   * from the clock rather than from `latest`, or each crash would push timestamps further ahead.
+   */
   reservationDue(nowMs: number): number {
     const now = hybridTimeOf(nowMs)
     if (this.latest <= this.reserved && now + reservationLead / 2 <= this.reserved) return 0

@@ -11,12 +11,17 @@ import type { CommitHook, PlainWrites } from '../../store-features.js'
 import type { CommitTimes } from './commit-times.js'
 import { DerivedWrites } from './derived-writes.js'
 
-/** The history of a store alone lies in all slots, so that its partitions are of one size if it becomes a cluster. */
+/**
+ * Derives the slot mark of a standalone store's history record from its timestamp. This spreads the history over all
+ * slots, so that partitions are evenly sized if the store becomes a cluster.
+ */
 export const slotMarkOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
 
 /**
- * The writes of a store that has a catalog. Each write, or atomic batch, is a commit: it gets one hybrid time as the version
- * of its records, and is stored together with what is derived from it.
+ * The write path of a standalone store that has a catalog. `ManifestCatalog` installs it as the backend's commit hook.
+ *
+ * Each write or outermost atomic batch is one *commit*. A commit gets one hybrid timestamp, which is the default
+ * version of its records, and is stored atomically with its history records and index entries.
  */
 export class Commits implements CommitHook {
   readonly #plain: PlainWrites
@@ -25,12 +30,12 @@ export class Commits implements CommitHook {
   readonly #derived: DerivedWrites
   readonly #onCommit: (time: number, records: number, bytes: number) => void
   #depth = 0
-  /** Of the open commit. 0: it has written nothing yet. */
+  /** Timestamp of the open commit, or 0 until its first write. */
   #time = 0
   #records = 0
   #bytes = 0
 
-  /** `onCommit` hears how many history records a commit has taken. */
+  /** `onCommit` receives each commit's timestamp, and the number and size of its history records. */
   constructor(
     plain: PlainWrites,
     times: CommitTimes,
@@ -52,7 +57,7 @@ export class Commits implements CommitHook {
     return this.#derived.indexes.covers(source, start, end)
   }
 
-  /** Returns the version of the record. */
+  /** Writes a record with its derived records, and returns the record's version. */
   put(
     keySource: Uint8Array,
     keyStart: number,
@@ -99,7 +104,10 @@ export class Commits implements CommitHook {
     }, true)
   }
 
-  /** Derived records stay, but for the entries of the deleted ones. */
+  /**
+   * Deletes a key range, together with the index entries of the deleted records. The reserved range `derivedKeys` is
+   * skipped.
+   */
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number {
     const { gte, lt } = derivedKeys
     return this.#run(() => {
@@ -118,7 +126,7 @@ export class Commits implements CommitHook {
     return this.#run(apply, false)
   }
 
-  /** A commit that tells readers to read all records again. Returns its time. */
+  /** Commits a `reset`, which instructs history readers to reread all records. Returns its timestamp. */
   reset(): number {
     const time = this.#times.next(this.#clock.now())
     this.#derived.reset(time, slotMarkOfTime(time))
@@ -126,7 +134,10 @@ export class Commits implements CommitHook {
     return time
   }
 
-  /** Ingested records without a version would have a lower one than those that they replace. */
+  /**
+   * Starts an ingest, and returns a function that validates each record and returns its version. Records without a
+   * version get a new commit timestamp, so that their versions are higher than those of the records they replace.
+   */
   beginIngest(): (record: IngestRecord) => number {
     const time = this.#times.next(this.#clock.now())
     this.#onCommit(time, 0, 0)
@@ -137,7 +148,10 @@ export class Commits implements CommitHook {
     }
   }
 
-  /** Most writers have just read the clock, and give that as `stamp`. */
+  /**
+   * Returns the open commit's timestamp, assigning one on the first write. Most writers pass a fresh clock reading as
+   * `stamp`, which saves reading the clock again.
+   */
   #begin(stamp: number): number {
     this.#time ||= this.#times.next(stamp !== 0 && stamp === this.#clock.latestMs ? stamp : this.#clock.now())
     return this.#time

@@ -3,40 +3,48 @@ import { CaskadeError } from '../../errors.js'
 import type { HistoryPosition } from '../../store-history.js'
 
 /*
- * docs/engine/history.md#cursor-format
+ * A history cursor has the form of a Redis stream id, and sorts like one. See docs/engine/history.md#cursor-format.
  *
- * A cursor has the form of the id of a Redis stream, and sorts like one:
- *
- *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + place in the commit) × 1000 + check number of the database
+ *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + index in the commit) × 1000 + check digits of the database
  */
 
-/** So many values of `order` belong to one commit. */
+/** Number of `order` values that each commit spans. */
 export const ordersPerCommit: number = 2 ** 25
 const orderCount = 2 ** 16 * ordersPerCommit
 const counterCount = 4096
 const checkDigits = 3
 
-/** After every commit of this time. */
+/** Returns the history position just after all commits with this hybrid timestamp. */
 export const endOfTime = (time: number): HistoryPosition => ({ time, order: orderCount - 1 })
 
+/**
+ * Compares two history positions. The result is negative if `a` is earlier, 0 if they are equal, and positive if `a` is
+ * later.
+ */
 export const comparePositions = (a: HistoryPosition, b: HistoryPosition): number => a.time - b.time || a.order - b.order
 
 export const positionBefore = ({ time, order }: HistoryPosition): HistoryPosition =>
   order === 0 ? endOfTime(time - 1) : { time, order: order - 1 }
 
-/** Whether no commit has writes on both sides of it. Of a change, `last` tells that. */
+/** Returns whether a position lies on a commit boundary. For a change, use its `last` flag instead. */
 export const isBetweenCommits = ({ order }: HistoryPosition): boolean => order % ordersPerCommit === ordersPerCommit - 1
 
 let cachedCheck = { id: '', check: '' }
 
-/** 001 to 998, so that a client may add 1 to an id. */
+/**
+ * Derives a cursor's check digits from the database id. They range from 001 to 998, so that a client can add 1 to a
+ * stream id without a carry.
+ */
 function checkDigitsOf(id: string): string {
   if (cachedCheck.id !== id)
     cachedCheck = { id, check: String(1 + (Number.parseInt(id.slice(0, 8), 16) % 998)).padStart(3, '0') }
   return cachedCheck.check
 }
 
-/** `id`: of the catalog. */
+/**
+ * Encodes a history position or change as a cursor, which can be passed as `since` to continue after it. `id` is the
+ * database's id, as in `HistoryPage.id`.
+ */
 export function cursorOf(id: string, { time, order }: HistoryPosition): string {
   const number = (time % counterCount) * orderCount + order
   return `${wallMsOf(time)}-${number === 0 ? Number(checkDigitsOf(id)) : `${number}${checkDigitsOf(id)}`}`
@@ -44,13 +52,18 @@ export function cursorOf(id: string, { time, order }: HistoryPosition): string {
 
 const readAgainAdvice = "read all records again (since 'snapshot')"
 
-/** Any id of a Redis stream: the last position whose cursor is not above it. `undefined`: it is none. */
+/**
+ * Converts an arbitrary Redis stream id into the last history position whose cursor is not greater than it. `id` is the
+ * database's id. Returns `undefined` if `text` is not a stream id.
+ */
 export function positionOfStreamId(id: string, text: string): HistoryPosition | undefined {
   const parsed = parseCursor(text)
   return parsed && (parsed.check < checkDigitsOf(id) ? positionBefore(parsed.position) : parsed.position)
 }
 
-/** Whether the id of a Redis stream is a cursor of the database `id`, or the id after one. */
+/**
+ * Returns whether a Redis stream id has the check digits of a cursor of the database `id`, or of such a cursor plus 1.
+ */
 export function isCursorOf(id: string, text: string): boolean {
   return [0, 1].includes(Number(parseCursor(text)?.check) - Number(checkDigitsOf(id)))
 }
@@ -65,7 +78,12 @@ function parseCursor(text: string): { position: HistoryPosition; check: string; 
   return { position, check: digits.slice(-checkDigits), isTime: Number(suffix) === 0 }
 }
 
-/** `since`: a cursor of the database `id`; or a moment, as a number, as `milliseconds` or as `milliseconds-0`. */
+/**
+ * Converts `since` into a history position. `since` is either a cursor of the database `id`, or a time in milliseconds
+ * since the epoch: a number, or a string of the form `milliseconds` or `milliseconds-0`.
+ *
+ * @throws `CASKADE_BAD_CURSOR` if `since` is malformed or is a cursor of another database.
+ */
 export function positionOf(id: string, since: string | number): HistoryPosition {
   const parsed = parseCursor(String(since))
   if (parsed === undefined)
@@ -84,10 +102,13 @@ export const foreignCursorError = (cursor: string): CaskadeError =>
     `the cursor ${cursor} is of another database, or of this one before it was restored: connect to that one, or ${readAgainAdvice}`,
   )
 
-/** The changes after a cursor are no longer kept. */
+/**
+ * Error with the code `CASKADE_TOO_OLD`: the history has been trimmed past the cursor, so some later changes are gone.
+ * The reader must reread all records.
+ */
 export class CursorTooOldError extends CaskadeError {
   override readonly name = 'CursorTooOldError'
-  /** The oldest cursor from which changes can be read now. */
+  /** The oldest cursor from which changes can still be read. */
   readonly oldest: string
 
   constructor(oldest: string) {

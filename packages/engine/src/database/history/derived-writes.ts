@@ -18,25 +18,33 @@ import {
 } from './history-format.js'
 import { commitWritesMax } from './timeline-format.js'
 
-/** The records below a commit. Reads see its writes so far. Nothing is derived from what is written here. */
+/**
+ * The record access through which `DerivedWrites` stores history records and index entries. Its reads must see the
+ * commit's earlier writes, and its writes must not trigger further derived writes.
+ */
 export type DerivedTarget = Pick<PlainWrites, 'borrow' | 'putFrom' | 'deleteFrom'>
 
-/** A longer commit takes several records, so that no reader needs all of it in memory. */
+/**
+ * Size limit of one history record, in bytes. A larger commit is split across records, so that no reader needs all of
+ * it in memory.
+ */
 const recordBytesMax = 256 << 10
 const initialBufferBytes = 64 << 10
 
 /**
- * Derives the hidden writes of a commit from its writes and the catalog. It does nothing but call its target, so a store
- * alone and the leader of a partition get the same records.
+ * Derives a commit's hidden records, which are its history records and index entries, from its writes and the catalog.
+ * Its only side effects are calls to its target, so a standalone store and a partition's leader produce the same
+ * records.
  *
- * Tell it each write just before that is made, then call `end`. After a failure, `takeBack` forgets writes.
+ * Report each write just before applying it, and call `end` when the commit is complete. After a failure, call
+ * `takeBack` to roll back the buffered history.
  */
 export class DerivedWrites {
   readonly indexes: IndexWrites
   #catalog: Catalog | undefined
   readonly #target: DerivedTarget
   readonly #key = newHistoryKey()
-  /** The value of the history record. */
+  /** Buffer in which the value of the commit's history record is assembled. */
   #bytes = new Uint8Array(initialBufferBytes)
   #length = historyHeaderBytes
 
@@ -55,7 +63,10 @@ export class DerivedWrites {
     this.indexes.catalog = catalog
   }
 
-  /** `version` 0: the time of the commit. If `indexes` covers the key, the value must not be borrowed from the target. */
+  /**
+   * Reports a put: updates the index entries, and buffers the write for the history. A `version` of 0 stands for the
+   * commit's timestamp. If an index covers the key, the value must not be borrowed from the target.
+   */
   put(
     keySource: Uint8Array,
     keyStart: number,
@@ -74,7 +85,10 @@ export class DerivedWrites {
     this.record(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, version)
   }
 
-  /** Only for the history: the home of a transaction has the writes of all partitions. `tag` may be `asDeletion`. */
+  /**
+   * Buffers a write for the history only, without updating indexes. The partition that executes a transaction uses it
+   * to list the writes of all participating partitions. `tag` may be `asDeletion`.
+   */
   record(
     keySource: Uint8Array,
     keyStart: number,
@@ -123,19 +137,25 @@ export class DerivedWrites {
     this.#bytes = larger
   }
 
-  /** Stands for the writes so far. */
+  /** A savepoint for `takeBack`, covering the writes reported so far. */
   get mark(): number {
     return this.#length
   }
 
-  /** Forgets the writes after a mark; without one, all. */
+  /**
+   * Discards the buffered history after a savepoint taken from `mark`, or all of it if no savepoint is given. Index
+   * entries already written to the target are not undone.
+   */
   takeBack(mark: number = historyHeaderBytes): void {
     this.#length = mark
     if (mark === historyHeaderBytes && this.#bytes.length > 16 * initialBufferBytes)
       this.#bytes = new Uint8Array(initialBufferBytes)
   }
 
-  /** Writes the history of the commit, and begins the next one. Returns how many records that took. `mark`: a `slotMark`. */
+  /**
+   * Writes the commit's history records under the hybrid timestamp `time`, and starts the next commit. `mark` is the
+   * `slotMark` that determines their partition. Returns the number of records written.
+   */
   end(time: number, mark: number): number {
     if (this.#length === historyHeaderBytes) return 0
     try {
@@ -164,12 +184,15 @@ export class DerivedWrites {
     return records
   }
 
-  /** Instead of a commit: tells readers that they must read all records again. */
+  /** Writes a `reset` record instead of a commit. It instructs history readers to reread all records. */
   reset(time: number, mark: number): void {
     this.#write(time, mark, historyHeaderBytes, historyHeaderBytes, 0, -1)
   }
 
-  /** The header takes the place of bytes that have been written already. */
+  /**
+   * Stores the writes in `[start, end)` of the buffer as one history record. The record's header overwrites the bytes
+   * before `start`, which are unused or have already been stored.
+   */
   #write(
     time: number,
     mark: number,
@@ -186,6 +209,6 @@ export class DerivedWrites {
   }
 }
 
-/** Locks, tokens and derived records are not in the history. */
+/** Returns whether writes to this key belong in the history. Locks, idempotency tokens and derived records do not. */
 const isRecorded = (source: Uint8Array, start: number, end: number): boolean =>
   !isTransactionKey(source, start, end) && !isDerivedKey(source, start, end)

@@ -3,34 +3,44 @@ import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
 import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
 
-/** A record of a listing. */
+/** A record in the initial listing of a change stream that starts with a snapshot. */
 export type ListedRecord = Pick<HistoryChange, 'key' | 'value' | 'tag' | 'expiresAt' | 'version'>
 
-/** What a reader of a change stream gets. Passing its `cursor` as `since` goes on after it. */
+/**
+ * An event of a change stream: a change, or a `progress` event that only advances the cursor. Pass its `cursor` as
+ * `since` to resume after it.
+ */
 export interface StreamEvent extends ListedRecord {
   readonly type: HistoryChange['type'] | 'progress'
   readonly cursor: string
-  /** The events so far leave the records as they were after a commit. */
+  /** Whether this event ends a commit, so that a reader that has applied all events so far has a consistent state. */
   readonly last: boolean
 }
 
 export interface FollowOptions extends Pick<HistoryRequest, 'prefix' | 'database' | 'signal'> {
-  /** A cursor, a moment in milliseconds since 1970, or `'snapshot'`. Absent: from now on. */
+  /**
+   * Where to start: after a cursor, at a time in milliseconds since the epoch, or with `'snapshot'` for all existing
+   * records followed by their changes. `undefined` starts at the present.
+   */
   readonly since: string | number | undefined
-  /** Lists the records under the prefix, for `'snapshot'`. It must hold nothing between two pages. */
+  /**
+   * Lists the records under the prefix, page by page, for `'snapshot'`. It must not hold any resources between pages.
+   */
   records(): AsyncIterable<readonly ListedRecord[]>
 }
 
-/** Without changes, a reader gets a newer cursor so often. */
+/** Interval at which an idle reader receives a `progress` event with a newer cursor, in milliseconds. */
 const progressMs = 5000
 const retryMs = 200
 const noBytes = new Uint8Array()
 
 /**
- * The events of a change stream, some at a time. It ends when the database is closed, and waits while that is unavailable.
+ * Yields the events of a change stream in batches. It retries while the database is unavailable, and ends when the
+ * database is closed.
  *
- * A listing is not of one moment. So a snapshot is the listing and the changes up to its end. All of these have the cursor
- * `'snapshot'`, and none is `last`; a `progress` ends them.
+ * With `since: 'snapshot'`, it first lists the records. A listing is not atomic, so the changes made up to its end
+ * follow as part of the snapshot. All snapshot events have the cursor `'snapshot'` and `last: false`, and a `progress`
+ * event marks the snapshot's end.
  */
 export async function* followHistory(
   history: Pick<StoreHistory, 'read'>,
@@ -58,7 +68,8 @@ export async function* followHistory(
       let { latest } = await read(undefined, 0)
       for (let isComplete = false; !isComplete; ) {
         const page = await read(from, 0)
-        // The reset for a cursor of another past would not come again.
+        // Extend the snapshot to include a leading reset. The reset for a cursor from a diverged timeline is delivered
+        // only once.
         if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
         const later = page.changes[changes.length]
@@ -71,7 +82,7 @@ export async function* followHistory(
     for (let reportedAtMs = runtime.nowMs(); ; ) {
       const page = await read(from, Math.max(1, Math.ceil(reportedAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
-      // A moment that has not come yet is no cursor.
+      // If `since` is a time in the future, keep it: the page's end is not a valid cursor yet.
       if (page.end.time <= page.latest) from = endOf(page)
       if (events.length === 0 && runtime.nowMs() < reportedAtMs + progressMs) continue
       reportedAtMs = runtime.nowMs()
@@ -83,7 +94,7 @@ export async function* followHistory(
   }
 }
 
-/** A node has its own class of errors. */
+/** Matches errors by code rather than by class, because a cluster node throws its own error class. */
 const hasCode = (error: unknown, code: string): boolean => (error as { code?: unknown } | undefined)?.code === code
 
 const endOf = ({ id, end }: HistoryPage): string => cursorOf(id, end)

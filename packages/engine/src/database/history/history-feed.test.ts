@@ -11,7 +11,7 @@ test('a cursor is too far ahead only by the present time, not by the last one th
   const feed = new HistoryFeed({
     catalog: { id, history: { keepMs: 1e9, bytesMax: 1e9, since } },
     read: async () => ({ changes: [], end: endOfTime(latest), latest, isNewest: true }),
-    // Readers reach their deadlines before the next read.
+    // Never poll again, so that readers reach their deadlines before the next read of the source.
     pause: () => new Promise(() => {}),
   })
   onTestFinished(() => feed.close())

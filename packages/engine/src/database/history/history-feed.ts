@@ -18,17 +18,23 @@ import { historyOff } from './history-policy.js'
 import { cursorAfter, tagged, untagged } from './timeline-format.js'
 import { timelineAt } from './timeline-policy.js'
 
+/** A page of changes as a `HistoryFeed` receives it from its source, without the database id. */
 export type SourcePage = Omit<HistoryPage, 'id'>
 
-/** Where a feed gets the changes: from a store, or from the leaders of a cluster. */
+/** The origin of a feed's changes: a standalone store, or the leaders of a cluster. */
 export interface HistorySource {
   readonly catalog: Catalog | undefined
   /**
-   * All changes of the next records after the position, about `pageBytes` of them. The first record may begin before the
-   * position. Without a position: only where the history ends. Throws `CursorTooOldError` if some have been removed.
+   * Reads the changes of the history records that follow the position, about `pageBytes` in total. The first record may
+   * also hold changes before the position. Without a position, only reports where the history ends.
+   *
+   * @throws `CursorTooOldError` if changes after the position have been trimmed.
    */
   read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage>
-  /** Resolves when it is worth reading again after the newest page, and after a second at the latest. */
+  /**
+   * Waits before the next poll at the end of the history. Resolves when there may be new changes, and after a second at
+   * the latest.
+   */
   pause(): Promise<void>
 }
 
@@ -38,39 +44,51 @@ interface ChangeSpan extends SourcePage {
   readonly bytes: number
 }
 
-/** Of the newest changes, which readers share. A server with little memory keeps fewer. */
+/**
+ * Size limit of the cache of recent changes that readers share, in bytes. It is lower on a server with little memory.
+ */
 const tailBytesMax = (): number => Math.min(16 << 20, (dedicatedMemoryBytes() ?? Infinity) / 64)
-/** Roughly what a change takes besides its key and value. */
+/** Estimated memory overhead of a change besides its key and value, in bytes. */
 const changeBytes = 300
-/** Without readers the newest changes are forgotten after once or twice this time. */
+/** Without readers, the cache of recent changes is dropped after one to two of these intervals. */
 const idleMs = 2000
-/** In one turn of the event loop, readers get about so many changes together. Each reader counts as `readerCost` more. */
+/**
+ * Approximate number of changes served to all readers in one event loop turn. Each reader costs an extra `readerCost`.
+ */
 const changesPerTurn = 1000
 const readerCost = 30
-/** A reader without a change gets its cursor after it has passed so many. */
+/** After scanning this many changes without a match, a read returns an empty page with an advanced cursor. */
 const scannedMax = 100_000
-/** A cursor that is so far beyond the latest commit is of another database. As a hybrid time. */
+/**
+ * A cursor more than this far ahead of the latest commit (60 seconds, in hybrid time units) is rejected as belonging to
+ * another database.
+ */
 const aheadMax = 60_000 * 4096
-/** A reader that does not wait for changes still waits so long for those that were committed before it has asked. */
+/**
+ * How long a read without `waitMs` still waits for the changes that were committed before the request, in milliseconds.
+ */
 const catchUpMs = 1000
 
 /**
- * Serves all readers of a store or node. Those that keep up share one read of the source, and the newest changes in memory.
- * Those that are behind read the source one after another. Nothing is kept for a reader between two calls.
+ * Serves history reads for all readers of a standalone store or a cluster node, from one `HistorySource`. It also
+ * translates between cursors and stored positions, and returns a `reset` for a cursor from a diverged timeline.
+ *
+ * Readers that are caught up share one poll of the source and an in-memory cache of the newest changes. Readers that
+ * lag take turns to read the source. No state is kept for a reader between calls.
  */
 export class HistoryFeed {
   readonly #source: HistorySource
-  /** The newest changes, without a gap. */
+  /** Cache of the newest changes, as contiguous spans. */
   #tail: ChangeSpan[] = []
   #tailBytes = 0
   #tailId = ''
   #isPolling = false
-  /** Readers that wait for the tail to grow. */
+  /** Wake-up callbacks of the readers that are waiting for new changes. */
   readonly #waiting = new Set<(error?: unknown) => void>()
   #stopIdleTimer: Cancel | undefined
   #wasRead = false
   #lastRead: Promise<unknown> = Promise.resolve()
-  /** The read for `#newest` that has not begun yet. */
+  /** The queued read that callers of `#newest` share. `undefined` once that read has started. */
   #nextNewestRead: Promise<SourcePage> | undefined
   #lastNewestRead: Promise<unknown> = Promise.resolve()
   readonly #scheduler: ReaderScheduler
@@ -83,7 +101,7 @@ export class HistoryFeed {
     this.#source = source
   }
 
-  /** How many readers wait for changes now. */
+  /** Number of readers that are currently waiting for changes. */
   get readers(): number {
     return this.#waiting.size
   }
@@ -97,7 +115,7 @@ export class HistoryFeed {
     return { id, ...page, changes, end: tagged(history, page.end) }
   }
 
-  /** The page has positions as they are stored. */
+  /** Reads a page whose positions are in their stored form, without timeline tags. */
   async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
     const { since } = request
     if (since === undefined) return this.#newest()
@@ -110,7 +128,7 @@ export class HistoryFeed {
     return span ? this.#readAfter(id, stored.position, request, span) : this.#resetAfter(requested.time)
   }
 
-  /** The span that has a change at this position. `undefined`: there is no such change. */
+  /** Returns the span that contains a change at exactly this position, or `undefined` if there is no such change. */
   async #spanWith(
     id: string,
     position: HistoryPosition,
@@ -129,7 +147,10 @@ export class HistoryFeed {
     }
   }
 
-  /** For a cursor of another past. The reset has a cursor of this past, and a later one if the clocks allow that. */
+  /**
+   * Builds the `reset` page for a cursor from a diverged timeline. The reset carries a cursor that is valid in this
+   * database, and that is later than `time` if the history already reaches that far.
+   */
   async #resetAfter(time: number): Promise<SourcePage> {
     const newest = await this.#newest()
     const began = timelineAt(this.#catalog.history, time + 1)?.began ?? 0
@@ -137,7 +158,10 @@ export class HistoryFeed {
     return { changes: [resetAt(end.time, end.order)], end, latest: newest.latest, isNewest: false }
   }
 
-  /** `fetched`: the span with the position, if that has been read already. */
+  /**
+   * Collects a page of matching changes after a position. `fetched` is the span that contains the position, if the
+   * caller has already read it.
+   */
   async #readAfter(
     id: string,
     after: HistoryPosition,
@@ -160,7 +184,8 @@ export class HistoryFeed {
         await this.#waitForTail(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
         if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
-        // The tail may be from before a step of the clocks, and the cursor from another node.
+        // Check the source again before rejecting the cursor. The tail may predate a clock step, and the cursor may
+        // come from another node.
         latest = Math.max(latest, (await this.#newest()).latest)
         if (selection.end.time > latest + aheadMax) throw foreignCursorError(since)
         continue
@@ -186,7 +211,7 @@ export class HistoryFeed {
     return catalog as Catalog & { readonly history: object }
   }
 
-  /** Callers share a read that begins after their call. */
+  /** Reads the current end of the history. Concurrent callers share one read, which always starts after their call. */
   #newest(): Promise<SourcePage> {
     this.#nextNewestRead ??= this.#lastNewestRead.then(() => {
       this.#nextNewestRead = undefined
@@ -203,7 +228,10 @@ export class HistoryFeed {
     )
   }
 
-  /** `undefined`: the position is at the end of the tail, or beyond it. */
+  /**
+   * Returns the span that follows a position, from the tail if possible and otherwise from the source. Returns
+   * `undefined` if nothing follows yet.
+   */
   async #spanAfter(id: string, after: HistoryPosition): Promise<ChangeSpan | undefined> {
     if (this.#catalog.id !== id) throw foreignCursorError(cursorOf(id, after))
     this.#checkRetained(after)
@@ -233,7 +261,8 @@ export class HistoryFeed {
   #append(span: ChangeSpan): void {
     const tail = this.#tail
     const before = tail.at(-1)
-    // An idle database must not fill the tail, nor give its readers many steps.
+    // Merge an empty span into the previous one, so that an idle database neither fills the tail nor makes readers step
+    // through many spans.
     if (before !== undefined && span.changes.length === 0) {
       tail[tail.length - 1] = { ...span, from: before.from, changes: before.changes, bytes: before.bytes }
       return
@@ -286,7 +315,7 @@ export class HistoryFeed {
       if (page !== undefined && this.#tail.at(-1)?.end === from)
         this.#append(spanOf(from!, comparePositions(page.end, from!) > 0 ? page : { ...page, end: from! }))
     } catch (error) {
-      // The tail has been trimmed away. Each reader finds out whether its own position has.
+      // The history was trimmed past the tail. Drop the tail, and let each reader check its own position.
       if (error instanceof CursorTooOldError) this.#dropTail()
       else failure = error
     }
@@ -294,7 +323,7 @@ export class HistoryFeed {
     for (const end of [...this.#waiting]) end(failure)
   }
 
-  /** Readers get `CASKADE_CLOSED`. */
+  /** Closes the feed. Waiting and future reads fail with `CASKADE_CLOSED`. */
   close(): void {
     this.#closed ??= new CaskadeError('CASKADE_CLOSED', 'this database is closed: open it again')
     this.#stopIdleTimer?.()
@@ -303,7 +332,7 @@ export class HistoryFeed {
   }
 }
 
-/** Otherwise it is a moment. */
+/** Returns whether `since` is a cursor rather than a plain time. */
 const isCursor = (since: HistoryRequest['since']): since is string =>
   typeof since === 'string' && !/^\d+(-0+)?$/.test(since)
 
@@ -313,7 +342,10 @@ function spanOf(from: HistoryPosition, page: SourcePage): ChangeSpan {
   return { ...page, from, bytes }
 }
 
-/** `predicate` is false for the first items, and true for the rest. */
+/**
+ * Returns the index of the first item that satisfies `predicate`, by binary search. `predicate` must be false for a
+ * prefix of the items and true for the rest.
+ */
 function firstWhere<T>(items: readonly T[], predicate: (item: T) => boolean): number {
   let [low, high] = [0, items.length]
   while (low < high) {
@@ -327,7 +359,7 @@ function firstWhere<T>(items: readonly T[], predicate: (item: T) => boolean): nu
 const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): number =>
   firstWhere(changes, (change) => comparePositions(change, after) > 0)
 
-/** Lets readers go on in the order of their calls, and only a few in each turn of the event loop. */
+/** Admits readers in FIFO order, limiting their total cost in each event loop turn to about `changesPerTurn`. */
 class ReaderScheduler {
   readonly #waiting: [cost: number, resume: () => void][] = []
   readonly #runtime: Runtime

@@ -6,18 +6,19 @@ import type { HistoryChange, HistoryPage, HistoryPosition } from '../../store-hi
 import { ordersPerCommit } from './cursor-format.js'
 
 /*
- * docs/engine/history.md#history-format
+ * Binary format of history records. See docs/engine/history.md#history-format.
  *
- *   key:   prefix of space 40 | time, 9 digits of 6 bits | slot mark | 0xff, or the place of its last write as u32 BE
- *   value: place of its first write u32 | writes
- *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53] | key | value
+ *   key:   prefix of space 40 | time, 9 digits of 6 bits | slot mark | 0xff, or the index of its last write as u32 BE
+ *   value: index of its first write u32 | writes
+ *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53] | key |
+ * value
  *
  * Only the last record of a commit has 0xff. A record without writes is a reset.
  */
 const flag = { delete: 1, expires: 2, version: 4, range: 8 } as const
 
 const timeDigits = 9
-/** The digits are 0x30 to 0x6f, so none is "{". */
+/** Byte for the timestamp digit 0. Digits range from 0x30 to 0x6f, so none is "{", which would start a hash tag. */
 const zero = 0x30
 const timeAt = hiddenPrefixBytes
 const markAt = timeAt + timeDigits
@@ -25,23 +26,27 @@ const suffixAt = markAt + slotMarkBytes
 const endsCommit = 0xff
 const prefix = hiddenPrefix(hiddenSpace.history)
 
+/** The key range that holds all history records. */
 export const historyKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: prefix,
   lt: hiddenPrefix(hiddenSpace.history + 1),
 }
 
-/** Of the last record of a commit. */
+/** Key length of the last (or only) history record of a commit. */
 export const historyKeyBytes: number = suffixAt + 1
 export const historyHeaderBytes = 4
 
-/** Memory for `writeHistoryKey`. */
+/** Allocates a key buffer for `writeHistoryKey`, with the prefix already filled in. */
 export function newHistoryKey(): Uint8Array {
   const key = new Uint8Array(suffixAt + 4)
   key.set(prefix)
   return key
 }
 
-/** `lastWriteIndex`: -1 for the last record of a commit. Returns the length of the key. */
+/**
+ * Writes a history record's key, and returns its length. `lastWriteIndex` is the index of the record's last write
+ * within the commit, or -1 for the commit's last record.
+ */
 export function writeHistoryKey(key: Uint8Array, time: number, mark: number, lastWriteIndex: number): number {
   let high = Math.floor(time / 2 ** 30)
   let low = (time - high * 2 ** 30) | 0
@@ -56,7 +61,10 @@ export function writeHistoryKey(key: Uint8Array, time: number, mark: number, las
   return suffixAt + 4
 }
 
-/** The records with changes after the position have greater keys. */
+/**
+ * Returns the exclusive lower bound for scanning the history from a position: exactly the records with greater keys
+ * hold changes after it.
+ */
 export function historyKeyAfter({ time, order }: HistoryPosition): Uint8Array {
   const key = newHistoryKey()
   const writeIndex = order % ordersPerCommit
@@ -69,16 +77,21 @@ export function historyKeyAfter({ time, order }: HistoryPosition): Uint8Array {
   return key.subarray(0, end)
 }
 
+/** Returns the commit's hybrid timestamp from the history record key that begins at `bytes[start]`. */
 export function timeOfHistoryKey(bytes: Uint8Array, start: number): number {
   let time = 0
   for (let at = start + timeAt; at < start + markAt; at++) time = time * 64 + (bytes[at]! - zero)
   return time
 }
 
+/**
+ * Returns the slot mark, which determines the record's partition, from the history record key that begins at
+ * `bytes[start]`.
+ */
 export const markOfHistoryKey = (bytes: Uint8Array, start: number): number =>
   (bytes[start + markAt + 1]! << 8) | bytes[start + markAt + 2]!
 
-/** The position after all changes of the record with this key. */
+/** Returns the position after all changes of the history record whose key begins at `bytes[start]`. */
 export function endOfHistoryKey(bytes: Uint8Array, start: number): HistoryPosition {
   const writeIndex =
     bytes[start + suffixAt] === endsCommit ? ordersPerCommit - 1 : viewOf(bytes).getUint32(start + suffixAt)
@@ -93,13 +106,19 @@ function setU53(bytes: Uint8Array, at: number, value: number): number {
   return at + 8
 }
 
-/** A write takes at most so much besides its key and value. */
+/** Maximum size of an encoded write, excluding its key and value, in bytes. */
 export const writeHeaderBytesMax = 23
-/** For `tag` of `writeWrite`. The value of a range is the key after it. */
+/**
+ * Pseudo tag that marks a write as a deletion in the history. Similarly, `asRange` marks a range deletion, whose value
+ * is the exclusive end key.
+ */
 export const asDeletion = -1
 export const asRange = -2
 
-/** `version` 0: the time of the commit. Returns where the write ends. */
+/**
+ * Encodes one write into `target` at `start`, and returns the end offset. A `version` of 0 stands for the commit's
+ * timestamp.
+ */
 export function writeWrite(
   target: Uint8Array,
   start: number,
@@ -125,7 +144,7 @@ export function writeWrite(
   return copyBytes(valueSource, valueStart, valueEnd, target, copyBytes(keySource, keyStart, keyEnd, target, at))
 }
 
-/** Where the write ends that begins at `at`. */
+/** Returns the end offset of the encoded write that begins at `at`. */
 export function endOfWrite(bytes: Uint8Array, at: number): number {
   const flags = bytes[at]!
   const keyEnd = at + 3 + (bytes[at + 1]! | (bytes[at + 2]! << 8))
@@ -133,7 +152,7 @@ export function endOfWrite(bytes: Uint8Array, at: number): number {
   return keyEnd + 4 + (flags & flag.expires ? 8 : 0) + (flags & flag.version ? 8 : 0) + u32At(bytes, at + 3)
 }
 
-/** Its key and value are parts of `bytes`. */
+/** Decodes one write. The result's key and value are views of `bytes`, not copies. */
 function readWrite(
   bytes: Uint8Array,
   start: number,
@@ -159,7 +178,10 @@ export function resetAt(time: number, order: number): HistoryChange {
   return { time, order, type: 'reset', key: noBytes, value: noBytes, tag: 0, expiresAt: 0, version: time, last: true }
 }
 
-/** Adds the changes of a record. They keep parts of `bytes`, which must not change any more. */
+/**
+ * Decodes a history record and appends its changes to `changes`. Their keys and values are views of `bytes`, which must
+ * not be modified afterwards.
+ */
 export function readHistoryRecord(
   keyBytes: Uint8Array,
   keyStart: number,
@@ -180,7 +202,7 @@ export function readHistoryRecord(
 }
 
 /*
- * A page, for clients:
+ * Wire format of a history page, as sent to clients:
  *
  *   id, 16 bytes | end: time u53, order u53 | latest u53 | is newest u8 | changes
  *   change: time u53 | order u53 | 0, 1 (last) or 2 (reset) u8 | a write, unless it is a reset
@@ -208,9 +230,11 @@ export function encodeHistoryPage({ id, changes, end, latest, isNewest }: Histor
   return bytes.subarray(0, at)
 }
 
-/** The changes keep parts of `page`. */
+/**
+ * Decodes a page that `encodeHistoryPage` produced. The keys and values of its changes are views of `page`, not copies.
+ */
 export function decodeHistoryPage(page: Uint8Array): HistoryPage {
-  // The parts of a Buffer take longer to make.
+  // Use a plain `Uint8Array`, because `subarray` is slower on a `Buffer`.
   const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
   const changes: HistoryChange[] = []
   for (let at = pageHeaderBytes; at < bytes.length; ) {

@@ -15,5 +15,8 @@ const none: StoreHistory = {
   read: refuse,
 }
 
-/** That of a Bitcask store is off, and refuses all else. */
+/**
+ * Returns a store's history (change log). For a Bitcask store the history is always off, and enabling or reading it
+ * fails with `CASKADE_WRONG_STORE`.
+ */
 export const historyOf = (store: Pick<Store, 'catalog'>): StoreHistory => store.catalog?.history ?? none

@@ -8,7 +8,12 @@ import { cursorAfter } from './timeline-format.js'
 const defaults: HistorySettings = { keepMs: 86_400_000, bytesMax: 4 * 2 ** 30 }
 const minimums: HistorySettings = { keepMs: 1000, bytesMax: 1 << 20 }
 
-/** Throws a `TypeError` or `RangeError`. */
+/**
+ * Validates the argument of `StoreHistory.set`.
+ *
+ * @throws `TypeError` if a setting is unknown or not a number.
+ * @throws `RangeError` if a setting is not an integer or is below its minimum.
+ */
 export function checkHistorySettings(settings: Partial<HistorySettings> | false): void {
   if (settings === false) return
   checkOptionsObject('history', settings)
@@ -21,7 +26,11 @@ export function checkHistorySettings(settings: Partial<HistorySettings> | false)
   }
 }
 
-/** Settings that are not given stay as they are. `since` counts only if history was off. */
+/**
+ * Returns a copy of the catalog with these history settings, or with the history off if `settings` is `false`. Omitted
+ * settings keep their values. `since`, the hybrid timestamp after which the history begins, applies only if the history
+ * was off.
+ */
 export function withHistory(catalog: Catalog, settings: Partial<HistorySettings> | false, since: number): Catalog {
   const { history: before = { ...defaults, since }, lastSwitch: _, ...rest } = catalog
   if (settings === false) return rest
@@ -29,12 +38,17 @@ export function withHistory(catalog: Catalog, settings: Partial<HistorySettings>
   return { ...rest, history: { ...before, keepMs, bytesMax } }
 }
 
+/** Creates the `CASKADE_HISTORY_OFF` error. */
 export const historyOff = (): CaskadeError =>
   new CaskadeError(
     'CASKADE_HISTORY_OFF',
     'history is off, so past changes are not kept: switch it on with db.history(true) or "caskade history on"',
   )
 
+/**
+ * Builds a `HistoryStatus` from the catalog. `closed` is the hybrid timestamp up to which the history is complete, and
+ * `bytes` is the history's disk usage.
+ */
 export function historyStatusOf(catalog: Catalog | undefined, closed: number, bytes: number): HistoryStatus {
   if (!catalog?.history?.since) return { isOn: false }
   const { keepMs, bytesMax, since } = catalog.history
@@ -50,35 +64,45 @@ export function historyStatusOf(catalog: Catalog | undefined, closed: number, by
   }
 }
 
-/** The history may be older than `keepMs` by a tenth of that, and at most by this. So it is not trimmed all the time. */
+/**
+ * To avoid constant trimming, the history may exceed `keepMs` by a tenth, but by no more than this many milliseconds.
+ */
 const slackMsMax = 60_000
-/** A history that is too large is cut to this part of `bytesMax`. */
+/** An oversized history is trimmed to this fraction of `bytesMax`. */
 const trimTargetRatio = 0.9
-/** A full disk leaves only so much, for readers that keep up. */
+/** On a full disk, only this many milliseconds of history are kept, for readers that are caught up. */
 const keptOnFullDiskMs = 5000
 
 export interface RetentionInputs {
   readonly nowMs: number
   readonly isDiskFull: boolean
-  /** About how many bytes the commits after a time take. */
+  /** Estimates the size of the commits after a hybrid timestamp, in bytes. */
   bytesAfter(time: number): number
 }
 
-/** Whether `trimmedSince` may have something to do, if the history takes at most `bytes`. */
+/** Cheap check of whether `trimmedSince` might trim anything. `bytes` is an upper bound on the history's size. */
 export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: number, bytes: number): boolean =>
   bytes > bytesMax || nowMs - wallMsOf(since) > keepMs + Math.min(keepMs / 10, slackMsMax)
 
-/** A smaller excess is within the error of `bytesAfter`. */
+/**
+ * Minimum excess for which an open waits for a trim. A smaller excess is within the estimation error of `bytesAfter`.
+ */
 const owedBytesMin = 64 << 10
 
-/** Whether an open waits for a trim: an eighth of the history is too old, or above `bytesMax`. */
+/**
+ * Returns whether opening the store should wait for a trim, because over an eighth of the history is too old or exceeds
+ * `bytesMax`.
+ */
 export function owesTrim(history: CatalogHistory, { nowMs, bytesAfter }: Omit<RetentionInputs, 'isDiskFull'>): boolean {
   const bytes = bytesAfter(history.since)
   const recent = mayNeedTrim(history, nowMs, 0) ? bytesAfter(hybridTimeOf(nowMs - history.keepMs)) : bytes
   return bytes - Math.min(recent, history.bytesMax) > Math.max(bytes / 8, owedBytesMin)
 }
 
-/** Where the history should begin. `since` if it can stay as it is. */
+/**
+ * Returns the hybrid timestamp after which history should be retained. It equals `history.since` if nothing needs
+ * trimming.
+ */
 export function trimmedSince(history: CatalogHistory, { nowMs, isDiskFull, bytesAfter }: RetentionInputs): number {
   const { keepMs, bytesMax, since } = history
   const now = hybridTimeOf(nowMs) - 1

@@ -10,7 +10,7 @@ import { mayNeedTrim, trimmedSince } from './history-policy.js'
 
 export type HistoryStore = Pick<Store, 'borrow' | 'borrowRange' | 'prepareScan' | 'approximateSize' | 'compactRange'>
 
-/** Collects the changes of borrowed history records. */
+/** Decodes borrowed history records into a list of changes, copying their bytes into its own memory. */
 export class ChangeList {
   readonly changes: HistoryChange[] = []
   bytes = 0
@@ -30,21 +30,25 @@ export class ChangeList {
   }
 }
 
-/** The size is measured again after this time, if something was written. */
+/** Interval at which the history's size is measured again, in milliseconds, provided that something was written. */
 const measureEveryMs = 60_000
-/** Removed history is compacted when it takes this much, or an eighth of `bytesMax`. */
+/** Deleted history is compacted once it reaches this size, or an eighth of `bytesMax` if that is less. */
 const garbageBytesMax = 64 << 20
-/** Less is not worth a compaction even on a full disk. */
+/** Minimum size of deleted history that justifies a compaction, even on a full disk. */
 const compactedBytesMin = 32 << 10
 
-/** Measures and removes the history in one store. Sizes come from a sorted memtable, so it measures seldom. */
+/**
+ * Tracks the disk space that the history uses in one store, and deletes trimmed history records. The trimming task of a
+ * standalone store or a cluster node drives it. Measuring sorts the memtable, so it measures rarely and adds
+ * `writtenBytes` in between.
+ */
 export class HistorySpace {
-  /** Add the bytes of each history record. */
+  /** Total size of the history records written so far, in bytes. The caller must add each new record's size. */
   writtenBytes = 0
   readonly #store: HistoryStore
   readonly #deleteRange: (lower: Uint8Array, upper: Uint8Array) => void
   #measured = { bytes: 0, writtenBytes: 0, atMs: Number.NEGATIVE_INFINITY }
-  /** The records before this key have been deleted. */
+  /** History records below this key have already been deleted. */
   #removedBefore = historyKeys.gte
 
   constructor(store: HistoryStore, deleteRange: (lower: Uint8Array, upper: Uint8Array) => void) {
@@ -52,12 +56,15 @@ export class HistorySpace {
     this.#deleteRange = deleteRange
   }
 
-  /** About, and rather too many. */
+  /** Approximate size of the history, in bytes. It tends to overestimate. */
   get bytes(): number {
     return this.#measured.bytes + this.writtenBytes - this.#measured.writtenBytes
   }
 
-  /** Where the history should begin: see `trimmedSince`. Call it about once a second. */
+  /**
+   * Resolves to the hybrid timestamp after which history should be retained, or to `history.since` if nothing needs
+   * trimming. Call it about once a second.
+   */
   async nextSince(history: CatalogHistory, nowMs: number, isDiskFull: boolean): Promise<number> {
     const { atMs, writtenBytes } = this.#measured
     const isStale = nowMs - atMs >= measureEveryMs && (this.writtenBytes > writtenBytes || atMs < 0)
@@ -70,8 +77,9 @@ export class HistorySpace {
   }
 
   /**
-   * Deletes what is older than the catalog keeps; if history is off, all up to the time `end`. Resolves when the disk space
-   * is free, if it is worth that. `again`: also if this range has been deleted before.
+   * Deletes the history up to the catalog's `history.since` or, if the history is off, up to the hybrid timestamp
+   * `end`. If enough was deleted, it also compacts the range and resolves once the disk space is free. Set `again` to
+   * delete even if this range has been deleted before.
    */
   async remove({ history }: Catalog, end: number, isDiskFull: boolean, again = false): Promise<void> {
     const { gte } = historyKeys
@@ -85,7 +93,7 @@ export class HistorySpace {
     this.#measured = { ...this.#measured, bytes: retainedBytes, writtenBytes: this.writtenBytes }
     const compactionThreshold =
       history === undefined || isDiskFull ? compactedBytesMin : Math.min(history.bytesMax / 8, garbageBytesMax)
-    // A deleted range alone would give its space back only when other writes cause a compaction there.
+    // Compact explicitly. A range tombstone alone frees no space until other writes trigger a compaction of that range.
     if (bytes >= compactionThreshold) await this.#store.compactRange({ gte, lt })
   }
 }

@@ -1,22 +1,28 @@
 import type { Witness, Witnesses } from '../../io/storage.js'
 
-/** What the process before has left. Both are hybrid times. */
+/** The two hybrid timestamps that the previous process left in its witnesses. */
 export interface WitnessedTimes {
-  /** No cursor has a later time. Absent: the process was of a release that does not tell it. */
+  /** The closed time: no issued cursor is later. `undefined` if the process ran a release that does not record it. */
   readonly closed: number | undefined
-  /** Of the latest commit that a reader may have got. Files that lack it have gone back. */
+  /**
+   * Timestamp of the latest commit that a reader may have received. If the files lack that commit, writes have been
+   * lost.
+   */
   readonly commit: number
 }
 
 const separator = '+'
 
-/** Tells the next process how far readers have come, if this one is killed. It does not outlast a restart of the machine. */
+/**
+ * Records in shared memory how far history readers have got, so that after a crash the next process can detect lost
+ * writes and resume its timestamps. The record survives the process, but not a reboot.
+ */
 export class HistoryWitness {
-  /** For the manifest. Empty: this system has no witnesses. */
+  /** Identifies the witnesses in the manifest. Empty if this system does not support witnesses. */
   readonly id: string
   #commit: Witness | undefined
   #closed: Witness | undefined
-  /** Reads may end in any order, and these only rise. */
+  /** Highest times recorded so far. Reads may finish in any order, but the witnesses must never go back. */
   readonly #times = { closed: 0, commit: 0 }
 
   constructor(witnesses: Witnesses | undefined) {
@@ -35,17 +41,20 @@ export class HistoryWitness {
     this.#commit?.set(this.#times.commit)
   }
 
-  /** The testimony stays. */
+  /** Closes the witnesses. Their values remain for the next process to read. */
   close(): void {
     this.#commit?.close()
     this.#closed?.close()
     this.#commit = this.#closed = undefined
   }
 
-  /** `undefined`: it is gone, so the machine may have lost writes. */
+  /**
+   * Reads the times that a previous process left. Returns `undefined` if its witness is gone, in which case a power
+   * loss may have dropped writes.
+   */
   static read(witnesses: Witnesses | undefined, id: string): WitnessedTimes | undefined {
     const [commitId, closedId] = id.split(separator)
-    // In this order, since the original of a copy may still be running.
+    // Read `closed` before `commit`: if this store is a copy, the original may still be running and updating both.
     const closed = closedId === undefined ? undefined : witnesses?.read(closedId)
     const commit = witnesses?.read(commitId!)
     return commit === undefined ? undefined : { closed, commit }

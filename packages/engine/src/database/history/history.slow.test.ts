@@ -13,7 +13,7 @@ const text = (some: Uint8Array) => Buffer.from(some).toString()
 const large = { memtableBytes: 256 << 10, tableBytes: 256 << 10, policy: { baseBytes: 1 << 20 } }
 const waitOptions = { timeout: 60_000, interval: 5 }
 
-/** A store with history on a disk in memory, and a clock that the test sets. */
+/** Opens a store with history enabled, on an in-memory disk and with a clock that the test controls. */
 async function start(settings = {}, storage = new PowerCutStorage({ mapped: true }), sizes = {}) {
   const time = { nowMs: Date.UTC(2030, 0) }
   const open = (disk: PowerCutStorage, directory?: string) =>

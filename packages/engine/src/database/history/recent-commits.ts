@@ -1,13 +1,13 @@
 const capacity = 1 << 16
 
 /**
- * The times of the newest commits of a store. A reader that keeps up finds their records by key, and so causes no scan,
- * which would sort the memtable.
+ * Ring buffer of the timestamps of a store's newest commits. It lets a caught-up reader fetch history records by point
+ * lookup, avoiding a scan, which would sort the memtable.
  */
 export class RecentCommits {
   readonly #times = new Float64Array(capacity)
   #count = 0
-  /** It has all commits after this time. */
+  /** The buffer holds every commit after this timestamp. */
   #since: number
 
   constructor(since: number) {
@@ -20,12 +20,15 @@ export class RecentCommits {
     this.#times[at] = time
   }
 
-  /** For a commit of several records: readers must scan for it. */
+  /** Excludes a commit that spans several history records, so that readers from before it must scan. */
   skip(time: number): void {
     this.#since = time
   }
 
-  /** The times from this one on, in order. `undefined`: it does not have all. */
+  /**
+   * Returns the commit timestamps from `time` onwards, in order, or `undefined` if the buffer does not hold all of
+   * them.
+   */
   from(time: number): Iterable<number> | undefined {
     if (time <= this.#since) return undefined
     let [low, high] = [Math.max(0, this.#count - capacity), this.#count]

@@ -24,30 +24,44 @@ import { cursorAfter } from './timeline-format.js'
 import { emptyHistoryAt } from './timeline-policy.js'
 import { Trimmer } from './trimmer.js'
 
-/** What the history needs of the catalog of its store. Times are hybrid times. */
+/** The services that `ManifestCatalog` provides to `StoredHistory`. All times are hybrid timestamps. */
 export interface CatalogHooks {
-  /** Whether the store derives its history itself. */
+  /** Whether the store writes its own history: it is standalone, writable and open, and has an active catalog. */
   isActive(): boolean
-  /** Throws if the store is closed, or a cluster has taken it over. `isReading`: a reader is in the middle of a call. */
+  /**
+   * Throws if a cluster has taken the store over. Set `isReading` during a read: the error is then the retryable
+   * `CASKADE_UNAVAILABLE`, and a closed store throws too.
+   */
   admit(isReading?: boolean): void
-  /** Call it before a reader gets a cursor. */
+  /** Prepares the catalog for readers. Call it before issuing a cursor. */
   beginReading(): void
   recordClockLead(): void
-  /** No later commit has the result or a lower time. With `forReaders` that also holds after a crash, once `whenDurable` resolves. */
+  /**
+   * Closes time, and returns the closed time: every future commit has a higher timestamp. With `forReaders`, that holds
+   * even after a crash, once `whenDurable` has resolved.
+   */
   closeTime(forReaders?: boolean): number
   /** Resolves when the catalog is on disk. */
   whenDurable(): Promise<void>
-  /** A reader is about to get this commit, and all up to this time. */
+  /**
+   * Records that a reader is about to receive the commit with timestamp `commit`, and a cursor up to the time `closed`.
+   */
   recordRead(commit: number, closed: number): void
 }
 
-/** While commits follow each other closely, readers get those of this time together. */
+/** Minimum interval between polls, in milliseconds, so that readers receive closely spaced commits together. */
 const coalesceMs = 5
-/** Bytes of a history record besides its value. */
+/** Estimated size of a history record without its value, in bytes. */
 const recordBytes = historyKeyBytes + 8
 const changesPerPageMax = 2000
 
-/** The history of a store alone: docs/engine/history.md. */
+/**
+ * The history of a standalone store, as returned by `historyOf`. `ManifestCatalog` owns it and reports each commit to
+ * it. It supplies the pages for a `HistoryFeed`, and runs the `Trimmer`.
+ *
+ * A page is returned only after the store's writes and the catalog have reached their durability level, and never
+ * extends past the closed time. See docs/engine/history.md.
+ */
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost
   readonly #env: DatabaseEnv
@@ -58,17 +72,17 @@ export class StoredHistory implements StoreHistory {
   readonly #trimming: TaskHandle
   readonly #key = newHistoryKey()
   #recent = new RecentCommits(0)
-  /** The time of the newest history record, as far as it is known. */
+  /** Timestamp of the newest known history record. */
   #lastCommit = 0
-  /** Readers must not pass these times yet. */
+  /** Timestamps that readers must not reach yet. See `hold`. */
   readonly #holds = new Set<number>()
-  /** Ends the pause of the feed. */
+  /** Ends the feed's current wait in `#pause`. */
   #wake: (() => void) | undefined
   #hasUpdates = false
   #readAtMs = 0
   #trimsAtMs = 0
   #lastTrim: Promise<unknown> = Promise.resolve()
-  /** History is off, and its records have been removed. */
+  /** Set once the history is off and all its records have been deleted. */
   #isEmptied = false
 
   constructor(host: FeatureHost, env: DatabaseEnv, hooks: CatalogHooks) {
@@ -150,9 +164,9 @@ export class StoredHistory implements StoreHistory {
     return { bytes: this.#env.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
   }
 
-  // For the catalog
+  // Called by `ManifestCatalog`
 
-  /** Commits go on after `latest`. */
+  /** Initialises the history when the store starts assigning timestamps. New commits will be later than `latest`. */
   begin(latest: number, lastCommit: number): void {
     this.#recent = new RecentCommits(latest)
     this.#lastCommit = lastCommit
@@ -168,7 +182,7 @@ export class StoredHistory implements StoreHistory {
     if (this.#host.store.clock.latestMs >= this.#trimsAtMs) this.trimSoon()
   }
 
-  /** Readers do not pass this time until the result is called. */
+  /** Keeps readers from reaching this timestamp until the returned function is called. */
   hold(time: number): () => void {
     this.#holds.add(time)
     return () => {
@@ -187,7 +201,10 @@ export class StoredHistory implements StoreHistory {
     this.#trimming.wake()
   }
 
-  /** A short-lived process ends before the trimmer has run. */
+  /**
+   * Trims the history immediately if it is far beyond its limits. A short-lived process would otherwise exit before the
+   * trimmer runs.
+   */
   async trimIfOwed(bytesIn: (range: KeyInterval) => number): Promise<void> {
     const history = this.#env.catalog?.history
     const bytesAfter = (time: number) => bytesIn({ lower: historyKeyAfter(endOfTime(time)), upper: historyKeys.lt })
@@ -200,7 +217,7 @@ export class StoredHistory implements StoreHistory {
     this.wakeReaders()
   }
 
-  /** One at a time, so that `set` resolves when the disk space is free. */
+  /** Runs the trimmer. Runs are serialised, so that `set` resolves only when the disk space is free. */
   readonly #trim = (round: TaskRound): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {
       const [wasOff, lastCommit] = [this.#env.catalog?.history === undefined, this.#lastCommit]
@@ -234,7 +251,7 @@ export class StoredHistory implements StoreHistory {
   async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
     const { store, isReadOnly } = this.#host
     const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
-    // The caller may be inside an atomic batch.
+    // Await even if no scan is needed, because the caller may be inside an atomic batch.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
     this.#hooks.admit(true)
     const catalog = this.#env.catalog!
@@ -253,12 +270,15 @@ export class StoredHistory implements StoreHistory {
     const lastCommit = this.#lastCommit
     await Promise.all([this.#hooks.whenDurable(), isReadOnly ? undefined : store.durable()])
     this.#hooks.recordRead(lastCommit, latest)
-    // The caller may wait until the feed has come up to this time.
+    // Wake the feed, because the caller may next wait for the feed to reach this time.
     if (after === undefined) this.wakeReaders()
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
   }
 
-  /** These two return where they have stopped, unless they have come up to `closed`. */
+  /**
+   * Reads commits by point lookup. Like `#scan`, returns the position at which the page filled up, or `undefined` if it
+   * reached `closed`.
+   */
   #fetch(
     times: Iterable<number>,
     closed: HistoryPosition,
@@ -290,7 +310,7 @@ export class StoredHistory implements StoreHistory {
       list.add(keyBytes, keyStart, bytes, valueStart, valueEnd)
       if (!isFull()) continue
       const end = endOfHistoryKey(keyBytes, keyStart)
-      // A store alone has one commit at each time.
+      // A standalone store has only one commit per timestamp, so the end of a commit is also the end of its timestamp.
       return isBetweenCommits(end) ? endOfTime(end.time) : end
     }
     return undefined

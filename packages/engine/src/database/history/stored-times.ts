@@ -9,16 +9,16 @@ import { endOfTime } from './cursor-format.js'
 import { historyHeaderBytes, historyKeyAfter, historyKeys, timeOfHistoryKey } from './history-format.js'
 import { HistoryWitness } from './history-witness.js'
 
-/* What the history records of a store alone tell of its times. All are hybrid times. */
+/* Derives a standalone store's timestamp state from its history records. All times are hybrid timestamps. */
 
 type TimedStore = Pick<Store, 'borrowRange' | 'clock'>
 
 export interface RecoveredTimes {
-  /** Commits go on after it. */
+  /** New commits must have later timestamps than this one. */
   readonly latest: number
-  /** Of the newest history record. 0: it is not known. */
+  /** Timestamp of the newest history record, or 0 if unknown. */
   readonly lastCommit: number
-  /** Writes that a reader has got may be lost. */
+  /** Whether writes that a reader has already received may have been lost. */
   readonly mayHaveLost: boolean
 }
 
@@ -31,18 +31,22 @@ export function recoveredTimes(
   try {
     lastCommit = Math.max(history?.since ?? 0, lastCommitUpTo(store, Number.MAX_SAFE_INTEGER))
   } catch (error) {
-    // A damaged store opens too.
+    // Ignore storage errors, so that a corrupt store can still be opened.
     if (!(error instanceof CaskadeError)) throw error
   }
   const witnessed = HistoryWitness.read(witnesses, openIn)
   const mayHaveLost = past === 'repaired' || witnessed === undefined || witnessed.commit > lastCommit
-  // The reservation is seconds ahead of the clock, so it counts only if nothing better is known.
+  // Prefer the witness's closed time. The reservation is seconds ahead of the clock, so it is only the fallback.
   const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
-  // A read-only store must give no cursor beyond the time from which the next writer goes on.
+  // A read-only store ignores the reservation, because it must not issue a cursor later than the time at which the next
+  // writer resumes.
   return { latest: Math.max(closed ?? (isReadOnly ? 0 : reserved), lastCommit), lastCommit, mayHaveLost }
 }
 
-/** The span that `history.ahead` lacks, if the next commit would get a time ahead of the clock. */
+/**
+ * If the next commit's timestamp would be ahead of the clock, returns the span to add to `history.ahead`. Returns
+ * `undefined` if no span is needed, or if it is already recorded.
+ */
 export function unrecordedAheadSpan(
   store: TimedStore,
   history: CatalogHistory,
@@ -57,7 +61,10 @@ export function unrecordedAheadSpan(
   return { from: aheadSpanStart(store, history, now, jumps), to }
 }
 
-/** The writes with times after `now` were made after the result: the last time up to `now` that the store is known to have had. */
+/**
+ * Returns the start of a span in which timestamps ran ahead of the clock: the latest time, up to `now`, that the store
+ * is known to have reached. All writes with timestamps after `now` were made later than that.
+ */
 export function aheadSpanStart(
   store: Pick<Store, 'borrowRange'>,
   history: CatalogHistory,
@@ -69,14 +76,14 @@ export function aheadSpanStart(
   return Math.max(history.since, stopped, jumps.jumpStartBefore(now), lastCommitUpTo(store, now))
 }
 
-/** 0: there is none. */
+/** Returns the timestamp of the last commit at or before `time`, or 0 if there is none. */
 function lastCommitUpTo(store: Pick<Store, 'borrowRange'>, time: number): number {
   const range = { gte: historyKeys.gte, lte: historyKeyAfter(endOfTime(time)), reverse: true, limit: 1 }
   for (const { keyBytes, keyStart } of store.borrowRange(range)) return timeOfHistoryKey(keyBytes, keyStart)
   return 0
 }
 
-/** A reset is no write. */
+/** Returns whether the history holds any write after `time`. Resets do not count. */
 function hasWritesAfter(store: Pick<Store, 'borrowRange'>, time: number): boolean {
   for (const { valueStart, valueEnd } of store.borrowRange({
     gt: historyKeyAfter(endOfTime(time)),

@@ -1,16 +1,21 @@
 import type { Catalog, HistorySettings } from '../../catalog.js'
 import { withHistory } from './history-policy.js'
 
-/** Nodes that do not write `lastSwitch` mark a temporary history with this `keepMs`: a day and a millisecond. */
+/**
+ * The `keepMs` with which nodes that do not write `lastSwitch` mark a temporary history: one day plus one millisecond.
+ */
 export const temporaryKeepMs = 86_400_001
 
-/** Whether the history of a cluster is on only while its nodes make backups. */
+/** Returns whether a cluster's history is temporary, meaning that it is enabled only while the nodes take backups. */
 export function hasTemporaryHistory({ history, switched, lastSwitch }: Partial<Catalog> = {}): boolean {
   if (history === undefined || switched === undefined) return false
   return lastSwitch?.number === switched ? lastSwitch.isTemporary : history.keepMs === temporaryKeepMs
 }
 
-/** The first step of a switch in a cluster. A backup does not end a history that somebody else has asked for. */
+/**
+ * Applies the first of the two catalog changes that switch a cluster's history on or off. A backup never disables a
+ * history that a user has enabled.
+ */
 export function withSwitch(
   catalog: Catalog,
   settings: Partial<HistorySettings> | false,

@@ -4,23 +4,25 @@ import { cursorOf, endOfTime, isBetweenCommits, ordersPerCommit, positionBefore 
 import { isDowntime, timelineAt } from './timeline-policy.js'
 
 /*
- * docs/engine/history.md#timeline-format
+ * Positions given to readers are tagged with their timeline. The tag uses values of `order` that no write has, so
+ * tagged positions sort like stored ones, and clients need not know about timelines. See
+ * docs/engine/history.md#timeline-format.
  *
- * Readers get positions that are tagged with their timeline. The tag lies in values of `order` that no write has, so tagged
- * positions sort as the stored ones, and clients need not know of it.
- *
- *   a change:           its place + an offset of the timeline
- *   the end of a time:  a slot mark of the timeline, which is above those of all slots
+ *   a change:                its index in the commit + an offset derived from the timeline's id
+ *   the end of a timestamp:  a slot mark derived from the timeline's id, higher than the marks of all real slots
  */
 
 const offsets = { from: 2 ** 20, to: 2 ** 22 }
 const downtimeMarks = { from: 0xb200, to: 0xc000 }
 const uptimeMarks = { from: 0xc000, to: 0xffff }
 const untaggedMark = 0xffff
-/** The offset of another timeline gives a place below this in one case of 180,000. Higher places are looked up. */
+/**
+ * Untagged write indexes below this are trusted. A cursor from another timeline yields such an index only once in
+ * 180,000 cases. Higher indexes are verified against the history.
+ */
 const trustedWriteIndexes = 16
 
-/** A commit has fewer writes, so that its places have room for an offset. */
+/** A commit must have fewer writes than this, so that the timeline's offset can be added to each write index. */
 export const commitWritesMax: number = ordersPerCommit - offsets.to
 
 type Timelines = Pick<CatalogHistory, 'timelines'>
@@ -35,10 +37,10 @@ function tagOf({ id }: Timeline, { from, to }: typeof offsets): number {
 const endMarkOf = (timeline: Timeline, time: number): number =>
   tagOf(timeline, isDowntime(timeline, time) ? downtimeMarks : uptimeMarks)
 
-/** Whether the position is after all commits of its time. It may be tagged. */
+/** Returns whether a position, tagged or not, lies after all commits with its timestamp. */
 export const isEndOfTime = ({ order }: HistoryPosition): boolean => order >= downtimeMarks.from * ordersPerCommit
 
-/** A stored position or change, as readers get it. */
+/** Tags a stored position or change with its timeline, which gives the form that readers receive. */
 export function tagged<T extends HistoryPosition>(history: Timelines, position: T): T {
   const timeline = timelineAt(history, position.time)
   if (!timeline?.id) return position
@@ -47,17 +49,23 @@ export function tagged<T extends HistoryPosition>(history: Timelines, position: 
   return isBetweenCommits(position) ? position : { ...position, order: position.order + tagOf(timeline, offsets) }
 }
 
-/** The cursor after all commits up to this hybrid time. */
+/** Returns the cursor that follows all commits up to this hybrid timestamp. */
 export const cursorAfter = ({ id, history }: Catalog, time: number): string =>
   cursorOf(id, tagged(history ?? {}, endOfTime(time)))
 
 export interface UntaggedPosition {
   readonly position: HistoryPosition
-  /** False: it is of this past only if the history has a change there. */
+  /**
+   * If `false`, the cursor may come from a diverged timeline, and is valid only if the history has a change at this
+   * position.
+   */
   readonly isCertain: boolean
 }
 
-/** The stored position of one that a reader has got. `undefined`: it is of another past. */
+/**
+ * Converts a reader's position back to its stored form. Returns `undefined` if the position belongs to a diverged
+ * timeline.
+ */
 export function untagged(history: Timelines, cursorPosition: HistoryPosition): UntaggedPosition | undefined {
   const { time, order } = cursorPosition
   const timeline = timelineAt(history, time)
@@ -65,7 +73,8 @@ export function untagged(history: Timelines, cursorPosition: HistoryPosition): U
   const hasTag = isEndOfTime(cursorPosition)
     ? mark !== untaggedMark
     : writeIndex >= offsets.from - 1 && !isBetweenCommits(cursorPosition)
-  // Earlier releases give no tags. But no reader has got a time at which the database was not running.
+  // Cursors from earlier releases have no tag. Accept them unless they fall into downtime, because this database cannot
+  // have issued a cursor then.
   if (!hasTag) return timeline && isDowntime(timeline, time) ? undefined : { position: cursorPosition, isCertain: true }
   if (isEndOfTime(cursorPosition))
     return timeline?.id && mark === endMarkOf(timeline, time)
@@ -73,7 +82,7 @@ export function untagged(history: Timelines, cursorPosition: HistoryPosition): U
       : undefined
   const stored = writeIndex - (timeline?.id ? tagOf(timeline, offsets) : 0)
   if (stored < -1) return undefined
-  // -1 is the position before the first change of a commit.
+  // A stored index of -1 denotes the position before the commit's first change.
   const position = positionBefore({ time, order: mark * ordersPerCommit + stored + 1 })
   return { position, isCertain: stored < trustedWriteIndexes }
 }

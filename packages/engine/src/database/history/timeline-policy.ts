@@ -1,24 +1,34 @@
 import type { CatalogHistory, Timeline } from '../../catalog.js'
 
 /*
- * A copy of a directory cannot know what its original has done since. So each start begins a timeline with a random id, and
- * cursors and backups name the timeline of their time: docs/engine/history.md#timelines
+ * A copied or restored directory cannot know what its original has written since. Each start therefore begins a new
+ * timeline with a random id, and cursors and backups identify the timeline of their timestamp. See
+ * docs/engine/history.md#timelines.
  */
 
-/** The cursor of a timeline that has been dropped for this limit gets a reset. */
+/** Maximum number of timelines in the catalog. A cursor from a dropped timeline gets a reset. */
 const timelinesMax = 1000
-/** From so many on, opens without a reader share one. Otherwise the short runs of a program would soon reach the limit. */
+/**
+ * Beyond this many timelines, consecutive opens without a history reader share one timeline. Otherwise a short-lived
+ * program would soon reach `timelinesMax`.
+ */
 const sharingThreshold = 100
 
-/** The timeline that has this hybrid time. `undefined`: the time is before the first one. */
+/**
+ * Returns the timeline that contains this hybrid timestamp, or `undefined` if the timestamp precedes the first
+ * timeline.
+ */
 export const timelineAt = ({ timelines }: Pick<CatalogHistory, 'timelines'>, time: number): Timeline | undefined =>
   timelines?.findLast(({ from }) => from < time)
 
-/** Whether the database was not running at this time of the timeline. */
+/**
+ * Returns whether a timestamp falls between the previous shutdown and the start of this timeline, when the database was
+ * not running.
+ */
 export const isDowntime = ({ from, stopped = from, began }: Timeline, time: number): boolean =>
   stopped < time && time < began
 
-/** Appends a timeline, and drops those that ended before the history begins. */
+/** Appends a timeline, and drops the timelines that ended before the retained history begins. */
 export function withTimeline(history: CatalogHistory, added: Timeline): CatalogHistory {
   const { timelines = [], since } = history
   const all = [...timelines, { ...added, from: Math.max(added.from, timelines.at(-1)?.from ?? 0) }]
@@ -26,7 +36,10 @@ export function withTimeline(history: CatalogHistory, added: Timeline): CatalogH
   return { ...history, timelines: kept.slice(-timelinesMax) }
 }
 
-/** As `withTimeline`, for the open of a store alone. */
+/**
+ * Starts a timeline for the open of a standalone store. Beyond `sharingThreshold`, it starts or continues a shared
+ * timeline instead, whose id is empty.
+ */
 export function withOpen(history: CatalogHistory, start: Omit<Timeline, 'id'>, newId: () => string): CatalogHistory {
   const timeline = { id: newId(), ...start }
   const last = history.timelines?.at(-1)
@@ -40,6 +53,8 @@ export const withLastId = ({ timelines = [], ...history }: CatalogHistory, id: s
   timelines: timelines.with(-1, { ...timelines.at(-1)!, id }),
 })
 
-/** An empty history with these settings. It begins after `since`. */
+/**
+ * Returns an empty history with these retention settings. It begins after `since`, in a new timeline with this `id`.
+ */
 export const emptyHistoryAt = ({ keepMs, bytesMax }: CatalogHistory, since: number, id: string): CatalogHistory =>
   withTimeline({ keepMs, bytesMax, since }, { id, from: since - 1, began: since })

@@ -14,7 +14,7 @@ const put = (store: Store, key: string) => store.putSync(Buffer.from(key), Buffe
 
 async function start() {
   const time = { nowMs: Date.UTC(2030, 0) }
-  // The short tags of random timelines could collide.
+  // Use deterministic ids, because the short tags of random timeline ids could collide.
   let names = 0
   const runtime = { ...realRuntime, uniqueName: () => `${++names}` }
   const open = async (disk: PowerCutStorage, options = {}) => {
@@ -28,7 +28,7 @@ async function start() {
   return { time, open, storage, store, first: (await read(store, undefined)).end }
 }
 
-/** `events`: keys, and "reset". */
+/** Reads the history to its end. `events` holds each change's key, or "reset" for a reset. */
 async function read(store: Store, since: string | undefined) {
   const [events, cursors]: [string[], string[]] = [[], []]
   for (;;) {
@@ -172,7 +172,8 @@ test.each([false, true])(
     put(store, 'right')
     time.nowMs += 1000
     await read(store, undefined)
-    // A process that has seen the jump knows better than its commits.
+    // Without a restart, the span starts at the observed clock jump. After a restart, only the last commit's time is
+    // known.
     const before = hybridTimeOf(time.nowMs - (restarts ? 1000 : 0))
     time.nowMs += 3_600_000
     const ahead = put(store, 'ahead')

@@ -3,22 +3,35 @@ import type { DatabaseEnv } from '../database-env.js'
 import type { Task, TaskRound } from '../tasks.js'
 import type { HistorySpace } from './history-records.js'
 
-/** What differs between a store alone and a member of a cluster. */
+/** The trimmer's dependencies, which differ between a standalone store and a cluster member. */
 export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
   readonly space: HistorySpace
   clockMs(): number
   isDiskFull(): boolean
-  /** Whether other replicas take the writes that a full disk refuses. Then the history, which all share, is not cut for it. */
+  /**
+   * Resolves to whether other replicas can accept the writes that this node's full disk rejects. If so, the shared
+   * history is not cut short to free space.
+   */
   canOthersWrite?(): Promise<boolean>
-  /** The time by which age is judged: no later commit has an earlier one. `undefined`: the history must stay as it is for now. */
+  /**
+   * Resolves to the closed time in milliseconds, against which the history's age is measured: no future commit is
+   * earlier. `undefined` if the history must not be trimmed yet.
+   */
   closedMs(isUrgent: boolean): Promise<number | undefined>
-  /** Resolves when no crash can take the present catalog back. */
+  /** Resolves when the current catalog is durable. */
   whenDurable(): Promise<void>
-  /** While history is off: up to this hybrid time records may be left. `undefined`: there are none. */
+  /**
+   * While the history is off, returns the hybrid timestamp up to which history records may remain, or `undefined` if
+   * none remain.
+   */
   leftoversUpTo(catalog: Catalog): number | undefined
 }
 
-/** Keeps the history within its age and size: docs/engine/history.md. */
+/**
+ * Background task that keeps the history within `keepMs` and `bytesMax`, on a standalone store and on each cluster
+ * member. A run first raises `history.since` in the catalog if necessary, and deletes the older records only once the
+ * catalog is durable. See docs/engine/history.md.
+ */
 export class Trimmer implements Task {
   readonly name = 'trimmer'
   readonly #host: TrimmerHost
@@ -27,14 +40,15 @@ export class Trimmer implements Task {
     this.#host = host
   }
 
-  /** Its progress is the bytes that it has removed. */
+  /** Runs one trim, and reports the number of bytes removed as its progress. */
   readonly run = async (round: TaskRound): Promise<void> => {
     const { catalog, space } = this.#host
     const { bytes } = space
     try {
       if (catalog?.history?.since) await this.#raiseSince(catalog.history)
     } finally {
-      // Also without a majority, or on a full disk.
+      // Delete already trimmed records even if the catalog could not be changed, for example without a quorum or on a
+      // full disk.
       await this.#remove()
     }
     round.done = Math.max(0, bytes - space.bytes)
@@ -58,13 +72,14 @@ export class Trimmer implements Task {
     const { catalog, space } = host
     const end = catalog && (catalog.history?.since ?? host.leftoversUpTo(catalog))
     if (!end) return
-    // The catalog must be on disk before the records go. Otherwise a reader could miss them without an error.
+    // The catalog must be durable before the records are deleted. Otherwise, after a crash, a reader could skip them
+    // without an error.
     await host.whenDurable()
     await space.remove(catalog, end, host.isDiskFull(), catalog.history === undefined)
   }
 }
 
-/** Somebody may have changed the settings while the history was measured. */
+/** Checks that the history's start and settings did not change while the history was being measured. */
 const isSame = (
   current: CatalogHistory | undefined,
   { since, keepMs, bytesMax }: CatalogHistory,

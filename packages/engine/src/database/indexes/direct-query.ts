@@ -5,10 +5,12 @@ import { indexNamed } from './index-policy.js'
 import { IndexRange } from './index-query.js'
 
 /**
- * One page of a checked query, without a promise or a copy of a record. `env` is that of a directory. The result makes the
- * cursor of the page, which many callers do not need.
+ * Runs one page of a validated query synchronously, passing the records to `sink` without copying them. `env` must
+ * belong to a standalone store. Returns a function that builds the page's cursor on demand, since many callers do not
+ * need one.
  *
- * `undefined`: drop what the sink has got, and ask `StoreIndexes.query`.
+ * Returns `undefined` if this fast path does not apply. The caller must then discard what the sink has received, and
+ * use `StoreIndexes.query`.
  */
 export function queryDirectly(
   env: DatabaseEnv,

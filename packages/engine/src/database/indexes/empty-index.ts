@@ -7,24 +7,30 @@ import { bufferOf, bytesOf, indexedKeyBytesMax, lowestValue } from './index-key-
 import { IndexShape } from './index-shape.js'
 
 const sampledMax = 100
-/** Longer values take too long to parse. */
+/** Maximum size of a value that is parsed for the diagnosis, in bytes. Larger values would take too long. */
 const parsedBytesMax = 1 << 20
 
 export interface EmptyIndex {
-  /** So many of the first records under the prefix were looked at. None has an entry. */
+  /** Number of records sampled from the start of the index's prefix. None of them has an index entry. */
   readonly unmatched: number
-  /** It names no key and no value: who may list the indexes need not have the right to read these. */
+  /**
+   * Explains why the index is empty. It names no keys or values, because a user who may list indexes may lack
+   * permission to read records.
+   */
   readonly hint: string
 }
 
-/** Why a ready index has no entries. `undefined`: it has some, or there are no records, or they cannot be read now. */
+/**
+ * Explains why a ready index has no entries. Returns `undefined` if the index has entries, if there are no records, or
+ * if they cannot be read now.
+ */
 export async function diagnoseEmptyIndex(
   env: Pick<DatabaseEnv, 'list'>,
   index: CatalogIndex,
 ): Promise<EmptyIndex | undefined> {
   const shape = IndexShape.of(index)
   const records = await sampleIfEmpty(env, shape).catch((error: unknown) => {
-    // The list of indexes must not depend on the records.
+    // Ignore database errors, so that indexes can be listed even when records cannot be read.
     if (String((error as { code?: string }).code).startsWith('CASKADE_')) return []
     throw error
   })
@@ -32,7 +38,7 @@ export async function diagnoseEmptyIndex(
   const counts = new Map<string, number>()
   for (const record of records) {
     const reason = reasonOf(record, index.paths)
-    // It was written meanwhile.
+    // This record is indexable, so it must have been written after the index was found empty.
     if (reason === undefined) return undefined
     counts.set(reason, (counts.get(reason) ?? 0) + 1)
   }
@@ -52,7 +58,8 @@ async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape):
     limit: 1,
   })
   if (entries.length > 0) return []
-  // Keys of other databases, hidden records and tokens begin with 0. They would fill the sample.
+  // Skip keys that begin with a zero byte. They belong to other Redis databases, hidden records and tokens, and would
+  // fill the sample.
   const gte = keys.gte.length === 0 ? Uint8Array.of(1) : keys.gte
   const records = await firstOf({ gte, lt: keys.lt, limit: sampledMax, withValues: true })
   return records.filter(({ key }) => shape.covers(key, 0, key.length))

@@ -11,11 +11,14 @@ import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
 
 export interface IndexBuilderOptions {
-  /** Whether this process is the one to do the work now. Two at a time do no harm. */
+  /**
+   * Returns whether this process should currently build indexes. It is harmless if two processes do so at the same
+   * time.
+   */
   readonly isWanted: () => boolean
-  /** It tries again after a second. */
+  /** Called when a build or removal fails. The builder retries after a second. */
   readonly onError: (error: Error) => void
-  /** So often the progress of a build goes into the catalog. */
+  /** Interval at which a build's progress is saved in the catalog, in milliseconds. */
   readonly noteEveryMs: number
 }
 
@@ -27,26 +30,32 @@ const persistentErrorCodes: readonly ErrorCode[] = [
   'CASKADE_IO',
 ]
 
-/** Why the building stands still, if that will not pass by itself. */
+/** Returns the error that is blocking index builds, unless that error is transient. */
 export function buildProblem(tasks: Tasks): IndexStatus['problem'] {
   const { state, lastError } = tasks.status(name)
   const code = persistentErrorCodes.find((each) => state === 'failing' && each === lastError!.code)
   return code && { code, message: lastError!.message }
 }
 
-/** Indexes the records that are older than an index, and removes the entries of indexes that are gone. */
+/**
+ * Background task that backfills new indexes from existing records, and deletes the entries of dropped indexes. It runs
+ * in a standalone store, and in a cluster at the first partition's leader.
+ *
+ * A backfill starts only once all writes maintain the index. Its progress is saved in the catalog after the entries are
+ * durable, so a build resumes after a crash. See docs/engine/indexes.md.
+ */
 export class IndexBuilder {
   readonly #source: IndexSource | DatabaseEnv
   readonly #saveProgressEveryMs: number
   readonly #tasks: Tasks
   readonly #task: TaskHandle
-  /** The indexes of the catalog at the last removal. */
+  /** Fingerprint of the catalog's index numbers at the last sweep for dropped indexes. */
   #swept = ''
 
   constructor(source: IndexSource | DatabaseEnv, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
     this.#source = source
     this.#saveProgressEveryMs = noteEveryMs
-    // A source of a program makes its own pauses.
+    // A custom `IndexSource` has no scheduler, so create one that pauses through the source.
     this.#tasks = 'pause' in source ? new Tasks(runtimeOf(source)) : source.tasks
     this.#task = this.#tasks.add({
       name,
@@ -59,12 +68,12 @@ export class IndexBuilder {
     })
   }
 
-  /** See `buildProblem`. */
+  /** The non-transient error that is blocking index builds, such as a full disk, or `undefined` if there is none. */
   get problem(): IndexStatus['problem'] {
     return buildProblem(this.#tasks)
   }
 
-  /** Call it after each change of the catalog. */
+  /** Schedules a check for indexes to build or remove. Call it after each catalog change. */
   wake(): void {
     this.#task.wake()
   }
@@ -83,7 +92,10 @@ export class IndexBuilder {
     }
   }
 
-  /** Writes keep the index up since `announce`. Each step reads the records as they are then, so it adds no old entry. */
+  /**
+   * Backfills one index. After `announce`, all writes maintain the index, and each step reads the current records
+   * atomically, so it never adds a stale entry.
+   */
   async #build(index: CatalogIndex, round: TaskRound): Promise<void> {
     const source = this.#source
     const { runtime } = this.#tasks
@@ -106,7 +118,10 @@ export class IndexBuilder {
     }
   }
 
-  /** Ends early if the index is dropped, or if another process has completed it. */
+  /**
+   * Indexes the records in a range, and yields the progress. Stops early if the index is dropped or another process
+   * completes it.
+   */
   async *#addEntries(
     index: CatalogIndex,
     range: PageRange,
@@ -131,7 +146,10 @@ export class IndexBuilder {
       }
   }
 
-  /** Only of numbers that this catalog has given out: a newer one may have more. */
+  /**
+   * Deletes the entries of all indexes except those in `numbers`. It sweeps only numbers that this catalog has
+   * assigned, because a newer catalog may have added indexes.
+   */
   async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: TaskRound): Promise<void> {
     await this.#source.announce()
     let gte: Uint8Array = bytesOf(indexPrefix(0))

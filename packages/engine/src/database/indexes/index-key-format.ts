@@ -13,30 +13,36 @@ import {
 import type { IndexValue } from '../../store-indexes.js'
 
 /*
- * docs/engine/indexes.md#index-key-format
+ * Key format of index entries. See docs/engine/indexes.md#index-key-format.
  *
  *   prefix of space 32 | number of the index: 8 bytes | values | slot mark | key of the record
  *
- * Encoded values are held in strings with one character for each byte, which compare as the bytes do.
+ * Encoded values are held in latin1 strings, with one character per byte, so that they compare like the bytes.
  */
 
-/** Of a longer string, the key has only so many bytes. */
+/** Strings are truncated to this many UTF-8 bytes in an index key. */
 export const stringBytesMax = 256
-/** Records with longer keys get no entries. */
+/** Maximum length of an indexed record's key, in bytes. A record with a longer key gets only a skip marker. */
 export const indexedKeyBytesMax = 4096
 
-/** In place of values: why a record lacks entries. These sort before all values. */
+/**
+ * Markers that replace the values in an entry, to record why a record was not fully indexed. They sort before all
+ * values.
+ */
 export const skipMarker = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
 export const lowestValue = '\x10'
 const [isFalse, isTrue, numberType, stringType] = ['\x11', '\x12', '\x13', '\x14']
-/** Sorts after whatever can follow a value, or a part of a string. */
+/**
+ * A byte that sorts after anything that can follow an encoded value or a string prefix. It is used to build range
+ * bounds.
+ */
 export const upperSentinel = '\xff'
 
 const numberBytes = 8
 const space = Buffer.from(hiddenPrefix(hiddenSpace.index)).toString('latin1')
 export const valuesAt: number = hiddenPrefixBytes + numberBytes
 
-/** What the keys of an index begin with. */
+/** Returns the prefix shared by all entry keys of the index with this number. */
 export function indexPrefix(number: number): string {
   let digits = ''
   for (let i = 0, rest = number; i < numberBytes; i++, rest = Math.floor(rest / 64))
@@ -55,7 +61,7 @@ export function encodeValue(value: IndexValue, bytesMax: number): string {
   return value === null ? lowestValue : value ? isTrue : isFalse
 }
 
-/** One character for each byte. */
+/** Returns the UTF-8 encoding of a text as a latin1 string, with one character per byte. */
 export const utf8Of = (text: string): string =>
   Buffer.byteLength(text) === text.length ? text : Buffer.from(text).toString('latin1')
 
@@ -63,7 +69,10 @@ export const utf8Of = (text: string): string =>
 const escaped = /[\x00\x01z{]/g
 const escapes: Record<string, string> = { '\x00': '\x01\x01', '\x01': '\x01\x02', z: 'z\x01', '{': 'z\x02' }
 
-/** What all strings begin with that begin with these bytes. */
+/**
+ * Encodes a string without its terminator, which gives the common prefix of all encoded strings that start with these
+ * bytes.
+ */
 export const stringStart = (utf8: string, bytesMax: number): string =>
   stringType + utf8.slice(0, bytesMax).replace(escaped, (byte) => escapes[byte]!)
 
@@ -71,9 +80,12 @@ export const encodeString = (utf8: string, bytesMax: number): string => `${strin
 
 const double = new DataView(new ArrayBuffer(8))
 
-/** The bits of the double, changed so that they sort as the numbers do. Each byte has seven of them, and so is no "{". */
+/**
+ * Encodes a double so that byte order equals numeric order. Each byte holds seven bits and has its high bit set, so
+ * that none is "{".
+ */
 function encodeNumber(number: number): string {
-  // Makes 0 of -0.
+  // Adding 0 turns -0 into 0.
   double.setFloat64(0, number + 0)
   const sign = double.getInt32(0) >> 31
   const high = double.getInt32(0) ^ (sign | 0x8000_0000)
@@ -90,11 +102,11 @@ const sevenBitsEach = (word: number) =>
     0x80 | (word & 0x7f),
   )
 
-/** Room for the longest key: four strings in which each byte is escaped. */
+/** Allocates a buffer for the longest possible index key: four strings in which every byte is escaped. */
 export const newIndexKey = (): Buffer =>
   Buffer.allocUnsafeSlow(valuesAt + 4 * (2 * stringBytesMax + 2) + slotMarkBytes + indexedKeyBytesMax)
 
-/** Writes the key of an entry, and returns its length. `name` stands for the record's key if that is too long. */
+/** Writes an index entry's key, and returns its length. `name` replaces the record's key if that key is too long. */
 export function writeIndexKey(target: Buffer, prefix: string, values: string, key: Uint8Array, name = key): number {
   let at = 0
   for (let i = 0; i < prefix.length; i++) target[at++] = prefix.charCodeAt(i)
@@ -104,11 +116,13 @@ export function writeIndexKey(target: Buffer, prefix: string, values: string, ke
   return at + name.length
 }
 
+/** Returns whether the key `bytes[start, end)` belongs to an index entry. */
 export const isIndexKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   hiddenSpaceOf(bytes, start, end) === hiddenSpace.index
 
 const markAt = (indexKey: Uint8Array) => afterSlotMark(indexKey, 0, indexKey.length) - slotMarkBytes
 
+/** Returns the key of the record that an index entry points to, as a view of the entry's key. */
 export const recordKeyOf = (indexKey: Uint8Array): Uint8Array => indexKey.subarray(markAt(indexKey) + slotMarkBytes)
 
 export const valuesOf = (indexKey: Uint8Array): string =>

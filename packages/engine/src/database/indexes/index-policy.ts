@@ -10,9 +10,17 @@ const pathsMax = 4
 const pathLengthMax = 256
 const prefixBytesMax = 1024
 const loneSurrogate = /\p{Surrogate}/u
-/** A number is a counter times this, plus a random part: a power cut may take the counter back, but not the entries. */
+/**
+ * An index number is a counter times this constant, plus a random part. The random part keeps numbers unique if a power
+ * loss rolls the counter back but keeps the entries.
+ */
 export const numbersPerCount = 2 ** 24
 
+/**
+ * Validates an index name: 1 to 64 letters, digits, `_`, `-` or `.`, not starting with `.`.
+ *
+ * @throws `TypeError` or `RangeError` if the name is invalid.
+ */
 export function checkIndexName(name: string): void {
   if (typeof name !== 'string') throw new TypeError(`the name of an index is a string, not ${kindOf(name)}`)
   if (!/^[\w-][\w.-]{0,63}$/.test(name))
@@ -21,7 +29,11 @@ export function checkIndexName(name: string): void {
     )
 }
 
-/** Throws a `TypeError` or `RangeError`. */
+/**
+ * Validates an index's name and definition, as `StoreIndexes.create` does.
+ *
+ * @throws `TypeError` or `RangeError` if either is invalid.
+ */
 export function checkIndexDefinition(name: string, definition: IndexDefinition): void {
   checkIndexName(name)
   checkOptionsObject('an index', definition ?? null)
@@ -57,7 +69,10 @@ function checkPath(path: string): void {
 export const indexNamed = (catalog: Catalog | undefined, name: string): CatalogIndex | undefined =>
   catalog?.indexes?.find((index) => index.name === name)
 
-/** Whether the catalog has this index. Throws if it cannot get it. */
+/**
+ * Returns whether the catalog already has this index. Throws if the index cannot be added, because its name is taken by
+ * another definition or the limit on indexes is reached.
+ */
 export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = '', paths }: IndexDefinition): boolean {
   const existing = indexNamed(catalog, name)
   if (existing === undefined) {
@@ -71,7 +86,7 @@ export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = 
   )
 }
 
-/** `random`: from 0 up to 1. */
+/** Adds an unbuilt index to the catalog, unless it already exists. `random` is a number in [0, 1). */
 export function withIndex(catalog: Catalog, name: string, definition: IndexDefinition, random: number): Catalog {
   if (hasIndex(catalog, name, definition)) return catalog
   const { prefix = '', paths } = definition
@@ -90,7 +105,10 @@ export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
   indexes: catalog.indexes?.filter((index) => index.name !== name),
 })
 
-/** The indexes that are for some key from `first` to `last`, or all, begin again with new numbers, and so without entries. */
+/**
+ * Schedules a rebuild of the indexes that cover any key from `first` to `last`, or of all indexes if no keys are given.
+ * They get new numbers, and therefore start without entries.
+ */
 export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
   const isStale = (index: CatalogIndex) => {
     const { gte, lt } = IndexShape.of(index).keys
@@ -104,7 +122,10 @@ export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8
   return { ...catalog, indexCount, indexes }
 }
 
-/** `building` absent: it is ready. An index that is ready stays so. */
+/**
+ * Records an index's build progress, or marks the index as ready if `building` is `undefined`. An index that is already
+ * ready is left unchanged.
+ */
 export const withProgress = (catalog: Catalog, number: number, building: CatalogIndex['building']): Catalog => ({
   ...catalog,
   indexes: catalog.indexes?.map((index) => {
@@ -114,6 +135,6 @@ export const withProgress = (catalog: Catalog, number: number, building: Catalog
   }),
 })
 
-/** Whether writes no longer keep up some index that they did. */
+/** Returns whether a catalog change drops or renumbers an index, so that writes stop maintaining its entries. */
 export const dropsIndex = (before: Catalog | undefined, after: Catalog): boolean =>
   before?.indexes?.some(({ number }) => after.indexes?.some((index) => index.number === number) !== true) === true

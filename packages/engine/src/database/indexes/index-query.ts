@@ -21,7 +21,11 @@ import { IndexShape } from './index-shape.js'
 const boundNames = ['gt', 'gte', 'lt', 'lte'] as const
 const optionNames: readonly string[] = ['eq', ...boundNames, 'startsWith', 'reverse', 'limit', 'cursor']
 
-/** Throws a `TypeError` or `RangeError`. */
+/**
+ * Validates the options of an index query, as `StoreIndexes.query` does.
+ *
+ * @throws `TypeError` or `RangeError` if an option is unknown or invalid.
+ */
 export function checkIndexQuery(query: IndexQuery): void {
   checkOptionsObject('query', query)
   for (const name in query)
@@ -47,7 +51,7 @@ function checkValue(what: string, value: unknown): void {
   )
 }
 
-/** Encoded values from `gte` up to `lt`. */
+/** The half-open range `[gte, lt)` of encoded values. */
 interface ValueRange {
   readonly gte: string
   readonly lt: string
@@ -56,7 +60,10 @@ interface ValueRange {
 const isLong = (value: IndexValue | undefined, bytesMax: number) =>
   typeof value === 'string' && 3 * value.length >= bytesMax && Buffer.byteLength(value) >= bytesMax
 
-/** With strings cut to `bytesMax`. Then it also has the values that differ from a bound only after that. */
+/**
+ * Converts a query into a range of encoded values, with strings truncated to `bytesMax`. The range then also includes
+ * values that differ from a bound only after the truncation.
+ */
 function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax: number): ValueRange {
   let base = ''
   for (const value of eq) base += encodeValue(value, bytesMax)
@@ -80,12 +87,12 @@ function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax
   return { gte: lower, lt: upper }
 }
 
-/** A query of one index, as a range of its entries. */
+/** A query on one index, translated into a key range of its entries. */
 export class IndexRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array
   readonly isEmpty: boolean
-  /** Whether entries in the range may be of values that the query does not want. */
+  /** Whether the range may include entries that do not match the query, because a string in the query was truncated. */
   readonly isInexact: boolean
   readonly #shape: IndexShape
   readonly #query: IndexQuery
@@ -110,7 +117,10 @@ export class IndexRange {
     this.lt = bytesOf(this.#shape.entryPrefix + this.#range.lt)
   }
 
-  /** Whether the record gives the entry whose key it has been listed with, and the query wants it. */
+  /**
+   * Rechecks a result: returns whether the record still produces the index entry that it was listed under, and matches
+   * the untruncated query.
+   */
   matches({ key, value, tag }: Entry): boolean {
     this.#exactRange ??= rangeOf(this.#query, Infinity)
     const { gte, lt } = this.#exactRange
@@ -124,7 +134,10 @@ export class IndexRange {
     return `${this.#query.reverse === true} ${this.#exactRange.gte.length} ${this.#exactRange.gte}${this.#exactRange.lt}`
   }
 
-  /** `last`: the key of an entry. A cursor stays valid when the index is built again. */
+  /**
+   * Returns the cursor that continues after the entry with the key `last`. Cursors remain valid when the index is
+   * rebuilt.
+   */
   cursorAfter(last: Uint8Array): string {
     return encodeCursor(this.#shape, this.#name, last.subarray(valuesAt))
   }
@@ -136,7 +149,10 @@ export class IndexRange {
 
 const checkBytes = 4
 
-/** base64url of a checksum and a place. The checksum also covers what the cursor is for. */
+/**
+ * Encodes a checksum and a position as base64url. The checksum also covers the index name and `purpose`, so that other
+ * queries reject the cursor.
+ */
 export function encodeCursor({ name }: IndexShape, purpose: string, position: Uint8Array): string {
   const bytes = Buffer.allocUnsafe(checkBytes + position.length)
   bytes.writeUInt32LE(crc32(position, crc32(`${name} ${purpose}`)))

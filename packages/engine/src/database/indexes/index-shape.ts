@@ -14,29 +14,35 @@ import {
   stringBytesMax,
 } from './index-key-format.js'
 
-/** Only so many different elements of an array get entries. */
+/** Maximum number of distinct array elements that get index entries for one record. */
 const elementsMax = 1000
-/** And only as long as their values and the key of the record take so many bytes together. */
+/**
+ * Maximum total size of one record's array entries in an index, in bytes. Each entry counts its values and the record's
+ * key.
+ */
 const entryBytesMax = 256 << 10
 const objectOpen = 0x7b
 const arrayOpen = 0x5b
 const none: readonly string[] = []
 
-/** The names that paths go on with. */
+/** A node in the trie of an index's JSON paths. Its children are keyed by the next member name. */
 class PathNode {
   readonly children = new Map<string, PathNode>()
-  /** The numbers of the paths that end here or below. */
+  /** Positions, in the index definition, of the paths that end at or below this node. */
   readonly paths: number[] = []
 }
 
 const shapes = new WeakMap<CatalogIndex, IndexShape>()
 
-/** Tells which entries an index has for a record. */
+/**
+ * The compiled form of an index definition. It determines which records the index covers, and extracts a record's
+ * entries from its JSON value. Writes, backfills and queries share one immutable instance per `CatalogIndex`.
+ */
 export class IndexShape {
   readonly name: string
-  /** What the keys of its entries begin with. */
+  /** Prefix shared by the keys of all the index's entries. */
   readonly entryPrefix: string
-  /** The records that it is for are in this range. */
+  /** Key range that contains the records that the index covers. */
   readonly keys: { readonly gte: Uint8Array; readonly lt: Uint8Array | undefined }
   readonly #pathCount: number
   readonly #root = new PathNode()
@@ -66,14 +72,17 @@ export class IndexShape {
     }
   }
 
-  /** Whether it is for the record with this stored key. */
+  /** Returns whether the index covers the record with the stored key `source[start, end)`. */
   covers(source: Uint8Array, start: number, end: number): boolean {
     const { gte } = this.keys
     if (end - start < gte.length || !sameSlices(source, start, start + gte.length, gte, 0, gte.length)) return false
     return source[start] !== 0 || (databaseOfKey(source, start, end) === 0 && !isTransactionKey(source, start, end))
   }
 
-  /** The encoded values of each entry of a record, or a note of why it has none. */
+  /**
+   * Returns the encoded values of each index entry of a record. If a limit prevents indexing, the result includes a
+   * `skipMarker`.
+   */
   entriesOf(keyLength: number, value: Buffer, tag: number): readonly string[] {
     const slices = this.#find(value, tag)
     if (slices === undefined) return none
@@ -93,7 +102,7 @@ export class IndexShape {
     return [...entries]
   }
 
-  /** The values from which a record gets this entry, encoded with the whole of each string. */
+  /** Returns the record's values that produce this entry, encoded without truncating strings. */
   untruncatedValues(value: Buffer, tag: number, entry: string): string[] {
     const slices = this.#find(value, tag)
     const untruncated: string[] = []
@@ -104,7 +113,10 @@ export class IndexShape {
     return untruncated
   }
 
-  /** Where the value of each path is. `undefined`: the record is no JSON, lacks a path, or has an object there. */
+  /**
+   * Locates the value of each path in a record. Returns `undefined` if the record is not a JSON object, or if a path is
+   * missing or leads to an object.
+   */
   #find(value: Buffer, tag: number): JsonSlice[] | undefined {
     if (tag !== valueTag.json && tag !== valueTag.raw) return undefined
     const scanner = new JsonScanner(value)
@@ -127,7 +139,7 @@ function walk(scanner: JsonScanner, { children }: PathNode, slices: (JsonSlice |
   scanner.object((name) => {
     const child = children.get(name)
     if (child === undefined) return void scanner.value(storedDepthMax)
-    // Of members with the same name the last one counts, as in `JSON.parse`.
+    // If a member name occurs more than once, the last occurrence wins, as in `JSON.parse`.
     for (const path of child.paths) slices[path] = undefined
     if (child.children.size === 0) slices[child.paths[0]!] = scanner.value(storedDepthMax)
     else if (scanner.peek() === objectOpen) walk(scanner, child, slices)
@@ -135,7 +147,10 @@ function walk(scanner: JsonScanner, { children }: PathNode, slices: (JsonSlice |
   })
 }
 
-/** Calls `visit` with each element in place of the array, but for arrays and objects. Without an array: once. With two: never. */
+/**
+ * Calls `visit` once for each scalar element of the array among `slices`, with the element in place of the array. Calls
+ * it once if there is no array, and never if there are several.
+ */
 function forEachElement(
   value: Buffer,
   slices: readonly JsonSlice[],

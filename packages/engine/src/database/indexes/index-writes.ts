@@ -19,15 +19,17 @@ import {
 } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
-/** The records below a commit. Reads see its writes so far. */
+/** The record access through which index entries are maintained. Its reads must see the commit's earlier writes. */
 export type IndexTarget = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
 
-/** Only a store alone deletes ranges. */
+/** The additional access that range deletions need. Only a standalone store provides it. */
 type RangeTarget = Pick<PlainWrites, 'borrowRange' | 'deleteRange'>
 
 const entryKey = newIndexKey()
 const none: readonly string[] = []
-/** Prefix, slot mark, and the header of a write. */
+/**
+ * Estimated size of an index entry besides its values and record key, in bytes: the prefix, slot mark and write header.
+ */
 const entryOverheadBytes = 40
 
 /** Writes the key of an entry to `entryKey`, and returns its length. */
@@ -41,14 +43,17 @@ const entriesOf = (shape: IndexShape, key: Uint8Array, record: BorrowedRecord | 
     ? none
     : shape.entriesOf(key.length, bufferOf(record.bytes, record.valueStart, record.valueEnd), record.tag)
 
-/** An entry has no value, and expires with its record. Returns the length of its key. */
+/** Writes an index entry, which has no value and expires with its record. Returns the length of the entry's key. */
 function putEntry(target: IndexTarget, shape: IndexShape, values: string, key: Uint8Array, expiresAt: number): number {
   const length = setEntryKey(shape, values, key)
   target.putFrom(entryKey, 0, length, noBytes, 0, 0, expiresAt, valueTag.derived, 0)
   return length
 }
 
-/** Keeps the entries of all indexes in step with the records. Tell it each write just before that is made. */
+/**
+ * Keeps the entries of all indexes consistent with the records, by writing to the target within the same commit.
+ * `DerivedWrites` owns one. Report each write just before applying it, while the old record can still be read.
+ */
 export class IndexWrites {
   readonly #target: IndexTarget
   #shapes: readonly IndexShape[] = []
@@ -61,14 +66,20 @@ export class IndexWrites {
     this.#shapes = catalog?.indexes?.map(IndexShape.of) ?? []
   }
 
-  /** Whether a write of this key reads the old record. What the writer has borrowed before is not valid then. */
+  /**
+   * Returns whether any index covers this key. A write to such a key reads the old record, which invalidates any bytes
+   * that the writer has borrowed.
+   */
   covers(source: Uint8Array, start: number, end: number): boolean {
     const shapes = this.#shapes
     for (let i = 0; i < shapes.length; i++) if (shapes[i]!.covers(source, start, end)) return true
     return false
   }
 
-  /** `next`: the new record; absent for a deletion. It must not be borrowed from the target. */
+  /**
+   * Updates the index entries for a write of `key`. `next` is the new record, or `undefined` for a deletion. It must
+   * not be borrowed from the target.
+   */
   write(key: Uint8Array, next: BorrowedRecord | undefined): void {
     const target = this.#target
     const shapes = this.#shapes.filter((shape) => shape.covers(key, 0, key.length))
@@ -85,12 +96,12 @@ export class IndexWrites {
     }
   }
 
-  /** Whether `write` may add or delete entries. */
+  /** Returns whether `write` might add or delete entries for this record. */
   changes(key: Uint8Array, next: BorrowedRecord | undefined): boolean {
     return this.covers(key, 0, key.length) && !isSameRecord(this.#target.borrow(key, 0, key.length), next)
   }
 
-  /** About so many bytes the entries of a record take. */
+  /** Estimates the total size of a record's index entries, in bytes. */
   bytesFor(key: Uint8Array, record: BorrowedRecord | undefined): number {
     let bytes = 0
     for (const shape of this.#shapes)
@@ -99,7 +110,10 @@ export class IndexWrites {
     return bytes
   }
 
-  /** An index whose records all go is emptied with one write. Of others, the entries go one by one. */
+  /**
+   * Deletes the index entries of all records in a key range. If the range includes all of an index's records, one range
+   * deletion empties the index. Otherwise the entries are deleted one by one.
+   */
   deleteRange(ranges: RangeTarget, lower: Uint8Array, upper: Uint8Array | undefined): void {
     for (const shape of this.#shapes) {
       const { lt } = shape.keys
@@ -126,12 +140,12 @@ export class IndexWrites {
   }
 }
 
-/** Whether the index is for any record from `gte` to `lt`. */
+/** Returns whether the index covers any existing record in `[gte, lt)`. */
 function hasRecords(ranges: RangeTarget, shape: IndexShape, gte: Uint8Array, lt: Uint8Array | undefined): boolean {
   if (lt !== undefined && compareBytes(gte, lt) >= 0) return false
   for (const { keyBytes, keyStart, keyEnd } of ranges.borrowRange({ gte, lt })) {
     if (shape.covers(keyBytes, keyStart, keyEnd)) return true
-    // Other databases and hidden records may be many.
+    // Seek past the other Redis databases and the hidden records, which may be numerous.
     if (compareBytes(keyBytes.subarray(keyStart, keyEnd), databaseKeys.lt) < 0)
       return hasRecords(ranges, shape, databaseKeys.lt, lt)
   }
@@ -153,16 +167,21 @@ function without(all: readonly string[], others: readonly string[]): readonly st
   return all.filter((each) => !set.has(each))
 }
 
+/** The result of one `workOnIndex` step. */
 export interface IndexWorkDone {
-  /** So many of the keys, at least one. */
+  /** Number of input keys processed, from the start of `keys`. At least 1, unless `keys` is empty. */
   readonly count: number
+  /** Record keys reported by `find-missing` or `find-extra`. */
   readonly found: Uint8Array[]
 }
 
-/** One step ends when it has read and written so many bytes. */
+/** A step of `workOnIndex` ends once it has read and written this many bytes. */
 const stepBytes = 256 << 10
 
-/** Does work of the background on the records as they are now. Nothing may come between its reads and its writes. */
+/**
+ * Runs one bounded step of background index work against the current records. The step may process only some of the
+ * keys, so call it again with the rest. No other write may come between its reads and its writes.
+ */
 export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexWork): IndexWorkDone {
   const shape = index && IndexShape.of(index)
   const found: Uint8Array[] = []
@@ -182,7 +201,7 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
     const entries = entriesOf(shape, key, record)
     const isStored = (values: string) =>
       target.borrow(entryKey, 0, setEntryKey(shape, values, key))?.expiresAt === expiresAt
-    // The last look finds out whether the record has expired meanwhile.
+    // Read the record again at the end, because it may have expired along with its entries in the meantime.
     const isMissing = () => !entries.every(isStored) && target.borrow(key, 0, key.length) !== undefined
     if (action === 'add') for (const values of entries) bytes += putEntry(target, shape, values, key, expiresAt)
     else if (action === 'find-missing' ? isMissing() : isExtra(target, inputKey, entries)) found.push(key)
@@ -190,7 +209,10 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
   return { count, found }
 }
 
-/** The note of a long key does not tell its record. */
+/**
+ * Returns whether an index entry exists although its record does not produce it. Markers for long keys never count,
+ * because they do not contain the record's key.
+ */
 function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
   const values = valuesOf(entry)
   return (

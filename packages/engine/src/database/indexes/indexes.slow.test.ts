@@ -46,7 +46,10 @@ async function problems(store: Store) {
   return all
 }
 
-/** Compares the index with what `JSON.parse` finds in a scan. Entries without a record show only in their count. */
+/**
+ * Compares the index with the results of `JSON.parse` over a full scan. Entries without a record are detected only
+ * through their count.
+ */
 async function assertInStep(store: Store): Promise<void> {
   const expected = [...store.scan({ prefix: Buffer.from('b:') })].flatMap(({ key, value }) => {
     const { n } = value[0] === 0x7b ? JSON.parse(Buffer.from(value).toString()) : { n: [] }
@@ -61,7 +64,7 @@ async function assertInStep(store: Store): Promise<void> {
   )
 }
 
-/** One write of any kind. */
+/** Performs one write of a random kind. */
 function write(store: Store, random: SeededRandom, nowMs: number): void {
   const key = () => keyOf(random.below(1500))
   const put = () => {
@@ -93,7 +96,7 @@ function write(store: Store, random: SeededRandom, nowMs: number): void {
   } else if (random.below(10) === 0) store.deleteRangeSync({ gte: Buffer.from('a:1'), lt: Buffer.from('c') })
 }
 
-/** Writes go on while the index is built, dropped and built again, with a power cut now and then. */
+/** Keeps writing while the index is built, dropped and rebuilt, with occasional power losses. */
 async function runWithCuts(seed: number): Promise<void> {
   const random = new SeededRandom(seed)
   let nowMs = 1_800_000_000_000
@@ -173,7 +176,7 @@ test('a query fails until the index is ready, and a build goes on after the next
   await reader.close()
   const again = await open()
   await untilReady(again)
-  // No record up to that place has been looked at.
+  // The build resumed from its saved progress, so the records up to that key were never indexed.
   expect(await found(again)).toHaveLength(499)
 })
 

@@ -22,11 +22,17 @@ import type { IndexSource } from './index-source.js'
 type Source = Omit<IndexSource, 'pause'> & Partial<DatabaseEnv>
 
 const pageRecordsMax = 1000
-/** A page is given as it is after so many listings. */
+/** Maximum number of `list` calls for one query page. After that, the page is returned even if it is not full. */
 const listingsMax = 16
 const countedMax = 10_000
 
-/** The indexes of a database: the same code for a store alone and for a cluster. */
+/**
+ * Creates, drops, lists, queries and checks a database's secondary indexes. The same class serves a standalone store
+ * and a cluster, through its source. For a store, get it with `indexesOf(store)`.
+ *
+ * It edits the catalog and reads index entries, but writes none: commits maintain them, and `IndexBuilder` backfills
+ * them. See docs/engine/indexes.md.
+ */
 export class Indexes implements StoreIndexes {
   readonly #source: Source
   readonly #problem: () => IndexStatus['problem']
@@ -59,7 +65,10 @@ export class Indexes implements StoreIndexes {
     return existed
   }
 
-  /** The client may know of a change that another node has made a moment ago. */
+  /**
+   * Checks that the database is usable, and fetches the newest catalog, because the client may already know of a change
+   * that another node has just made.
+   */
   #admit(): Promise<void> | undefined {
     this.#source.admit()
     return this.#source.catchUp?.()
@@ -73,7 +82,8 @@ export class Indexes implements StoreIndexes {
       indexes.map(async (index) => {
         const { name, prefix, paths, building } = index
         const skipped = { longArrays: 0, twoArrays: 0, longKeys: 0 }
-        // Until then the counts would be incomplete, and callers that wait ask often.
+        // Count skipped records only once the index is ready. Earlier counts would be incomplete, and waiting callers
+        // poll often.
         if (building === undefined)
           for (const [reason, marker] of Object.entries(skipMarker))
             skipped[reason as keyof typeof skipMarker] = await this.#count(IndexShape.of(index).entryPrefix + marker)
@@ -125,7 +135,7 @@ export class Indexes implements StoreIndexes {
     )
   }
 
-  /** If the index was dropped during a read, its entries may have been incomplete. */
+  /** Throws if the index was dropped or rebuilt during a read, because the entries that were read may be incomplete. */
   #checkNotRebuilt({ name, number }: CatalogIndex): void {
     if (this.#requireReady(name).number !== number)
       throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} was built again meanwhile: try again`)
@@ -166,7 +176,11 @@ export class Indexes implements StoreIndexes {
     return after === undefined ? { entries } : { entries, cursor: range.cursorAfter(after) }
   }
 
-  /** First through the records, then through the entries. The place in a cursor is 0 or 1 for these, and the last key. */
+  /**
+   * Runs one step of an index's consistency check, which first scans the records for missing entries, and then the
+   * entries for extra ones. Pass the result's `cursor` to continue. The cursor encodes the phase (0 or 1) and the last
+   * key.
+   */
   async check(name: string, cursor?: string): Promise<IndexCheck> {
     if (!this.#isReady(name)) await this.#admit()
     const index = this.#requireReady(name)
@@ -208,5 +222,8 @@ const none: StoreIndexes = {
   check: refuse,
 }
 
-/** A Bitcask store has none, and refuses to make one. */
+/**
+ * Returns a store's secondary indexes. A Bitcask store has none, and creating, querying or checking one fails with
+ * `CASKADE_WRONG_STORE`.
+ */
 export const indexesOf = (store: Pick<Store, 'catalog'>): StoreIndexes => store.catalog?.indexes ?? none

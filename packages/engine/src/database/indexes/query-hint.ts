@@ -16,7 +16,9 @@ const describeValue = (value: IndexValue): string =>
     ? 'null'
     : `the ${typeof value} ${JSON.stringify(typeof value === 'string' ? value.slice(0, 80) : value)}`
 
-/** The value that is written the same way, but for the quotes. */
+/**
+ * Returns the value that differs from this one only by quotes, such as `'1'` for `1`, or `undefined` if there is none.
+ */
 function lookalikeOf(value: IndexValue): IndexValue | undefined {
   if (typeof value !== 'string') return String(value)
   return [null, true, false, ...[Number(value)].filter(Number.isFinite)].find((other) => String(other) === value)
@@ -26,8 +28,9 @@ const advice = (lookalike: IndexValue): string =>
   `ask for ${describeValue(lookalike)}, ${typeof lookalike === 'string' ? 'with' : 'without'} quotes`
 
 /**
- * Why a query may find nothing, or other records than were meant: the index is empty, or has values of another type. `undefined`:
- * no such reason is known. It only makes queries, so it tells nothing that the caller may not read.
+ * Explains why a query may return nothing or unexpected records: the index is empty, or holds values of another type.
+ * Returns `undefined` if no such reason is found. It uses only ordinary index calls, so it reveals nothing that the
+ * caller may not read.
  */
 export async function explainQuery(
   indexes: StoreIndexes,
@@ -36,7 +39,7 @@ export async function explainQuery(
 ): Promise<string | undefined> {
   const hasResults: HasResults = async (probe) => {
     const { entries, cursor } = await indexes.query(name, { ...probe, limit: 1 })
-    // To follow the cursor could take as long as reading the whole index.
+    // Count a cursor as a result, because following it could take as long as reading the entire index.
     return entries.length > 0 || cursor !== undefined
   }
   const hasEntries = (await hasResults(query)) || (await hasResults({}))
@@ -57,14 +60,15 @@ export async function explainQuery(
       return `no record has ${describeValue(value)} at ${path}: ${advice(lookalike)}`
     return typeHint(hasResults, before, path, [value])
   }
-  // `{ gt: null }` is how a query leaves out nulls, and `{ gt: true }` booleans too.
+  // Ignore bounds that imply no type: `{ gt: null }` is the idiom for excluding nulls, and `{ gt: true }` for excluding
+  // booleans too.
   const bounds = [gt === true ? null : gt, gte, lt, lte, startsWith].filter(
     (bound) => bound !== undefined && bound !== null,
   )
   return bounds.length === 0 ? undefined : typeHint(hasResults, eq, status.paths[eq.length]!, bounds)
 }
 
-/** A hint if the entries that begin with `eq` go on with none of the types of `values`. */
+/** Returns a hint if, among the entries that match `eq`, the next path never has the type of any of `values`. */
 async function typeHint(
   hasResults: HasResults,
   eq: readonly IndexValue[],
@@ -74,7 +78,7 @@ async function typeHint(
   const types: TypeName[] = []
   for (const [type, range] of Object.entries(rangeOfType))
     if (await hasResults({ eq, ...range })) types.push(type as TypeName)
-  // `{ lt: '' }` is how a query leaves out strings.
+  // Ignore the empty string, because `{ lt: '' }` is the idiom for excluding strings.
   const intended = values.filter((value) => value !== '')
   if (types.length === 0 || intended.length === 0 || intended.some((value) => types.includes(typeOf(value))))
     return undefined
