@@ -168,8 +168,8 @@ export class ManifestCatalog implements StoreFeatures {
     }
     this.#persist({ ...state, value })
     this.#pendingStart = undefined
-    // Remove the old witness only once the new one is durable in the manifest. Until then, the next open needs the old
-    // one.
+    // Remove the old `HistoryWitness` only once the manifest durably names the new one. Until then, the next open needs
+    // the old one.
     this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 

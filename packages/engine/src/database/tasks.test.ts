@@ -6,7 +6,7 @@ import { type Pace, type TaskRound, Tasks } from './tasks.js'
 function scheduler() {
   const runtime = new SimulatedRuntime()
   const tasks = new Tasks(runtime)
-  /** Works for ever, in steps of 5 ms. Its progress is the time that it has worked. */
+  /** Adds a task that works forever, in steps of 5 ms. Its progress is the time that it has worked. */
   const endless = (name: string, pace: Pace, isWanted = () => true) => {
     const run = async (round: TaskRound) => {
       for (; ; await round.pause()) {

@@ -10,13 +10,13 @@ import type { Cancel, Runtime } from '../runtime.js'
  */
 export type Pace = 'full' | 'shared' | 'slow'
 
-/** One run of a task. */
+/** One run of a task, through which the task reports its progress and yields. */
 export interface TaskRound {
   pace: Pace
   /** Progress so far, in a unit that the task chooses. `total` is 0 if unknown. */
   done: number
   total: number
-  /** Aborts when the task is stopped. */
+  /** Signal that is aborted when the task is stopped. */
   readonly signal: AbortSignal
   /**
    * Yields and throttles. Call it after each bounded step. Throws if the round must end. `workedMs` defaults to all the

@@ -260,7 +260,7 @@ export class Collection {
    * than deleting the removed ones. Returns whether it did so, in which case the old id's records are left to the
    * background collector.
    *
-   * Always returns `false` if the place has no `batches`, because a cross-partition transaction would have to fetch the
+   * Always returns `false` without `place.batches`, because a cross-partition transaction would have to fetch the
    * remaining pages.
    */
   leaveRemovedPages(): boolean {

@@ -38,7 +38,7 @@ export interface HistorySource {
   pause(): Promise<void>
 }
 
-/** All changes in (`from`, `end`]. */
+/** A contiguous part of the history: all changes after `from`, up to and including `end`. */
 interface ChangeSpan extends SourcePage {
   readonly from: HistoryPosition
   readonly bytes: number

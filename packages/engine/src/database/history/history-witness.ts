@@ -1,6 +1,6 @@
 import type { Witness, Witnesses } from '../../io/storage.js'
 
-/** The two hybrid timestamps that the previous process left in its witnesses. */
+/** The two hybrid timestamps that the previous process left in shared memory, through `HistoryWitness`. */
 export interface WitnessedTimes {
   /** The closed time: no issued cursor is later. `undefined` if the process ran a release that does not record it. */
   readonly closed: number | undefined
@@ -14,15 +14,15 @@ export interface WitnessedTimes {
 const separator = '+'
 
 /**
- * Records in shared memory how far history readers have got, so that after a crash the next process can detect lost
- * writes and resume its timestamps. The record survives the process, but not a reboot.
+ * Records how far history readers have read, in two shared memory cells (*witnesses*) that survive a process crash but
+ * not a reboot. The next process uses them to detect lost writes and to resume its timestamps.
  */
 export class HistoryWitness {
-  /** Identifies the witnesses in the manifest. Empty if this system does not support witnesses. */
+  /** Identifies the shared memory cells in the manifest. Empty if this system does not support them. */
   readonly id: string
   #commit: Witness | undefined
   #closed: Witness | undefined
-  /** Highest times recorded so far. Reads may finish in any order, but the witnesses must never go back. */
+  /** Highest times recorded so far. Reads may finish in any order, but the recorded times must never decrease. */
   readonly #times = { closed: 0, commit: 0 }
 
   constructor(witnesses: Witnesses | undefined) {
@@ -41,7 +41,7 @@ export class HistoryWitness {
     this.#commit?.set(this.#times.commit)
   }
 
-  /** Closes the witnesses. Their values remain for the next process to read. */
+  /** Closes the shared memory cells. Their values remain for the next process to read. */
   close(): void {
     this.#commit?.close()
     this.#closed?.close()

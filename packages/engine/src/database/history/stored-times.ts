@@ -36,7 +36,8 @@ export function recoveredTimes(
   }
   const witnessed = HistoryWitness.read(witnesses, openIn)
   const mayHaveLost = past === 'repaired' || witnessed === undefined || witnessed.commit > lastCommit
-  // Prefer the witness's closed time. The reservation is seconds ahead of the clock, so it is only the fallback.
+  // Resume from the closed time that the previous process left in shared memory, if possible. The manifest's
+  // reservation is seconds ahead of the clock, so it is only the fallback.
   const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
   // A read-only store ignores the reservation, because it must not issue a cursor later than the time at which the next
   // writer resumes.
