@@ -5,11 +5,11 @@ import type { ReadWindow } from '../log/segment-reader.js'
 import { SegmentWriter } from '../log/segment-writer.js'
 import { DataFile } from './data-file.js'
 
-/** The bytes that a record takes in a data file if it has a frame of its own: the most it can take. */
+/** Returns a record's size in a data file when it has its own frame, which is the most space it can take. */
 export const recordFrameBytes = ({ keyStart, keyEnd, valueStart, valueEnd, expiresAt, stamp }: RecordFields) =>
   frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
 
-/** A log segment that takes writes, and the same file as a data file, for reading. */
+/** The log segment that accepts a Bitcask store's writes. `data` exposes the same file for reading. */
 export class ActiveFile extends SegmentWriter {
   readonly data: DataFile
 
@@ -19,7 +19,9 @@ export class ActiveFile extends SegmentWriter {
     this.data = new DataFile({ number, index, merged: false, salt }, segment, window, this)
   }
 
-  /** The job that finalized the file has synced it, and the segment may be closed already. */
+  /**
+   * A finalized file counts as fully synced: the finalize job has fsynced it, and its segment may already be closed.
+   */
   override get syncedEnd(): number {
     return this.data.isFinalized ? this.end : super.syncedEnd
   }

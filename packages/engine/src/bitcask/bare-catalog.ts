@@ -3,7 +3,10 @@ import type { LiveFiles } from '../manifest/live-files.js'
 import { newCatalog } from '../new-ids.js'
 import type { Store } from '../store.js'
 
-/** See `Store.bareCatalog`. `admit` throws unless the store takes changes, and `fail` gets the error of a sync. */
+/**
+ * Implements `Store.bareCatalog` on top of the manifest. `admit` must throw if the store does not accept changes, and
+ * `fail` receives fsync errors.
+ */
 export const bareCatalogOf = (
   live: LiveFiles,
   admit: () => void,

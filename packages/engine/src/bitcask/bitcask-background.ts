@@ -30,34 +30,47 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   secret: readonly [number, number]
   policy: MergePolicyOptions
   dataFileBytes: number
-  /** So many bytes of the newest files are not merged, because `changes` reads them. */
+  /** Maximum total size of the newest data files that are retained for `changes`, and therefore not merged. */
   changesBytes: number
   salt: () => number
-  /** Schedules the next step of a merge. A write may run it earlier. */
+  /** Schedules the next step of a merge. A write may run that step earlier. */
   later: (run: () => void) => void
   /** Whether puts are refused because the disk is nearly full. */
   isSpaceShort: () => boolean
 }
 
-/** An open waits for the hints of so many files. Each process that is killed leaves one or two without. */
+/**
+ * Number of missing hint files at which an open waits for them to be written. Each killed process leaves one or two
+ * data files without a hint.
+ */
 const owedHints = 3
-/** Each process that writes leaves a file, however small, and a store has a limited number of files. */
+/**
+ * Maximum number of files retained for `changes`. Every process that writes leaves a file, however small, and a store
+ * can have only a limited number of files.
+ */
 const retainedFilesMax = 1024
 
 interface RunningMerge {
   readonly merge: Merge
   readonly done: (error: unknown) => void
-  /** A job copies the records. Until it ends there are no steps. */
+  /** Whether the background job is copying the records. No steps run until it ends. */
   isCopying: boolean
-  /** False: the store was cleared meanwhile. */
+  /** Whether the merge's result is still wanted. False once the store was cleared, or background work has stopped. */
   isNeeded: boolean
-  /** Inputs that have to be closed. */
+  /** Input files that the keydir no longer references, and that are waiting to be closed. */
   inputsToClose: DataFile[]
-  /** Set once the manifest lists the copies instead of the inputs. */
+  /** Allows the input files to be deleted. Set once the manifest lists the outputs in place of the inputs. */
   unpin: (() => void) | undefined
 }
 
-/** Finalizes sealed files and merges finalized ones: decides when, starts the jobs, and applies their results. */
+/**
+ * Schedules a Bitcask store's background work: finalizing sealed files, rewriting missing hints, and merging finalized
+ * files. It starts the jobs and applies their results to the manifest, the file table and the keydir. `BitcaskStore`
+ * owns it.
+ *
+ * At most one finalize job and one merge run at a time, and sealed files are finalized oldest first. A merge's keydir
+ * work runs on the main thread in short steps, never inside an atomic batch.
+ */
 export class BitcaskBackground extends BackgroundWork {
   readonly #log: KeydirLog
   readonly #keydir: Keydir
@@ -68,9 +81,9 @@ export class BitcaskBackground extends BackgroundWork {
   readonly #options: BitcaskBackgroundOptions
   #merging: RunningMerge | undefined
   #stepPending = false
-  /** Finalized files whose hint is missing or damaged. */
+  /** Finalized files whose hint file is missing or corrupt. */
   #unhinted: DataFile[]
-  /** Number of running `compactAll` calls. They choose the files, so no other merge is started. */
+  /** Number of running `compactAll` calls. While any is running, no automatic merge starts. */
   #manualCompactions = 0
   readonly counters = { finalized: 0, merges: 0, bytesMerged: 0, tombstonesDropped: 0 }
 
@@ -118,7 +131,10 @@ export class BitcaskBackground extends BackgroundWork {
     await this.#live.removed()
   }
 
-  /** Limits merges to half of the free disk space. On a nearly full disk, files with few dead bytes are merged too. */
+  /**
+   * The current merge policy. A merge may copy at most half of the free disk space. On a nearly full disk, files with
+   * few dead bytes are merged too.
+   */
   get #policy(): MergePolicyOptions {
     const { policy, storage, directory, isSpaceShort } = this.#options
     const copyBytesMax = Math.min(policy.copyBytesMax, storage.space(directory).free / 2)
@@ -126,7 +142,8 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * The first time after `now` at which all expiring records of a file will have expired; `Infinity` if there is none.
+   * Returns the earliest time after `now` at which all expiring records of some file will have expired, or `Infinity`
+   * if there is none.
    */
   #nextExpiry(now: number): number {
     let next = Infinity
@@ -134,7 +151,7 @@ export class BitcaskBackground extends BackgroundWork {
     return next
   }
 
-  /** Also runs a step of the merge. */
+  /** Processes finished jobs, and runs one step of the current merge. */
   override pump(): void {
     this.#finalizer.pump()
     this.#merger.pump()
@@ -146,13 +163,13 @@ export class BitcaskBackground extends BackgroundWork {
     this.pump()
   }
 
-  /** Resolves when all files that are sealed now are finalized. */
+  /** Resolves when all currently sealed files have been finalized. */
   override async flushed(): Promise<void> {
     const { sealed } = this.#log
     while (sealed.some((active) => this.#log.sealed.includes(active))) await this.progress()
   }
 
-  /** Merges all files, some at a time, the oldest first. */
+  /** Merges all files that are not retained for `changes`, in batches, oldest first. */
   async compactAll({ signal, onProgress }: CompactOptions = {}): Promise<void> {
     this.#manualCompactions++
     try {
@@ -178,7 +195,7 @@ export class BitcaskBackground extends BackgroundWork {
     }
   }
 
-  /** Call it after the store was cleared. Results of running jobs will be discarded. */
+  /** Abandons the current work after the store was cleared. The results of running jobs will be discarded. */
   onCleared(): void {
     this.#unhinted = []
     this.#endMerge()
@@ -191,7 +208,7 @@ export class BitcaskBackground extends BackgroundWork {
     this.changed()
   }
 
-  /** Bytes in finalized files, and how many are live. Writers are slowed by this ratio. */
+  /** The total and live record bytes of the finalized files. Their ratio determines how much writers are throttled. */
   get debt(): { bytes: number; live: number } {
     let bytes = 0
     let live = 0
@@ -207,7 +224,7 @@ export class BitcaskBackground extends BackgroundWork {
     for (const file of this.#files) if (file.isFinalized && segments.has(file.number)) yield file
   }
 
-  /** The files that are not merged because `changes` reads them. */
+  /** Returns the newest finalized log files, which are retained for `changes` and therefore not merged. */
   retainedFiles(): DataFile[] {
     let bytes = 0
     const logs = [...this.#finalized()].filter(({ merged }) => !merged).sort((a, b) => b.number - a.number)
@@ -218,7 +235,7 @@ export class BitcaskBackground extends BackgroundWork {
     return firstUnretained < 0 ? logs : logs.slice(0, firstUnretained)
   }
 
-  /** The files that may be merged, the oldest first. */
+  /** Returns the files that may be merged, oldest first. */
   #candidates(): MergeCandidate[] {
     const now = this.#options.clock()
     const segments = this.#live.manifest.state.segments
@@ -230,7 +247,7 @@ export class BitcaskBackground extends BackgroundWork {
         const pinned = pinnedBy.some((other) => segments.has(other)) ? pinnedBytes : 0
         const dead = Math.max(summary.bytes - liveBytes - pinned, 0)
         const { expiringBytes, expiresFrom, expiresBy } = summary
-        // Assumes that they expire evenly between the first and the last time.
+        // Estimate the expired bytes, assuming that expiry times are spread evenly between the first and the last.
         const expiredShare = (now - expiresFrom) / Math.max(expiresBy - expiresFrom, 1)
         const expired = Math.min(Math.max(expiredShare, 0), 1) * Math.min(expiringBytes, liveBytes)
         const deadBytes = Math.min(dead + expired, summary.bytes)
@@ -250,7 +267,7 @@ export class BitcaskBackground extends BackgroundWork {
     }
   }
 
-  /** `active` undefined: the file is finalized already, and only needs a new hint. */
+  /** Starts a finalize job. If `active` is `undefined`, the file is already finalized and only needs a new hint. */
   #finalize(file: DataFile, active: ActiveFile | undefined): void {
     const { directory, secret, storage } = this.#options
     const { number, salt, end, path } = file
@@ -286,8 +303,8 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * Closes the segment that the file was written to, in small steps: at once it would stop this thread for
-   * milliseconds.
+   * Closes a finalized file's writable segment, unmapping it in small steps. Doing that in one call would block the
+   * event loop for milliseconds.
    */
   #closeRetired(file: DataFile): void {
     this.#options.later(() => {
@@ -328,7 +345,10 @@ export class BitcaskBackground extends BackgroundWork {
     }
   }
 
-  /** Ends the merge. If its copies are listed already, runs the remaining steps, which only change memory. */
+  /**
+   * Ends the current merge early. If the manifest already lists its outputs, the remaining steps run immediately
+   * instead, since they only change memory.
+   */
   #endMerge(): void {
     const merging = this.#merging
     if (merging === undefined) return
@@ -366,7 +386,8 @@ export class BitcaskBackground extends BackgroundWork {
         this.#finishMerge(merging, merging.isNeeded ? error : undefined, true)
         return
       }
-      // The inputs are pinned until they are closed in steps: removing a mapped file would stop this thread for 10 ms.
+      // Defer deleting the inputs until they have been unmapped in steps. Deleting a mapped file would block the event
+      // loop for 10 ms.
       const unpin = this.#live.pin()
       try {
         merge.beginRepointing(result.moved, this.#installOutputs(result, merge.inputs))
@@ -440,7 +461,7 @@ export class BitcaskBackground extends BackgroundWork {
         try {
           const source = storage.open(dataPath(directory, number, true))
           file = new DataFile({ number, index, merged: true, salt }, source, window, { end })
-          // The merge job has verified its frames.
+          // The merge job has already verified the file's frames.
           file.markVerified()
         } catch (error) {
           this.#files.free(index)
@@ -452,7 +473,7 @@ export class BitcaskBackground extends BackgroundWork {
       }
       this.#live.apply(
         {
-          // All their records may be gone, but their sequences must not be used again.
+          // The merge may have dropped every input record, but their sequences must never be reused.
           sequence: Math.max(...inputs.map(({ summary }) => summary.largestSequence)),
           dropSegments: inputs.map(({ number }) => number),
           addSegments: written.map(({ number, salt, end }) => ({ number, salt, end, merged: true })),
@@ -469,7 +490,7 @@ export class BitcaskBackground extends BackgroundWork {
     return opened
   }
 
-  /** Reports the failure of a job whose result is not needed. It may be a sign of a failing disk. */
+  /** Reports the failure of a job whose result is no longer needed, because the error may indicate a failing disk. */
   #reportObsoleteJobFailure({ message }: CaskadeError): void {
     if (this.failure !== undefined) return
     this.#options.onEvent({ level: 'warn', name: 'cleared-work-failed', details: { message } })

@@ -4,8 +4,9 @@ import type { Store } from '../store.js'
 import type { DataFile } from './data-file.js'
 
 /**
- * See `keyCensus`. Expiring keys that are too rare for the sample are estimated from the summaries of the files. Those
- * know no databases, and count a deleted key until it would have expired or its file is merged.
+ * Implements `keyCensus` for a Bitcask store. If expiring keys are too rare to appear in the sample, their number is
+ * estimated from the file summaries. The summaries do not distinguish databases, and count a deleted key until it would
+ * have expired or its file is merged.
  */
 export function* bitcaskCensus(store: Store, files: readonly DataFile[], scope: CensusScope): Steps<KeyCount[]> {
   if (scope === 'all') return yield* scanCensus(store, scope)

@@ -7,7 +7,10 @@ import type { DataFile } from './data-file.js'
 import type { FileTable } from './file-table.js'
 import type { KeydirLog } from './keydir-log.js'
 
-/** Reads changes from the data files that were log segments: they have the writes in their order, until a merge. */
+/**
+ * Returns the store's change feed. It reads only the data files that were log segments, because merge outputs do not
+ * keep the write order.
+ */
 export function bitcaskChanges(storage: Storage, state: ManifestState, files: FileTable, log: KeydirLog): LogChanges {
   const logPartOf = (file: DataFile): LogPart => ({
     number: file.number,
@@ -28,14 +31,15 @@ export function bitcaskChanges(storage: Storage, state: ManifestState, files: Fi
       .sort((a, b) => b.number - a.number)
     for (const file of newestFirst) {
       const { smallestSequence, largestSequence, records } = file.summary
-      // More records than sequences: an ingest, whose records share one. Changes before it cannot be read.
+      // A file with more records than sequences holds an ingest, whose records share one sequence. Changes up to that
+      // ingest cannot be read.
       if (largestSequence - smallestSequence + 1 < records) return
       yield logPartOf(file)
     }
   })
 }
 
-/** The end of the file without the records of an open batch. */
+/** Returns the end offset of a file's records, excluding those of an open batch. */
 function committedEnd({ active }: KeydirLog, file: DataFile): number {
   return active.data === file && active.openFrameStart !== 0 ? active.openFrameStart : file.end
 }

@@ -5,12 +5,12 @@ import type { DataFileId } from './hint-format.js'
 
 export type BitcaskJob = FinalizeJob | MergeJob | VerifyDataJob
 
-/** A data file, whose records lie before `end`. */
+/** Describes a data file to a job. The file's records end at offset `end`. */
 export interface DataFileExtent extends DataFileId {
   path: string
 }
 
-/** Syncs a sealed file, verifies every frame, writes its hint file, and cuts off the unused space. */
+/** Fsyncs a sealed file, verifies every frame, writes its hint file, and truncates the unused space. */
 export interface FinalizeJob extends Job<void> {
   type: 'finalize'
   data: DataFileExtent
@@ -19,7 +19,7 @@ export interface FinalizeJob extends Job<void> {
 }
 
 export interface MergeInput extends DataFileExtent {
-  /** Offsets of the records that the keydir points at, unsorted, in shared memory. */
+  /** Offsets of the file's live records, as unsorted chunks in shared memory. */
   live: Uint32Array[]
 }
 
@@ -27,7 +27,7 @@ export interface MergeInput extends DataFileExtent {
 export interface MergeJob extends Job<MergeResult> {
   type: 'merge'
   inputs: MergeInput[]
-  /** All other finalized files. A tombstone is still needed while one of them has an older record of its key. */
+  /** All other finalized files. A tombstone must be kept while any of them has an older record of its key. */
   others: { data: DataFileExtent; hint: string; smallestSequence: number }[]
   outputs: MergeOutputFile[]
   outputBytes: number
@@ -35,8 +35,8 @@ export interface MergeJob extends Job<MergeResult> {
   /** Records that expire at or before this time are dropped. */
   now: number
   /**
-   * The log segments. They have newer versions of records that the merge drops, and are synced before it ends:
-   * otherwise a power cut could lose both versions.
+   * Paths of the unfinalized log segments, which the job fsyncs. They hold newer versions of records that the merge
+   * drops, so without the fsync a power loss could destroy both versions.
    */
   logs: string[]
 }
@@ -56,22 +56,28 @@ export interface VerifyDataJob extends Job<VerifyReport> {
 
 export interface MergedFile extends DataFileId {
   summary: DataSummary
-  /** Bytes of its tombstones, and the numbers of the files that have older records of their keys. */
+  /** Bytes of the file's tombstones. `pinnedBy` lists the files whose older records keep those tombstones alive. */
   pinnedBytes: number
   pinnedBy: number[]
 }
 
-/** Where the live records of the inputs are now: one element of each array for a record, ascending by slot. */
+/**
+ * Maps the live input records of a merge to their new locations. The arrays are parallel, with one element per record,
+ * sorted by slot.
+ */
 export interface MovedRecords {
   slots: Uint16Array
   hashes: Uint32Array
-  /** Index of the input, and the offset in it. */
+  /** Index of the record's input file. `oldOffsets` has its offset in that file. */
   inputs: Uint16Array
   oldOffsets: Uint32Array
-  /** Index of the written file, and the offset in it. -1: the record had expired and was not copied. */
+  /**
+   * Index of the record's output file, or -1 if the record had expired and was not copied. `offsets` has its offset in
+   * that file.
+   */
   outputs: Int32Array
   offsets: Uint32Array
-  /** Bytes of the copy, as `recordFrameBytes` counts them. */
+  /** Size of the copied record, as computed by `recordFrameBytes`. */
   sizes: Uint32Array
 }
 
@@ -79,6 +85,6 @@ export interface MergeResult {
   written: MergedFile[]
   moved: MovedRecords
   tombstonesDropped: number
-  /** The merge has read the data files of these hints instead. */
+  /** Hint files that the job could not use. It read their data files instead. */
   unusableHints: { file: string; reason: string }[]
 }

@@ -84,7 +84,10 @@ export interface BitcaskOptions extends LogStoreOptions {
   dataFileBytes: number
   changesBytes: number
   policy: Partial<MergePolicyOptions>
-  /** With fewer keys no keydir snapshot is written at close: reading the hints is as fast. */
+  /**
+   * Minimum number of keys for which `close` writes a keydir snapshot. With fewer keys, loading the hints is just as
+   * fast.
+   */
   snapshotKeysMin: number
   retryMs: number
   later: (run: () => void) => void
@@ -105,7 +108,7 @@ export const bitcaskDefaults = {
   wakeLater,
 } as const satisfies Partial<BitcaskOptions>
 
-/** Empty parts that recovery fills. */
+/** The initially empty structures that recovery fills. */
 interface StoreContents {
   files: FileTable
   keydir: Keydir
@@ -113,12 +116,19 @@ interface StoreContents {
 }
 
 const noBytes = new Uint8Array(0)
-/** `getMany` looks up so many keys at a time: their records and entries fit in the L1 cache. */
+/** Number of keys that `getMany` looks up at a time. Their keydir entries and records fit in the L1 cache. */
 const lookupBatchKeys = 64
-/** The size of a range is estimated from so many keys. */
+/** Number of keys that `approximateSize` samples. */
 const sampleKeys = 1000
 
-/** The Bitcask backend. This class connects its parts; docs/engine/bitcask.md explains them. */
+/**
+ * The Bitcask backend, which `openStore` creates for `store: 'bitcask'`. Records live in append-only data files, and an
+ * in-memory keydir locates each key's newest record. See docs/engine/bitcask.md.
+ *
+ * This class owns the keydir, the open data files and the snapshots, and implements reads. It delegates writes to
+ * `KeydirLog`, and finalizing and merging to `BitcaskBackground`. The keydir stores only hashes, so every lookup must
+ * compare the key in the record.
+ */
 export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly capabilities: StoreCapabilities = { ordered: false, snapshots: true }
   readonly bareCatalog: Store['bareCatalog'] = bareCatalogOf(
@@ -142,7 +152,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly #foundRecord = new RecordView()
   readonly #writeRecord = new RecordView()
   readonly #borrowed = newBorrowed()
-  /** The sequence at the last `reclaim`. */
+  /** The store's sequence at the last `reclaim` call. */
   #reclaimedAt = 0
 
   private constructor(
@@ -180,7 +190,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     const { dataFileBytes } = options
     const policy = {
       ...defaultMergePolicy,
-      // Eight small files fit in one. So a merge of small files leaves fewer of them, and merging comes to an end.
+      // Eight small files fit in one data file. Merging small files therefore reduces their number, so merging
+      // terminates.
       smallBytes: (dataFileBytes - framesStart) / 8,
       copyBytesMax: 4 * dataFileBytes,
       ...options.policy,
@@ -262,7 +273,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return this.#foundRecord.fillBorrowed(this.#borrowed)
   }
 
-  /** Whether the key has a record that has not expired. If so, `#foundRecord` has it. */
+  /** Looks up a key, and returns whether it has an unexpired record. If so, the record is left in `#foundRecord`. */
   #find(source: Uint8Array, start: number, end: number, snapshot?: Snapshot, isPlain = reads.arePlain): boolean {
     if (this.isClosed) throw closedError()
     checkKeyLength(end - start)
@@ -277,7 +288,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     )
   }
 
-  /** The same as `#find` for a key whose slot and hash are known. */
+  /** Like `#find`, with the key's slot and hash already computed. */
   #findHashed(
     slot: number,
     hash: number,
@@ -296,7 +307,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return false
   }
 
-  /** Whether a record has this key. If so, `#foundRecord` has it. */
+  /** Whether the record at `offset` of file `index` has the given key. If so, the record is left in `#foundRecord`. */
   #recordHasKey(
     index: number,
     offset: number,
@@ -421,12 +432,15 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     })
   }
 
-  /** Scans are not in key order, so nothing is sorted. */
+  /** Always returns `true`. Bitcask scans are not in key order, so there is nothing to sort. */
   prepareScan(): boolean {
     return true
   }
 
-  /** Estimates the part of the keys that is in the range from a sample. All keys count with the average size. */
+  /**
+   * Estimates a range's size from the fraction of sampled keys that fall within it, assuming that all records have the
+   * average size.
+   */
   approximateSize(range: KeyRange): number {
     checkRange(range)
     if (this.isClosed) throw closedError()
@@ -522,7 +536,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     this.restoreReserve()
   }
 
-  /** Drops all data files with one edit of the manifest. If it throws, nothing has changed. */
+  /** Drops all data files in one manifest edit. If it throws, no data has been dropped. */
   #dropAll(): void {
     this.log.rotate()
     const { active, sealed } = this.log
@@ -532,7 +546,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       { sequence: this.log.nextSequence, dropSegments: dropped.map(({ number }) => number) },
       dropped.flatMap(({ path, number }) => [path, hintPath(this.directory, number)]),
     )
-    // There is no record of this write. Readers of `changes` find that its sequence is missing, and get an error.
+    // A clear takes a sequence but logs no record. Readers of `changes` detect the gap and get an error.
     this.log.allocateSequence()
     this.background.onCleared()
     this.#keydir.clear()
@@ -540,7 +554,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     for (const file of dropped) this.#files.release(file)
   }
 
-  /** A merge copies the live records of its inputs before it removes them. */
+  /** A merge needs temporary space, because it copies the live records before it deletes its inputs. */
   protected override backgroundBytes(): number {
     return 2 * this.#options.dataFileBytes
   }
@@ -565,7 +579,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     }
   }
 
-  /** Stands for the active file before the first write. */
+  /** Returns a placeholder for the active file, which is used until the first write. */
   #blankActive(): ActiveFile {
     const active = new ActiveFile(0, this.#files.reserve(), blankSegment(this.directory), 0, this.#window)
     this.#files.add(active.data)
@@ -574,14 +588,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   // Maintenance
 
-  /** Deletions are small, so they may not fill a data file for a long time. */
+  /**
+   * Starts a merge if recent writes have made one due. Tombstones are small, so waiting for deletes to fill a data file
+   * could take a long time.
+   */
   protected override reclaim(): void {
     if (this.log.sequence === this.#reclaimedAt) return
     this.#reclaimedAt = this.log.sequence
     this.background.schedule()
   }
 
-  /** Merges all files, because every file can have keys of the range. */
+  /** Merges all files regardless of the range, because any file may hold keys within it. */
   async compactRange(options: CompactOptions = {}): Promise<void> {
     await this.flushForCompaction(options)
     await abortable(this.background.compactAll(options), options)
@@ -619,7 +636,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     })
   }
 
-  /** Begins a new segment. If that fails after the old one was sealed, the next write tries again. */
+  /**
+   * Rotates the log after an ingest. A transient failure after the old segment was sealed is only reported, because the
+   * next write retries.
+   */
   #endIngest(): void {
     try {
       this.log.rotate()
@@ -692,8 +712,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   }
 
   /**
-   * Writes the keydir snapshot, from which the next open fills the keydir. The last edit of the manifest lists it:
-   * after a crash before that edit, the next open removes the file.
+   * Writes the keydir snapshot, from which the next open loads the keydir. Returns its entry for the closing manifest
+   * edit, or `undefined` if none was written. After a crash before that edit, the next open deletes the file.
    */
   async #saveKeydir(): Promise<KeydirEntry | undefined> {
     const { manifest } = this.live

@@ -2,18 +2,19 @@ import type { ReadFile, SegmentFile } from '../io/storage.js'
 import { type ReadWindow, SegmentReader } from '../log/segment-reader.js'
 import { type DataSummary, emptySummary } from './data-summary.js'
 
-/** A data file, open for reading, and what the keydir and the merges know of it. */
+/** A data file that is open for reading, with the live and dead byte accounting that the merge policy uses. */
 export class DataFile extends SegmentReader {
-  /** The number of the file in entries of the keydir. */
+  /** The index that identifies this file in keydir entries and in the `FileTable`. */
   readonly index: number
+  /** Whether a merge or a repair wrote the file. Otherwise it was written as a log segment. */
   readonly merged: boolean
   /**
-   * Bytes of the records that the keydir points at. Hints round the sizes of records above 16 KiB up by at most 1/2000,
-   * so that it may be as much too high.
+   * Bytes of the records that the keydir points at. This may be up to 1/2000 too high, because hints round up record
+   * sizes above 16 KiB.
    */
   liveBytes = 0
   summary: DataSummary = emptySummary()
-  /** Bytes of tombstones that are still needed, and the numbers of the files that have older records of their keys. */
+  /** Bytes of the tombstones that are still needed. `pinnedBy` lists the files whose older records keep them alive. */
   pinnedBytes = 0
   pinnedBy: readonly number[] = []
 

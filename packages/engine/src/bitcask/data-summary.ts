@@ -1,13 +1,15 @@
-/** Figures of the records in a data file. */
+/** Statistics of the records in a data file. */
 export interface DataSummary {
   records: number
-  /** Sum over all records, as `recordFrameBytes` counts them. */
+  /** Total size of all records, as computed by `recordFrameBytes`. */
   bytes: number
   tombstones: number
-  /** 0: there are no records. */
+  /** The lowest sequence in the file, or 0 if it has no records. */
   smallestSequence: number
   largestSequence: number
-  /** Bytes of records that expire, and the first and last time at which one does. */
+  /**
+   * Bytes of the records that have an expiry. `expiresFrom` and `expiresBy` are their earliest and latest expiry times.
+   */
   expiringBytes: number
   expiresFrom: number
   expiresBy: number
@@ -24,7 +26,7 @@ export const emptySummary = (): DataSummary => ({
   expiresBy: 0,
 })
 
-/** Counts a record. In files that a merge has written, sequences come in any order. */
+/** Adds a record to a summary. Sequences may arrive in any order, as they do in merge outputs. */
 export function addToSummary(
   summary: DataSummary,
   sequence: number,

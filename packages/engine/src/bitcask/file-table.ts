@@ -2,12 +2,15 @@ import { CaskadeError } from '../errors.js'
 import type { DataFile } from './data-file.js'
 import { fileIndexCount } from './keydir/keydir.js'
 
-/** The open data files by their index in the keydir. An index is used again once nobody reads its file any more. */
+/**
+ * Maps the file indexes in keydir entries to open data files. An index is reused only after the last reference to its
+ * file is released.
+ */
 export class FileTable {
   readonly #files: (DataFile | undefined)[] = []
   readonly #free: number[] = []
 
-  /** Returns an index for a new file: pass it to `add` with the file, or give it back with `free`. */
+  /** Reserves an index for a new file. The caller must either `add` a file with that index or `free` it. */
   reserve(): number {
     const index = this.#free.pop() ?? this.#files.push(undefined) - 1
     if (index < fileIndexCount) return index
@@ -18,7 +21,7 @@ export class FileTable {
     )
   }
 
-  /** Reserves these indices of an empty table, for files that `add` will bring. */
+  /** Reserves specific indexes in an empty table, for files that are about to be added. */
   reserveIndices(indices: ReadonlySet<number>): void {
     for (let index = 0; index <= Math.max(-1, ...indices); index++) {
       this.#files.push(undefined)
@@ -39,7 +42,7 @@ export class FileTable {
     return this.#files[index]!
   }
 
-  /** Gives up a reference to the file. The last one closes it and frees its index. */
+  /** Drops a reference to a file. Dropping the last reference closes the file and frees its index. */
   release(file: DataFile): void {
     if (file.release()) this.free(file.index)
   }

@@ -11,8 +11,8 @@ import { buildHint } from './hint-builder.js'
 import { HintReader } from './hint-format.js'
 
 /**
- * A crash at any point loses nothing: until the manifest lists the file with its end, the next open replays the file as
- * part of the log, and ignores the hint.
+ * Runs a `FinalizeJob`. A crash at any point is safe: until the manifest records the file's end offset, the next open
+ * replays the file as part of the log and ignores the hint.
  */
 export function runFinalize(storage: Storage, { data, hint, secret }: FinalizeJob): void {
   const segment = storage.openSegment(data.path)
@@ -39,7 +39,7 @@ export function runVerifyData(storage: Storage, job: VerifyDataJob): VerifyRepor
     verifySegment(storage, data, () => result.records++)
     result.bytes += data.end
   })
-  // A missing hint is no damage: the next open reads the data file instead.
+  // A missing hint is not corruption, because the next open reads the data file instead.
   if (storage.size(hint) === undefined) return result
   result.files++
   try {

@@ -25,7 +25,7 @@ import {
 } from './hint-format.js'
 import { KeyedHash } from './keyed-hash.js'
 
-/** Builds a hint file: takes the records in the order of the data file, then groups their entries by slot. */
+/** Builds a hint file. It accepts records in data file order, and `finish` groups their entries by slot. */
 export class HintBuilder {
   readonly #hash: KeyedHash
   #entries: DataView = new DataView(new ArrayBuffer(1024 * hintEntryBytes))
@@ -47,7 +47,10 @@ export class HintBuilder {
     this.#hash = new KeyedHash(secret)
   }
 
-  /** `position`: of the record in `segment`; `offset`: in the data file. */
+  /**
+   * Adds the entry of one record. `position` is the record's position in `bytes`, and `offset` is its offset in the
+   * data file.
+   */
   add({ bytes, view }: SegmentBytes, position: number, offset: number): void {
     const keyStart = recordKeyStart(view, position)
     const keyEnd = keyStart + view.getUint16(position + keyLengthAt, true)

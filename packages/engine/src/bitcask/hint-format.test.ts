@@ -78,7 +78,7 @@ test('a hint of version 1 is read, and written again with the same bytes', () =>
   expect(Buffer.from(hintOf(entries)).toString('base64')).toBe(golden)
 })
 
-/** A value of 256 MiB under a key of 64 KiB. */
+/** The largest record: a 256 MiB value with a 64 KiB key. */
 const largestRecord = 2 ** 28 + 2 ** 16 + 64
 
 test('sizes are rounded up by less than 1/2000', () => {

@@ -5,13 +5,13 @@ import type { DataSummary } from './data-summary.js'
 import { offsetLimit } from './keydir/keydir.js'
 
 /**
- * A hint file tells where the records of one data file are, so that an open can fill the keydir without reading the
+ * A hint file lists the locations of one data file's records, so that an open can load the keydir without reading the
  * data file. See docs/engine/bitcask.md#hint-format.
  *
  *   header (96 bytes) | entries of 24 bytes, ascending by slot | crc u32 of everything before it
  *
- * All integers are little-endian. The header repeats the salt and the end of the data file: a hint that was written for
- * an earlier file of the same number, or for a part of the file, is refused.
+ * All integers are little-endian. The header repeats the data file's salt and end offset, so a hint is rejected if it
+ * was written for an earlier file with the same number, or for only part of the file.
  */
 /** "CSKDHNT\n" */
 const hintMagic = 0x0a544e48444b5343n
@@ -20,7 +20,7 @@ export const hintHeaderBytes = 96
 export const hintEntryBytes = 24
 export const hintFileBytes = (entries: number) => hintHeaderBytes + entries * hintEntryBytes + 4
 
-/** The data file of a hint, and where its records ended when the hint was written. */
+/** Identifies the data file that a hint describes. `end` is the end offset of its records when the hint was written. */
 export interface DataFileId {
   number: number
   salt: number
@@ -32,7 +32,7 @@ const hashAt = 0
 const identityLowAt = 4
 const identityHighAt = 8
 const slotAt = 10
-/** Offsets are multiples of 4: bit 0 marks a tombstone. */
+/** The record offset field. Record offsets are multiples of 4, so bit 0 is free to mark a tombstone. */
 const offsetAt = 12
 const sequenceHighAt = 16
 const sizeAt = 18
@@ -41,13 +41,16 @@ const sequenceLowAt = 20
 export interface HintEntry {
   slot: number
   hash: number
-  /** 48 bits of the keyed hash of the key. Entries that agree in slot, hash and identity are taken for the same key. */
+  /**
+   * The low 32 bits of the key's *identity*, a 48-bit keyed hash. Entries with the same slot, hash and identity are
+   * assumed to have the same key.
+   */
   identityLow: number
   identityHigh: number
   offset: number
   tombstone: boolean
   sequence: number
-  /** Bytes of the record in its file, rounded up by at most 1/2000. */
+  /** Size of the record in its data file, rounded up by at most 1/2000. */
   size: number
 }
 
@@ -62,7 +65,7 @@ export function writeHintEntry(view: DataView, at: number, entry: HintEntry): vo
   view.setUint32(at + sequenceLowAt, entry.sequence % 0x1_0000_0000, true)
 }
 
-/** Size in units of 4 bytes, as a floating-point number: 12 bits of mantissa, 4 of exponent. */
+/** Encodes a size in 4-byte units as a 16-bit float, with a 12-bit mantissa and a 4-bit exponent, rounding up. */
 function encodeSize(size: number): number {
   let units = Math.ceil(size / 4)
   let exponent = 0
@@ -75,7 +78,7 @@ function encodeSize(size: number): number {
 
 const decodeSize = (code: number) => ((code & 0xfff) << (code >>> 12)) * 4
 
-/** Writes the header and the checksum into `bytes`, which has the `count` entries already. */
+/** Writes the header and checksum into `bytes`, which must already contain the `count` entries. */
 export function finishHint(bytes: Uint8Array, dataFile: DataFileId, summary: DataSummary, count: number): void {
   const view = viewOf(bytes)
   view.setBigUint64(0, hintMagic, true)
@@ -96,15 +99,15 @@ export function finishHint(bytes: Uint8Array, dataFile: DataFileId, summary: Dat
   view.setUint32(end, nativeCrc32(bytes.subarray(0, end)) >>> 0, true)
 }
 
-// The fields again as 32-bit words of an entry, for fast reading of millions of entries.
+// The layout of an entry as 32-bit words, for reading millions of entries quickly.
 export const hintEntryWords = hintEntryBytes / 4
 export const hashWord = 0
 export const identityLowWord = 1
-/** The low half is the upper part of the identity, the high half the slot. */
+/** This word holds the identity's upper bits in its low half, and the slot in its high half. */
 export const slotWord = 2
 export const slotShift = 16
 export const offsetWord = 3
-/** The low half is the upper part of the sequence, the high half the size. */
+/** This word holds the sequence's upper bits in its low half, and the encoded size in its high half. */
 export const sizeWord = 4
 export const sequenceLowWord = 5
 export const tombstoneBit = 1
@@ -126,7 +129,10 @@ export class HintReader {
   readonly words: Uint32Array
   readonly #view: DataView
 
-  /** Throws `CorruptionError` if the hint is damaged, or not of `dataFile`. `dataFile` undefined: any data file will do. */
+  /**
+   * Throws `CorruptionError` if the hint is corrupt or does not belong to `dataFile`. Pass `undefined` to accept a hint
+   * for any data file.
+   */
   constructor(bytes: Uint8Array, dataFile: DataFileId | undefined, file: string) {
     const view = viewOf(bytes)
     if (bytes.length < hintHeaderBytes + 4) throw new CorruptionError(file, 0, `only ${bytes.length} bytes long`)

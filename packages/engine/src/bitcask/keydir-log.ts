@@ -11,15 +11,17 @@ import { addToSummary } from './data-summary.js'
 import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 
-/** What it takes to undo a write of an open batch. */
+/** The state needed to roll back one write of an open batch. */
 interface UndoRecord {
   slot: number
   hash: number
   offset: number
-  /** Where the key was before; -1: nowhere. */
+  /** File index of the key's previous record, or -1 if it had none. */
   file: number
   fileOffset: number
-  /** Bytes of that record. They are kept here because undoing must not read the file: a read can fail. */
+  /**
+   * Size of the key's previous record. It is saved here so that a rollback need not read the file, which could fail.
+   */
   fileSize: number
   /** The expiry statistics of the active file's summary before the write. */
   expiringBytes: number
@@ -28,15 +30,20 @@ interface UndoRecord {
 }
 
 /**
- * The log of a Bitcask store: its segments become data files, and the keydir points at the newest record of each key.
+ * The write path of a Bitcask store. It appends each record to the active log segment, which later becomes a data file,
+ * and updates the keydir and the files' statistics. `BitcaskStore` writes through it, and `BitcaskBackground` removes
+ * sealed segments once they are finalized.
+ *
+ * The keydir always points at each key's newest record, and a deleted key has no entry. Writes in an atomic batch are
+ * applied immediately, and an undo log reverts them if the batch aborts.
  */
 export class KeydirLog extends SegmentLog<ActiveFile> {
   readonly #keydir: Keydir
   readonly #files: FileTable
-  /** One for each write of the open batch, in order. */
+  /** The undo log, with one entry per write of the open batch, in write order. */
   #undo: UndoRecord[] = []
   #sequenceBefore = 0
-  /** The sequence that all records of the running ingest get. 0: no ingest is running. */
+  /** The sequence shared by all records of the running ingest, or 0 if no ingest is running. */
   #ingestSequence = 0
 
   constructor(
@@ -51,9 +58,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     this.#files = files
   }
 
-  /**
-   * Whether the keydir has the key. If so, the keydir's cursor is on its entry, and `files.at(keydir.file)` is loaded.
-   */
+  /** Whether the keydir contains the key. If so, the keydir's cursor is left on its entry, and its record is loaded. */
   #find(slot: number, hash: number, source: Uint8Array, start: number, end: number): boolean {
     const keydir = this.#keydir
     if (!keydir.find(slot, hash, 0)) return false
@@ -64,7 +69,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     return false
   }
 
-  /** Gives the record its sequence, appends it, and enters it in the keydir. Returns the sequence. */
+  /** Assigns the record a sequence, appends it, and updates the keydir. Returns the sequence. */
   write(slot: number, hash: number, record: RecordFields): number {
     const bytes = recordFrameBytes(record)
     if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
@@ -119,8 +124,8 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
   }
 
   /**
-   * As `atomic`, but all records get one sequence. Call `rotate` after it: they need a file of their own, so that
-   * `changes` can tell by its summary that it cannot read it.
+   * Like `atomic`, but all records share one sequence. Call `rotate` afterwards: the records need their own file, so
+   * that `changes` can recognise the ingest from the file's summary.
    */
   ingest(apply: () => void): void {
     this.rotate()
@@ -159,7 +164,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
     let found = keydir.find(slot, hash)
     while (found && !(keydir.file === data.index && keydir.offset === offset)) found = keydir.findNext()
     if (!found) {
-      // The write was a deletion, which has no entry.
+      // The write being undone was a delete, which has no keydir entry.
       data.summary.tombstones--
       if (oldFile >= 0) keydir.insert(slot, hash, oldFile, oldOffset)
       return
@@ -177,7 +182,7 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
   }
 }
 
-/** Bytes of a record, as `recordFrameBytes` counts them. */
+/** Returns the size of the record at `offset`, as computed by `recordFrameBytes`. */
 function sizeOf(file: DataFile, offset: number): number {
   const position = file.load(offset)
   return align8(frameHeaderBytes + recordEnd(file.view, position) - position)

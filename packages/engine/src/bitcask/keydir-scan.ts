@@ -18,30 +18,32 @@ import type { ReadView } from './read-view.js'
 
 export interface KeydirScanOptions<T extends object> {
   range: KeyInterval
-  /** All keys of the range are in this slot. `undefined`: they may be in any. */
+  /** The slot that holds all keys of the range, or `undefined` if they may be in any slot. */
   slot: number | undefined
-  /** Continues after this key. */
+  /** The key after which the scan resumes. */
   after: Uint8Array | undefined
   reverse: boolean
   limit: number
-  /** Makes what the scan yields of a record, which is valid until the next step. */
+  /** Converts a record to the item that the scan yields. The record is valid only until the next step. */
   mapRecord: (record: RecordView) => T
-  /** Records that expire at or before this time of `clock` are not seen. */
+  /** The store time of the scan. Records that expire at or before it are skipped. */
   now: number
   clock: Pick<StoreClock, 'hasExpired'>
 }
 
-/** A sort key is the fingerprint of an entry, times this, plus the entry's position: more than any slot has entries. */
+/** A sort key is `fingerprint * sortKeyStride + entryIndex`. The stride exceeds the number of entries in any slot. */
 const sortKeyStride = 2 ** 30
 const noOrder = new Float64Array(0)
-/** `prepareStep` passes so many records that have expired or are outside of the range. */
+/** Maximum number of expired or out-of-range records that one `prepareStep` call skips. */
 const skippedPerStep = 1024
 const paused: unique symbol = Symbol('paused')
 
 /**
- * Yields the records of a read view by slot, then by fingerprint (the upper bits of the key's hash), then by key. The
- * order of two keys never changes, so that a scan can continue after the last key of an earlier one. It copies the
- * entries of one slot at a time, and needs no more memory in a larger store.
+ * Iterates over the records of a read view, ordered by slot, then by fingerprint (the upper bits of the key hash), then
+ * by key. `BitcaskStore` creates one per scan.
+ *
+ * The relative order of two keys never changes, so a scan can resume after the last key of an earlier scan. It copies
+ * the entries of only one slot at a time, and releases its read view when it ends.
  */
 export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   readonly #keydir: Keydir
@@ -53,13 +55,15 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   #remaining: number
   #slot: number
   #entries: PackedEntries = new Uint32Array(0)
-  /** Sort keys of `#entries`, ascending in the order of the scan. */
+  /** The sort keys of `#entries`, in scan order. */
   #order: Float64Array = new Float64Array(0)
   #next = 0
-  /** The key to continue after, until its slot has been entered. */
+  /** The key to resume after. It is cleared once the scan enters that key's slot. */
   #resumeAfter: Uint8Array | undefined
   #released = false
-  /** The result of the next step, if `prepareStep` has found it. */
+  /**
+   * The next item, once `prepareStep` has found it. It is `paused` before that, and `undefined` at the end of the scan.
+   */
   #pending: T | undefined | typeof paused = paused
   #skipsLeft = skippedPerStep
   #passedKey: Uint8Array | undefined
@@ -185,7 +189,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     return ownedCopy(keyBytes, keyStart, keyEnd)
   }
 
-  /** Index in `#order` of the first entry after a key of this slot. */
+  /** Returns the index in `#order` of the first entry that follows `after`, which must be a key of the current slot. */
   #indexAfter(after: Uint8Array): number {
     const fingerprint = fingerprintOf(hashKey(after, 0, after.length))
     const sign = this.#options.reverse ? -1 : 1

@@ -7,18 +7,18 @@ import { fileIndexCount, type TableSizes, tableBytes, tableCapacity } from './ke
 import { chunkRuns } from './keydir/keydir-memory.js'
 
 /**
- * The keydir as it was when the store was closed: with it, the next open reads no hints. See
- * docs/engine/bitcask.md#keydir-snapshot-format.
+ * A keydir snapshot is an image of the keydir at the time the store was closed. It lets the next open skip the hint
+ * files. See docs/engine/bitcask.md#keydir-snapshot-format.
  *
  *   header (64 bytes) | files | pinning numbers | slots | crc u32
- *   then runs of tables, as they are in memory, each with its crc u32
+ *   then runs of hash tables in their in-memory layout, each with a crc u32
  *
- * All integers are little-endian. If anything is wrong with the file, even its version, the open reads the hints
- * instead. So it need not be synced.
+ * All integers are little-endian. If the file is corrupt or has another version, the open falls back to the hints, so
+ * the file need not be fsynced.
  */
 /** "CSKDKDR\n" */
 const magic = 0x0a52444b444b5343n
-/** Increase it also when the layout of the keydir's tables in memory changes. */
+/** The format version. It must also be incremented when the in-memory layout of the keydir's hash tables changes. */
 const version = 1
 export const snapshotHeaderBytes = 64
 const fileBytes = 104
@@ -26,10 +26,10 @@ const slotBytes = 12
 export const checksumBytes = 4
 const flagMerged = 1
 
-/** A data file, with everything that an open would otherwise learn from its hint. */
+/** The metadata of a data file that an open would otherwise derive from its hint. */
 export interface SnapshotFile {
   number: number
-  /** The file's index in the entries of the keydir. */
+  /** The index that identifies this file in keydir entries. */
   index: number
   salt: number
   end: number
@@ -40,11 +40,11 @@ export interface SnapshotFile {
   summary: DataSummary
 }
 
-/** Everything before the tables. */
+/** The snapshot's metadata, which precedes the hash tables in the file. */
 export interface SnapshotHead {
   number: number
   salt: number
-  /** Of the newest record. */
+  /** Sequence of the newest record. */
   sequence: number
   files: SnapshotFile[]
   sizes: TableSizes
@@ -104,7 +104,10 @@ export function encodeSnapshotHead({ number, salt, sequence, files, sizes }: Sna
 const headBytes = (files: number, pinning: number, slots: number) =>
   snapshotHeaderBytes + files * fileBytes + pinning * 8 + slots * slotBytes + checksumBytes
 
-/** Length of the head, from the counts in its header. Throws if it is longer than the file. */
+/**
+ * Computes the length of the snapshot's head from the counts in its header. Throws `CorruptionError` if the header is
+ * invalid or the head would be longer than the file.
+ */
 export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: string): number {
   const view = viewOf(header)
   if (header.length < snapshotHeaderBytes) throw new CorruptionError(file, 0, `only ${header.length} bytes long`)
@@ -117,7 +120,7 @@ export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: 
   return length
 }
 
-/** Throws `CorruptionError` if the head is damaged, or if the length of the file is not that of head and tables. */
+/** Decodes the snapshot's head. Throws `CorruptionError` if the head is corrupt or does not match the file's length. */
 export function decodeSnapshotHead(bytes: Uint8Array, fileLength: number, file: string): SnapshotHead {
   const view = viewOf(bytes)
   const end = bytes.length - checksumBytes
@@ -183,7 +186,8 @@ function readSizes(view: DataView, start: number, end: number, file: string): Ta
 }
 
 /**
- * The checksum of one run of tables. `run` is its number: so a run that was written in the place of another is found.
+ * Returns the checksum of one run of hash tables. The run number is part of the seed, so that a misplaced run is
+ * detected.
  */
 export const tablesChecksum = (tables: Uint8Array, salt: number, run: number) =>
   nativeCrc32(tables, (salt ^ run) >>> 0) >>> 0

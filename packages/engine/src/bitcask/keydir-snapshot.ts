@@ -15,8 +15,8 @@ import {
 } from './keydir-snapshot-format.js'
 
 /**
- * Writes the keydir, which must not change meanwhile. After each run of tables (4 MiB) the event loop can handle other
- * events. The file is not synced: if a power cut damages it, its checksums do not match.
+ * Writes a keydir snapshot, yielding to the event loop after each run of hash tables (4 MiB). The keydir must not
+ * change meanwhile. The file is not fsynced, because its checksums detect any corruption from a power loss.
  */
 export async function writeKeydirSnapshot(
   storage: Storage,
@@ -49,8 +49,8 @@ export class KeydirSnapshotReader {
   #at: number
 
   /**
-   * `listed`: what the manifest says of the snapshot; `undefined`: it is not compared. Throws `CorruptionError` if the
-   * head is damaged, or the snapshot is another one.
+   * Opens a snapshot and reads its head. Throws `CorruptionError` if the head is corrupt or does not match `listed`,
+   * the snapshot's manifest entry. Pass `undefined` to skip that comparison.
    */
   constructor(storage: Storage, path: string, listed: KeydirEntry | undefined) {
     const file = storage.open(path)
@@ -71,7 +71,7 @@ export class KeydirSnapshotReader {
     }
   }
 
-  /** Fills an empty keydir. If it throws, the keydir is still empty. */
+  /** Loads the snapshot into an empty keydir. If it throws, the keydir is left empty. */
   restore(keydir: Keydir): void {
     const file = this.#file
     const checksum = new Uint8Array(checksumBytes)

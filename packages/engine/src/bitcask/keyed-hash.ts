@@ -1,11 +1,11 @@
 /**
- * HalfSipHash-2-4 with 64 bits of output (Aumasson and Bernstein, "SipHash", 2012, reduced to 32-bit words). It
- * identifies keys in hint files. Each store has its own secret, so that nobody can choose two keys with the same hash.
+ * HalfSipHash-2-4 with a 64-bit output: the 32-bit-word variant of SipHash (Aumasson and Bernstein, 2012). It
+ * identifies keys in hint files. Each store has its own secret, so clients cannot craft colliding keys.
  */
 export class KeyedHash {
   readonly #k0: number
   readonly #k1: number
-  /** The result of `update`. */
+  /** The low 32 bits of the hash that `update` last computed. */
   low = 0
   high = 0
 

@@ -20,9 +20,9 @@ export interface HintedFile {
 }
 
 /**
- * Fills an empty keydir from hints, slot by slot. Of each key the entry with the highest sequence counts; it is entered
- * unless it is a tombstone. So the order of the files does not matter, also after merges. No data file is read. It
- * takes some 30 ns for each entry of the hints.
+ * Loads an empty keydir from hints, one slot at a time, without reading any data file. Each key's entry with the
+ * highest sequence wins, and is inserted unless it is a tombstone. File order is therefore irrelevant, even after
+ * merges. Loading takes about 30 ns per hint entry.
  */
 export function loadKeydir(keydir: Keydir, hinted: readonly HintedFile[]): void {
   const entries = new SlotEntries(hinted)
@@ -30,21 +30,26 @@ export function loadKeydir(keydir: Keydir, hinted: readonly HintedFile[]): void 
   for (const [source, { file }] of hinted.entries()) file.liveBytes += entries.liveBytes[source]!
 }
 
-/** The entries of one slot from all hints. They are copied to one place, so that they stay in the CPU's cache. */
+/** Collects one slot's entries from all hints. They are copied into one buffer, so that they stay in the CPU cache. */
 class SlotEntries {
   readonly #hints: readonly Uint32Array[]
   readonly #files: readonly number[]
-  /** Of each hint, the position of the next entry, and its slot. `slotCount`: no entry is left. */
+  /**
+   * The position of each hint's next entry. `#slots` has that entry's slot, or `slotCount` if the hint is exhausted.
+   */
   readonly #positions: Uint32Array
   readonly #slots: Uint32Array
   slot = 0
-  /** Of each hint, the bytes of the records that were entered. */
+  /** Total size of the live records found so far, indexed by hint. */
   readonly liveBytes: Float64Array
   #words = new Uint32Array(64 * hintEntryWords)
-  /** Of each entry, the index of the hint that it is from. */
+  /** The index of the hint that each gathered entry came from. */
   #sources = new Uint32Array(64)
   #count = 0
-  /** Hash table with open addressing: the number of an entry plus 1, or 0. */
+  /**
+   * An open-addressing hash table for finding entries of the same key. A cell holds an entry number plus 1, or 0 if it
+   * is free.
+   */
   #table = new Uint32Array(128)
   #packed = new Uint32Array(2 * 64)
 
@@ -56,7 +61,7 @@ class SlotEntries {
     this.liveBytes = new Float64Array(hinted.length)
   }
 
-  /** Goes to the next slot with entries, and copies them. False: there is none. */
+  /** Advances to the next non-empty slot and copies its entries. Returns false if no slot remains. */
   gather(): boolean {
     this.#count = 0
     const hints = this.#hints
@@ -100,7 +105,7 @@ class SlotEntries {
     this.#packed = new Uint32Array(2 * capacity)
   }
 
-  /** The entries of the slot for the keydir. Valid until the next call. */
+  /** Returns the slot's live entries in the keydir's format. The result is valid until the next call. */
   newest(): Uint32Array {
     this.#hideOlder()
     const words = this.#words
@@ -118,7 +123,7 @@ class SlotEntries {
     return packed.subarray(0, length)
   }
 
-  /** Marks all entries of a key but the newest as tombstones. */
+  /** Marks all but the newest entry of each key as tombstones, so that `newest` skips them. */
   #hideOlder(): void {
     const words = this.#words
     let capacity = 128
@@ -144,7 +149,7 @@ class SlotEntries {
 
 const slotAt = (words: Uint32Array, at: number) => (at < words.length ? words[at + slotWord]! >>> slotShift : slotCount)
 
-/** Two entries of one slot have the same key. */
+/** Whether two entries of one slot have the same key, judging by their hash and identity. */
 const isSameKey = (words: Uint32Array, a: number, b: number) =>
   words[a + hashWord] === words[b + hashWord] &&
   words[a + identityLowWord] === words[b + identityLowWord] &&

@@ -16,33 +16,33 @@ import type { MergedFile, MergeJob, MergeOutputFile } from './bitcask-jobs.js'
 import { writeHint } from './finalize-run.js'
 import { HintBuilder } from './hint-builder.js'
 
-/** Bytes of an output besides its records: the header, the header of a frame, and the seal. */
+/** Bytes that an output file needs besides its records: the file header, one frame header and the seal. */
 const outputOverhead = framesStart + 2 * frameHeaderBytes + 16
 
 /**
- * The largest number of files that so many bytes of records can need. A record that does not fit begins a new file, so
- * two files in a row together hold more than one file has room for.
+ * Returns the maximum number of output files that `bytes` of records can need. A record that does not fit starts a new
+ * file, so any two consecutive files hold more than one file's capacity.
  */
 export function outputCountMax(bytes: number, outputBytes: number): number {
   return 2 * Math.ceil(bytes / Math.max(outputBytes - outputOverhead - 8, 1)) + 1
 }
 
 /**
- * Records are written in frames of about this size. That takes an eighth less space than a frame for each, and the
- * first read of a record has to verify no more than this.
+ * Approximate size of an output frame. Such frames take an eighth less space than one frame per record, yet leave
+ * little to verify on a record's first read.
  */
 const targetFrameBytes = 1024
 
 export type OutputPlan = Pick<MergeJob, 'outputs' | 'outputBytes' | 'secret'>
 
-/** Writes the new data files of a merge or a repair, with their hints. */
+/** Writes the new data files of a merge or a repair, with their hint files. */
 export class MergeOutputs {
   readonly #storage: Storage
   readonly #plan: OutputPlan
   readonly #written: MergedFile[] = []
   readonly #started: MergeOutputFile[] = []
   #file: OutputFile | undefined
-  /** Where the last record was written: index of the file among the outputs, offset in it, and bytes. */
+  /** Index of the output file that received the last record. `offset` and `size` are that record's offset and size. */
   index = 0
   offset = 0
   size = 0
@@ -67,7 +67,8 @@ export class MergeOutputs {
     this.#started.push(output)
     const needed = Math.max(segmentCapacityFor(align8(frameHeaderBytes + bytes)), allocationBytesMin)
     const capacity = Math.max(needed, this.#plan.outputBytes)
-    // A nearly full disk may have room for the records, but not for a whole file.
+    // Allocate only the minimum up front: a nearly full disk may have space for the records, but not for a full-size
+    // file.
     const segment = this.#storage.createSegment(output.path, capacity, needed)
     try {
       return new OutputFile(segment, output)
@@ -108,7 +109,7 @@ class OutputFile extends SegmentWriter {
     this.#output = output
   }
 
-  /** `bytes`: length of the record. Returns its offset. */
+  /** Appends a record of `bytes` bytes, and returns its offset. */
   add(record: RecordView, bytes: number, pinnedBy: readonly number[] | undefined): number {
     if (this.openFrameStart !== 0 && this.end - this.openFrameStart + bytes > targetFrameBytes) this.commitFrame()
     if (this.openFrameStart === 0) this.openFrame()

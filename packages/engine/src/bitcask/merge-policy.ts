@@ -3,7 +3,7 @@ import { tieredCount } from '../log/tiered-policy.js'
 /** A finalized data file that can be merged. */
 export interface MergeCandidate {
   number: number
-  /** Bytes of all its records. */
+  /** Total size of the file's records. */
   bytes: number
   /** Bytes of the records that a merge would drop. */
   deadBytes: number
@@ -11,17 +11,19 @@ export interface MergeCandidate {
 }
 
 export interface MergePolicyOptions {
-  /** A file is merged when a larger part of it is dead. */
+  /** Dead fraction at which a file is merged. */
   deadRatioMax: number
-  /** When a larger part of all files together is dead, the files are merged that free the most space for the work. */
+  /**
+   * Dead fraction of all candidate files together above which the files with the best cost-benefit ratio are merged.
+   */
   totalDeadRatioMax: number
-  /** Then files of which a smaller part is dead are left out. */
+  /** Minimum dead fraction of a file that is merged because `totalDeadRatioMax` is exceeded. */
   deadRatioMin: number
-  /** So many small files are merged into one. */
+  /** Number of small files that triggers merging them into one. */
   smallFiles: number
-  /** Files with fewer bytes are small. */
+  /** Size below which a file counts as small. */
   smallBytes: number
-  /** One merge copies about so many bytes at most. */
+  /** Approximate limit on the bytes that one merge copies. */
   copyBytesMax: number
 }
 
@@ -33,12 +35,14 @@ export const defaultMergePolicy = {
 } as const
 
 /**
- * Chooses the files to merge next. An empty result: no merge is worth its work.
+ * Returns the numbers of the files to merge next, or an empty array if no merge is worthwhile.
  *
- * Files are ranked by the space they free, divided by the bytes to read and copy, times their age: (1 - u) age / (1 +
- * u), where u is the live part (Rosenblum and Ousterhout, "Log-structured file system", 1992). Old files go first,
- * because more of a young file will soon be overwritten anyway. Under random overwrites the disk use stays near 1 / (1
- * - totalDeadRatioMax) times the live data, plus the outputs of the running merge.
+ * Files are ranked by the cost-benefit formula of the log-structured file system (Rosenblum and Ousterhout, 1992):
+ * `(1 - u) * age / (1 + u)`, where `u` is the live fraction. That is the space freed per byte read and copied, weighted
+ * by age, because more of a young file will soon be overwritten anyway.
+ *
+ * Under random overwrites, disk use stays near `1 / (1 - totalDeadRatioMax)` times the live data, plus the outputs of
+ * the running merge.
  */
 export function chooseMerge(files: readonly MergeCandidate[], options: MergePolicyOptions): number[] {
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
@@ -50,11 +54,11 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
     return (ratio(file) * age) / (2 - ratio(file))
   }
   const tooDead = dead > options.totalDeadRatioMax * bytes
-  // A file without dead bytes would be chosen again and again.
+  // Exclude files without dead bytes, which would otherwise be merged endlessly.
   const eligible = files.filter(
     (file) => file.deadBytes > 0 && ratio(file) >= (tooDead ? options.deadRatioMin : options.deadRatioMax),
   )
-  // On a nearly full disk only some files may have few enough live bytes.
+  // Prefer files whose live bytes fit within the copy limit, which is low on a nearly full disk.
   const fitting = eligible.filter(({ bytes, deadBytes }) => bytes - deadBytes <= options.copyBytesMax)
   const chosen = firstFitting(
     (fitting.length > 0 ? fitting : eligible).sort((a, b) => score(b) - score(a)),
@@ -66,12 +70,16 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
   return smallMerge.length > 1 ? smallMerge : []
 }
 
-/** Less than the space that a merge's own files take. */
+/**
+ * Minimum dead bytes for an overdue merge. Freeing less would not make up for the space that the merge's own files
+ * take.
+ */
 const owedDeadBytesMin = 16 << 10
 
 /**
- * Chooses a merge that is owed: `open` waits for it, because the process may end before background work does. `copiedBytes`
- * were merged since the open. They limit the wait of a large store, whose next open goes on.
+ * Chooses an overdue (*owed*) merge, which `open` waits for because the process may exit before background work
+ * finishes. `copiedBytes` is the amount merged since the open. It bounds the wait in a large store, where the next open
+ * continues the work.
  */
 export function chooseOwedMerge(
   files: readonly MergeCandidate[],
@@ -92,7 +100,10 @@ export function chooseOwedMerge(
   return smallMerge.length > 1 ? smallMerge : []
 }
 
-/** The first files, as many as have no more than `copyBytesMax` live bytes together, but at least one. */
+/**
+ * Returns the numbers of the leading files whose live bytes total at most `copyBytesMax`. The first file is always
+ * included.
+ */
 export function firstFitting(files: readonly MergeCandidate[], copyBytesMax: number): number[] {
   const chosen: number[] = []
   let copied = 0
@@ -104,17 +115,17 @@ export function firstFitting(files: readonly MergeCandidate[], copyBytesMax: num
   return chosen
 }
 
-/** Data files have about this many bytes for each live byte while merges keep up. */
+/** Space amplification (total bytes per live byte) up to which writers are not throttled. */
 const normalRatio = 1.25
 const delayPerRatio = 80
 const delayMax = 40
 
 /**
- * Milliseconds that writers should pause for each MiB they write. 0 while merges keep up. Then the pause grows with the
- * dead bytes that wait for a merge, up to a maximum: so writers slow down to the speed of the merges, and never stop.
+ * Returns how many milliseconds writers should pause per MiB written. The delay is 0 up to `normalRatio`, and then
+ * grows with the share of dead bytes, up to `delayMax`. Writers thus slow down to the merge rate, but never stop.
  */
 export function mergeDelayPerMiB(debt: { bytes: number; live: number; dataFileBytes: number }): number {
-  // Four files do not count: in a small store, all bytes may be dead for a while.
+  // Ignore four files' worth of bytes, because all data in a small store may be dead for a while.
   const ratio = (debt.bytes - 4 * debt.dataFileBytes) / Math.max(debt.live, debt.dataFileBytes)
   return ratio <= normalRatio ? 0 : Math.min(delayMax, (ratio - normalRatio) * delayPerRatio)
 }

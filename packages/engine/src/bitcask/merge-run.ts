@@ -16,15 +16,15 @@ import { KeyedHash } from './keyed-hash.js'
 import { MergeOutputs } from './merge-outputs.js'
 
 /**
- * Copies the live records to new files, in the order of the inputs, and verifies the checksum of every frame that it
- * reads. When it returns, the outputs, their hints and their directory entries are synced.
+ * Runs a `MergeJob`: copies the live records to new files in input order, verifying the checksum of every frame it
+ * reads. On return, the outputs, their hints and their directory entries are fsynced.
  *
- * A tombstone is copied too while another file has an older record of its key: without it, the next open would bring
- * that record back. For the same reason an expired record is replaced by a tombstone. After a crash the next open
- * removes the outputs, unless the manifest lists them; the edit that adds them also drops the inputs.
+ * A tombstone is also copied while another file has an older record of its key, which the next open would otherwise
+ * resurrect. For the same reason, an expired record is replaced by a tombstone. After a crash, the next open deletes
+ * the outputs unless the manifest lists them, and the edit that adds them also drops the inputs.
  */
 export function runMerge(storage: Storage, job: MergeJob): MergeResult {
-  // Syncs through any descriptor cover all writes so far.
+  // An fsync through any descriptor covers all earlier writes to the file.
   for (const path of job.logs) storage.syncFile(path)
   const plan = new MergePlan(job)
   for (const [i, input] of job.inputs.entries())
@@ -35,7 +35,8 @@ export function runMerge(storage: Storage, job: MergeJob): MergeResult {
     for (const [i, input] of job.inputs.entries())
       readInput(storage, input, (segment, offset) => plan.copy(i, segment, offset, outputs))
     const written = outputs.finish()
-    // The manifest will list the outputs: if a power cut then removed their names, the next open would report damage.
+    // Make the outputs' directory entries durable before the manifest lists them. Otherwise the next open could report
+    // corruption after a power loss.
     storage.syncDirectory(dirname(job.inputs[0]!.path))
     return {
       written,
@@ -53,7 +54,7 @@ function readInput(storage: Storage, input: MergeInput, visit: (segment: Segment
   const file = storage.open(input.path)
   try {
     checkReadable(file, 0, input.end)
-    // No further than the end: the space after it may be cut off meanwhile.
+    // Read no further than `end`, because the space after it may be truncated concurrently.
     const bytes = file.mapping?.subarray(0, input.end) ?? new Uint8Array(input.end)
     if (file.mapping === undefined) file.read(bytes, 0, bytes.length, 0)
     const segment = { bytes, view: viewOf(bytes) }
@@ -64,7 +65,7 @@ function readInput(storage: Storage, input: MergeInput, visit: (segment: Segment
   }
 }
 
-/** Hides older records of its key: a deletion, or a live record that has expired. */
+/** A record that hides older records of its key: either a deletion, or a live record that has expired. */
 interface Tombstone {
   slot: number
   hash: number
@@ -75,16 +76,22 @@ interface Tombstone {
   pinnedBy: number[]
 }
 
+/**
+ * Decides which input records a merge copies, in two passes over the inputs, and tracks where each live record moves.
+ */
 class MergePlan {
   readonly #job: MergeJob
   readonly #record = new RecordView()
   readonly #hash: KeyedHash
-  /** Of each input, the tombstones that may have to be copied, by offset. Of each key only the newest. */
+  /**
+   * The tombstones that may need copying, as one map per input, keyed by offset. Only each key's newest tombstone is
+   * included.
+   */
   readonly #tombstones: Map<number, Tombstone>[]
   readonly #newest = new Map<string, { input: number; offset: number; sequence: number }>()
   /** Offsets of each input's live records, ascending. */
   readonly #live: readonly Uint32Array[]
-  /** Of each input, the index in `#live` of the next live record. */
+  /** The position of each input's cursor in its `#live` array. */
   readonly #next: number[]
   readonly #moves: MovedRecords
   #count = 0
@@ -105,14 +112,17 @@ class MergePlan {
     return kind === kindPut && expiresAt !== 0 && expiresAt <= this.#job.now
   }
 
-  /** First pass: keeps the record if it is the newest tombstone of its key in the inputs. */
+  /**
+   * First pass: remembers the record if it is the newest tombstone of its key seen so far. An expired live record
+   * counts as a tombstone.
+   */
   collectTombstone(input: number, segment: SegmentBytes, offset: number): void {
     const record = this.#record
     readRecord(segment, offset, record)
     const { keyBytes, keyStart, keyEnd, sequence } = record
     const live = this.#isLive(input, offset)
     if (live && !this.#isExpired()) return
-    // Overwritten: the newer record of the key hides the older ones.
+    // A dead put needs no tombstone, because a newer record of its key already hides the older ones.
     if (record.kind === kindPut && !live) return
     const key = Buffer.from(keyBytes.buffer, keyBytes.byteOffset + keyStart, keyEnd - keyStart).toString('latin1')
     const previous = this.#newest.get(key)
@@ -133,7 +143,10 @@ class MergePlan {
     })
   }
 
-  /** Each pass asks in the order of the offsets. */
+  /**
+   * Whether the record at `offset` is live. This takes amortised constant time, because each pass visits offsets in
+   * ascending order.
+   */
   #isLive(input: number, offset: number): boolean {
     const live = this.#live[input]!
     let next = this.#next[input]!
@@ -143,7 +156,10 @@ class MergePlan {
     return live[next] === offset
   }
 
-  /** Drops the tombstones whose keys have no older record in other files. Only the hints of these are read. */
+  /**
+   * Drops the tombstones whose keys have no older record in files outside the merge. It finds that out from those
+   * files' hints.
+   */
   dropTombstones(storage: Storage): void {
     this.#newest.clear()
     const all = this.#tombstones.flatMap((tombstones) => [...tombstones.values()])
@@ -175,7 +191,7 @@ class MergePlan {
     }
   }
 
-  /** Second pass: copies the record if it is live, or a tombstone that is still needed. */
+  /** Second pass: copies the record if it is live, or if it is a tombstone that is still needed. */
   copy(input: number, segment: SegmentBytes, offset: number, outputs: MergeOutputs): void {
     const live = this.#isLive(input, offset)
     const tombstone = this.#tombstones[input]!.get(offset)
@@ -201,7 +217,7 @@ class MergePlan {
     this.#moves.sizes[i] = expired ? 0 : outputs.size
   }
 
-  /** Where the live records are now, ascending by slot. */
+  /** Returns the new locations of the live records, sorted by slot. */
   moved(): MovedRecords {
     const starts = new Uint32Array(slotCount + 1)
     const { slots } = this.#moves
@@ -230,7 +246,7 @@ function concatChunks(chunks: readonly Uint32Array[]): Uint32Array {
   return result
 }
 
-/** In shared memory, so that the result is not copied between threads. */
+/** Allocates the arrays in shared memory, so that the result need not be copied between threads. */
 function allocateMoves(count: number): MovedRecords {
   const words = () => new SharedArrayBuffer(4 * count)
   const halves = () => new SharedArrayBuffer(2 * count)
@@ -256,7 +272,8 @@ function readHint(
     return new HintReader(readWhole(storage, path), data, path)
   } catch (error) {
     unusable.push({ file: path, reason: (error as Error).message })
-    // It may be missing or damaged, and another job may write it at this moment.
+    // Rebuild the hint in memory only. The hint file may be missing or corrupt, and another job may be writing it right
+    // now.
     const bytes = readWhole(storage, data.path, data.end)
     return new HintReader(buildHint({ bytes, view: viewOf(bytes) }, data, secret, data.path), data, path)
   }

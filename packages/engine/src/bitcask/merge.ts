@@ -3,20 +3,27 @@ import type { MovedRecords } from './bitcask-jobs.js'
 import type { DataFile } from './data-file.js'
 import type { Keydir } from './keydir/keydir.js'
 
-/** Entries visited, and entries moved, in one step: it takes one or two milliseconds. */
+/**
+ * Number of keydir entries that one step visits, and number that one step repoints. Either step takes one or two
+ * milliseconds.
+ */
 const collectedPerStep = 10_000
 const movedPerStep = 4000
 
 /**
- * What the caller must do after a step. `step`: call `step` again. `copy`: the live records of the inputs are known:
- * copy them to new files, then call `beginRepointing`. `release`: the keydir no longer points at the inputs: close them.
+ * The caller's next action after `Merge.step`:
+ * - `step`: call `step` again.
+ * - `copy`: the inputs' live records are collected. Copy them to new files, then call `beginRepointing`.
+ * - `release`: the keydir no longer points at the inputs. Close them.
  */
 export type MergeAction = 'step' | 'copy' | 'release'
 
 /**
- * What a merge does to the keydir, in steps short enough to run between writes. First it collects the offsets of the
- * live records in the inputs. After they have been copied, it points their entries at the copies. An entry that no
- * longer points at an input is left alone: its key was written or deleted meanwhile.
+ * The main-thread part of a merge, which `BitcaskBackground` runs in steps short enough to fit between writes.
+ *
+ * It first collects the offsets of the inputs' live records from the keydir. After a job has copied those records, it
+ * points their entries at the copies. An entry that no longer points at an input is left alone, because its key was
+ * written or deleted in the meantime.
  */
 export class Merge {
   readonly inputs: readonly DataFile[]
@@ -33,7 +40,7 @@ export class Merge {
     for (const { index } of inputs) this.#live[index] = new OffsetList()
   }
 
-  /** Not inside an atomic batch: rolling it back would undo changes of the merge. */
+  /** Runs one step. Do not call it inside an atomic batch, whose rollback would undo the merge's changes. */
   step(): MergeAction {
     return this.#copies === undefined ? this.#collect() : this.#repoint(this.#copies)
   }
@@ -50,12 +57,15 @@ export class Merge {
 
   readonly #collectOne = (file: number, offset: number): void => this.#live[file]?.add(offset)
 
-  /** Offsets of the live records of an input. Call it once for each. */
+  /** Returns the offsets of an input's live records. Call it once per input. */
   takeLive({ index }: DataFile): Uint32Array[] {
     return this.#live[index]!.take()
   }
 
-  /** The manifest lists the copies: `written` are their files. The next steps point the keydir at them. */
+  /**
+   * Makes the following steps point the keydir at the copied records. Call it once the manifest lists the output files,
+   * `written`.
+   */
   beginRepointing(moved: MovedRecords, written: readonly DataFile[]): void {
     this.#copies = { moved, written, next: 0 }
   }
@@ -88,10 +98,13 @@ export class Merge {
   }
 }
 
-/** Memory is allocated for so many offsets at a time: zeroing it for all records of a file would stop this thread. */
+/**
+ * Maximum number of offsets per allocation. Zeroing the memory for all records of a file in one go would block the
+ * event loop.
+ */
 const offsetsPerChunkMax = 1 << 15
 
-/** Offsets in shared memory, unsorted. The merge job sorts them in its own thread. */
+/** A growable, unsorted list of record offsets in shared memory. The merge job sorts them on its own thread. */
 class OffsetList {
   readonly #chunks: Uint32Array[] = []
   #last: Uint32Array = new Uint32Array(0)

@@ -6,9 +6,11 @@ import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 
 /**
- * The state of the store that a scan or a snapshot reads: a view of the keydir, and the data files, which stay open.
- * Release it after use, and once for each `retain`. If it is opened inside an atomic batch, it copies the records of
- * the batch, because these may be rolled back and overwritten.
+ * The point-in-time state that a scan or snapshot reads: a keydir view, plus references that keep the data files open.
+ * Call `release` once after use, and once for each `retain`.
+ *
+ * A view that is opened inside an atomic batch copies the batch's records, because they may be rolled back and
+ * overwritten.
  */
 export class ReadView {
   readonly sequence: number
@@ -18,7 +20,7 @@ export class ReadView {
   readonly #retained: readonly DataFile[]
   readonly #frame: { index: number; start: number; copy: SegmentBytes } | undefined
   #references = 1
-  /** After `load`: the bytes with the record. */
+  /** The buffer that holds the most recently loaded record. */
   bytes: Uint8Array = new Uint8Array(0)
   view: DataView = viewOf(this.bytes)
 
@@ -34,7 +36,7 @@ export class ReadView {
     this.#frame = { index: active.data.index, start, copy: { bytes, view: viewOf(bytes) } }
   }
 
-  /** Makes a record readable. Returns its position in `bytes`. */
+  /** Loads and verifies the record at `offset` of file `index`, and returns its position in `bytes`. */
   load(index: number, offset: number): number {
     const frame = this.#frame
     if (frame !== undefined && index === frame.index && offset >= frame.start) {

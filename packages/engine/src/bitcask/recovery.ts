@@ -22,11 +22,11 @@ import { type HintedFile, loadKeydir } from './load-keydir.js'
 
 export interface RecoveredStore {
   manifest: ManifestLog
-  /** Files whose hint is missing, or was damaged. */
+  /** Data files whose hint file is missing or corrupt, and must be written. */
   unhinted: DataFile[]
-  /** Of the newest write. */
+  /** Sequence of the newest write. */
   sequence: number
-  /** New writes get sequences above it. */
+  /** New writes get sequences above this value. */
   sequenceFloor: number
 }
 
@@ -34,27 +34,27 @@ export interface RecoveryTarget {
   files: FileTable
   keydir: Keydir
   window: ReadWindow
-  /** Makes the secret of a new store. */
+  /** Generates the hint hash secret for a new store. */
   secret: () => readonly [number, number]
   readOnly: boolean
-  /** Absent: the sequence goes on without a gap. */
+  /** Inputs for the sequence jump after an open. If `undefined`, sequences continue without a gap. */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }
 
 /**
- * Opens the data files of a directory and fills the keydir. docs/engine/durability.md has a table of what each crash
- * leaves.
+ * Opens a directory's data files and loads the keydir. docs/engine/durability.md lists what each kind of crash leaves
+ * behind.
  *
- * 1. CURRENT names the manifest, which lists the data files. Each must exist. A listed end means that the file is
- *    finalized: it was synced up to there.
- * 2. The other files are the log. They are replayed and synced.
- * 3. The keydir is filled from the snapshot that the last close wrote, if it is undamaged and of exactly these files.
- *    If not, it is filled from hints, and from the data file itself where a hint is missing or damaged.
- * 4. A new manifest with this state replaces the old one. Then files that it does not list are removed.
+ * 1. Read the manifest that CURRENT names. Every data file that it lists must exist. A file with a recorded end offset
+ *    is finalized, and fsynced up to that offset.
+ * 2. Replay and fsync the remaining files, which form the log.
+ * 3. Load the keydir from the snapshot of the last close, if it is intact and covers exactly these files. Otherwise
+ *    load it from the hints, reading a data file only where its hint is missing or corrupt.
+ * 4. Replace the manifest with a new one for this state, and then delete unlisted files.
  *
- * A keydir snapshot is used until the first write: the new manifest does not list it, and nothing is written to the
- * store before that manifest is on disk. After a clean close, the first write begins that manifest.
+ * A keydir snapshot is valid only until the first write. The new manifest omits it, and must be durable before anything
+ * is written to the store. After a clean close, creating that manifest is deferred to the first write.
  */
 export async function recover(storage: Storage, directory: string, target: RecoveryTarget): Promise<RecoveredStore> {
   const { files, keydir, readOnly, onEvent } = target
@@ -92,17 +92,18 @@ interface LoadedKeydir {
   source: 'snapshot' | 'hints'
 }
 
+/** Opens the data files and loads the keydir for `recover`, from either the keydir snapshot or the hints. */
 class Recovery {
   readonly #storage: Storage
   readonly #directory: string
   readonly #target: RecoveryTarget
   readonly #state: ManifestState
   readonly #metadata: BitcaskMetadata
-  /** Hints of the files that were replayed. */
+  /** Hints that were built in memory while replaying log segments. */
   readonly #builtHints = new Map<DataFile, Uint8Array>()
-  /** Replayed files that are being synced. */
+  /** Replayed segments whose fsync is in flight. */
   readonly #syncing: { segment: SegmentFile; done: Promise<void> }[] = []
-  /** Mapped hint files: they are read in place, and closed at the end. */
+  /** Mapped hint files, which are read in place and closed once the keydir is loaded. */
   readonly #openHints: ReadFile[] = []
 
   constructor(
@@ -119,7 +120,7 @@ class Recovery {
     this.#metadata = metadata
   }
 
-  /** Fills the keydir from the snapshot of the last close. `undefined`: there is none that can be used. */
+  /** Loads the keydir from the snapshot of the last close. Returns `undefined` if there is no usable snapshot. */
   fromSnapshot(): LoadedKeydir | undefined {
     const head = this.#restoreKeydir()
     if (head === undefined) return undefined
@@ -183,7 +184,7 @@ class Recovery {
     return file
   }
 
-  /** Opens the finalized files. Their records are not verified here, but when they are read. */
+  /** Opens the finalized files. Their records are verified later, when they are read. */
   #openFinalized(snapshotFiles?: ReadonlyMap<number, SnapshotFile>): void {
     for (const entry of this.#state.segments.values()) {
       if (entry.end === undefined) continue
@@ -209,13 +210,14 @@ class Recovery {
       const walk = walkFrames(source, salt, path, limit, (offset) => builder.add(source, offset, offset))
       return { walk, index: builder }
     })
-    // The new manifest lists these files with their ends, so they must be on disk first. Syncing may take as long as
-    // all the rest of the open: it runs in the background.
+    // The new manifest records the end offsets of these files, so they must be durable first. The fsyncs run in the
+    // background, because they can take as long as the rest of the open.
     for (const { segment } of replayed)
       this.#syncing.push({ segment: segment.file, done: readOnly ? Promise.resolve() : segment.file.syncLater() })
     for (const { segment, walk, index: builder } of replayed) {
       const { number, salt, path } = segment
-      // Cut it before it is mapped for reads: reading a page that was cut off after mapping kills the process.
+      // Truncate the file before mapping it for reads. Reading a page that was truncated after mapping kills the
+      // process.
       if (!readOnly) truncateAfter(this.#storage, path, walk.end)
       const file = this.#addFile({ number, salt }, salt, this.#storage.open(path), walk.end)
       this.#builtHints.set(file, builder.finish(idOf(file)))
@@ -265,7 +267,7 @@ class Recovery {
 
 const idOf = ({ number, salt, end }: DataFile) => ({ number, salt, end })
 
-/** Throws if the manifest lists other data files than the snapshot. */
+/** Throws unless the snapshot and the manifest list the same data files. */
 function requireSameFiles(files: readonly SnapshotFile[], { segments }: ManifestState, path: string): void {
   const same = files.every(({ number, salt, end, merged }) => {
     const listed = segments.get(number)

@@ -1,22 +1,25 @@
-/** Memory is allocated in cache lines: 64 bytes, here 16 words of 32 bits. */
+/** Number of 32-bit words in a *line*: a 64-byte cache line, which is the unit of allocation. */
 export const lineWords = 16
-/** Lines of a full chunk: 4 MiB. */
+/** Number of lines in a full-size chunk (4 MiB). */
 const chunkLines = 65_536
-/** The first chunk is this small. Each further one doubles the total, until chunks are full. */
+/** Number of lines in the first chunk. Each further chunk doubles the total, until chunks reach full size. */
 const firstChunkLines = 256
-/** A table with more lines gets a chunk of its own: otherwise much of a chunk could remain unused. */
+/**
+ * Maximum lines of a hash table in a shared chunk. A larger table gets its own chunk, because it could leave much of a
+ * shared one unused.
+ */
 const sharedLinesMax = chunkLines / 4
 
-/** Consecutive tables that are stored one after the other in one chunk. */
+/** A run of consecutive hash tables that are stored contiguously in one chunk. */
 export interface ChunkRun {
   first: number
   end: number
   lines: number
-  /** False: it is one table, with a chunk of its own. */
+  /** Whether the run uses a shared chunk. If not, it is a single large table with its own chunk. */
   isShared: boolean
 }
 
-/** Groups tables into runs; `lines` has the number of lines of each table. */
+/** Groups hash tables into runs that each fit in one chunk. `lines` gives the size of each table. */
 export function* chunkRuns(lines: ArrayLike<number>): Generator<ChunkRun> {
   let run: ChunkRun = { first: 0, end: 0, lines: 0, isShared: true }
   for (let table = 0; table < lines.length; table++) {
@@ -35,35 +38,37 @@ export function* chunkRuns(lines: ArrayLike<number>): Generator<ChunkRun> {
 interface Chunk {
   words: Uint32Array
   lines: number
-  /** Lines that tables use. */
+  /** Number of lines that hash tables currently use. */
   live: number
 }
 
 /**
- * Allocates memory for tables of many sizes, outside of the JavaScript heap. It works like a log with a cleaner (Rumble
- * et al., "Log-structured memory", 2014). Tables are allocated at the end of the newest chunk. Released lines are only
- * counted, and a chunk without live tables is dropped. When more than a seventh of the memory is dead, the owner moves
- * the live tables of the chunk with the most dead lines, a few at a time. So fragmentation is bounded, and no call has
- * to move a whole chunk, which takes 7 to 10 ms, most of it in the kernel for new pages.
+ * An off-heap allocator for the keydir's hash tables, modelled on log-structured memory (Rumble et al., 2014). Each
+ * `Keydir` owns one.
  *
- * A position is the number of a line: the number of its chunk times 65,536, plus the line within the chunk.
+ * Tables are bump-allocated in the newest chunk. Released lines are only counted as dead, and a chunk is dropped once
+ * it has no live tables. When over a seventh of the memory is dead, `Keydir` moves the live tables out of the chunk
+ * with the most dead lines, a few at a time. This bounds fragmentation, and no call has to move an entire chunk, which
+ * takes 7 to 10 ms, mostly in page faults.
+ *
+ * A *position* identifies a line: its chunk number times 65,536, plus its index within the chunk.
  */
 export class KeydirMemory {
   readonly #chunks: Chunk[] = []
   readonly #free: number[] = []
   #current = -1
   #next = 0
-  /** Lines of the current chunk. */
+  /** Size of the current chunk, in lines. */
   #end = 0
   #cleaning = -1
-  /** The current chunk was used before, and has to be zeroed. */
+  /** Whether the current chunk is recycled memory, whose lines must be zeroed on allocation. */
   #needsZeroing = false
   #deadLines = 0
   #totalLines = 0
-  /** The memory of a dropped chunk, for the next one: it need not be allocated and collected each time. */
+  /** A dropped chunk's memory, kept for the next chunk to avoid an allocation and garbage collection. */
   #pooledChunk: Uint32Array | undefined
 
-  /** The chunk of a position. `wordOf(position)` is the index of the line's first word in it. */
+  /** Returns the chunk that contains a position. The line starts at index `wordOf(position)` of that array. */
   words(position: number): Uint32Array {
     return this.#chunks[position >>> 16]!.words
   }
@@ -72,14 +77,14 @@ export class KeydirMemory {
     return this.#totalLines * lineWords * 4
   }
 
-  /** Returns the position of zeroed, consecutive lines. */
+  /** Allocates contiguous, zeroed lines, and returns their position. */
   allocate(lines: number): number {
     if (lines > sharedLinesMax) return this.#addChunk(lines) * chunkLines
     if (this.#next + lines > this.#end) this.#beginChunk(lines)
     return this.#bumpAllocate(lines)
   }
 
-  /** The same for a run of `chunkRuns`. */
+  /** Like `allocate`, for an entire run from `chunkRuns`. */
   allocateRun({ lines, isShared }: ChunkRun): number {
     if (!isShared) return this.allocate(lines)
     this.#beginChunk(lines)
@@ -104,15 +109,15 @@ export class KeydirMemory {
   }
 
   /**
-   * The number of the chunk to clean, or -1: allocate its live tables elsewhere, then release them here. It is the same
-   * chunk until no table is left in it.
+   * Returns the number of the chunk to clean, or -1 if none needs cleaning. The caller must move its live tables
+   * elsewhere and release them. The same chunk is returned until it is empty.
    */
   chunkToClean(): number {
     if (this.#cleaning < 0) this.#cleaning = this.#mostDeadChunk()
     return this.#cleaning
   }
 
-  /** The chunk that `chunkToClean` has chosen. -1: there is none, or it has been dropped. */
+  /** The chunk that `chunkToClean` has chosen, or -1 if there is none or it has been dropped. */
   get cleaning(): number {
     return this.#cleaning
   }
@@ -129,7 +134,7 @@ export class KeydirMemory {
 
   #beginChunk(linesMin: number): void {
     const old = this.#current
-    // The unused rest of the old chunk counts as dead.
+    // The unused remainder of the old chunk counts as dead.
     if (old >= 0) this.#deadLines += this.#end - this.#next
     const lines = Math.min(Math.max(this.#totalLines, 2 * linesMin, firstChunkLines), chunkLines)
     const pooled = lines === chunkLines ? this.#pooledChunk : undefined

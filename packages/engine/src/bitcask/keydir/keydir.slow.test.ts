@@ -19,12 +19,15 @@ interface KeyLocation {
   offset: number
 }
 
-/** A keydir and a map with the same keys. `name` identifies a key, also among those with the same fingerprint. */
+/**
+ * A keydir paired with a reference map of the same keys. `name` identifies a key, even among keys with the same
+ * fingerprint.
+ */
 class Model {
   readonly locations = new Map<string, KeyLocation>()
   readonly keydir = new Keydir()
 
-  /** As a store does it: checks each entry found until it is the one of the key. */
+  /** Looks up a key as a store does, checking each candidate entry until one matches. */
   find(slot: number, hash: number, expected: KeyLocation | undefined, view = 0): boolean {
     if (!this.keydir.find(slot, hash, view)) return false
     do {
@@ -83,7 +86,7 @@ const locationsOf = (locations: Iterable<KeyLocation>, slot: number) =>
     .map(({ hash, file, offset }) => asText(hash, file, offset))
     .sort()
 
-// Few slots and few different hashes, also the smallest and the largest, so that lines overflow and searches wrap
+// Use few slots and few distinct hashes, including the smallest and largest, so that lines overflow and probes wrap
 // around.
 const hash = fc.oneof(
   fc.integer({ min: 0, max: 2 ** 32 - 1 }),

@@ -1,80 +1,99 @@
 import { slotCount } from '../../bytes/key-slot.js'
 import { chunkRuns, KeydirMemory, lineWords, wordOf } from './keydir-memory.js'
 
-/** The keydir has 13 bits for the index of a data file. */
+/** Maximum number of data files. A keydir entry has 13 bits for the file index. */
 export const fileIndexCount = 8192
-/** Offsets of records are smaller, and multiples of 4. */
+/** Exclusive upper limit of record offsets, which are multiples of 4. */
 export const offsetLimit = 0x8000_0000
 
 const entriesPerLine = lineWords / 2
-/** The fingerprint of a key is the upper bits of its hash. It determines the home line, and tells most keys apart. */
+/**
+ * Width of a key's *fingerprint*, the upper bits of its hash. The fingerprint selects the key's home line (its bucket),
+ * and distinguishes most keys.
+ */
 const fingerprintBits = 22
 const fingerprintShift = 32 - fingerprintBits
-/** When more of a table's cells are in use, it grows by a quarter. So 64 % to 80 % are in use while keys are added. */
+/**
+ * Load factor above which a hash table grows by a quarter. While keys are being added, the load stays between 64 % and
+ * 80 %.
+ */
 const loadMax = 0.8
 const loadMin = 0.4
 const growth = 1.25
 /**
- * A chunk to clean has at most six live lines for each dead one: at this rate cleaning keeps up with released lines.
+ * Lines that cleaning may move per line released. The chunk being cleaned has at most six live lines per dead one, so
+ * this rate keeps up.
  */
 const movedPerDeadLine = 8
 
 const linesFor = (entries: number) => Math.ceil(entries / (entriesPerLine * loadMax))
 const homeLine = (fingerprint: number, lines: number) => ((fingerprint * lines) / 2 ** fingerprintBits) | 0
 
-/** A copy of a slot's table, made before its first change after a read view was opened. */
+/** A copy-on-write copy of a slot's hash table, made before the first change after a read view was opened. */
 interface SavedTable {
-  /** The newest read view that reads this copy. Older ones read it too, unless there is an older copy for them. */
+  /** The newest read view that uses this copy. Older views use it too, unless an older copy covers them. */
   view: number
   words: Uint32Array
   lines: number
 }
 
-/** The slots that have keys, ascending, and for each the lines and keys of its table. */
+/**
+ * Parallel arrays that list the non-empty slots in ascending order, with the line count and key count of each slot's
+ * hash table.
+ */
 export interface TableSizes {
   slots: Uint32Array
   lines: Uint32Array
   counts: Uint32Array
 }
 
-/** Keys that fit in a table of so many lines. One cell must remain free, because a search ends there. */
+/**
+ * Returns how many keys fit in a hash table with `lines` lines. One cell must stay free, because probing stops only at
+ * a free cell.
+ */
 export const tableCapacity = (lines: number) => Math.max(lines * entriesPerLine - 1, 0)
 
 export const tableBytes = (lines: number) => lines * lineWords * 4
 
-/** The entries of one slot, two words each. `entryFile`, `entryOffset` and `entryFingerprint` read them. */
+/** The entries of one slot, at two words each. Decode them with `entryFile`, `entryOffset` and `entryFingerprint`. */
 export type PackedEntries = Uint32Array
 
 /**
- * The index of a Bitcask store: for each key, where its newest record is. An entry has 8 bytes: 22 bits of the key's
- * hash (the fingerprint), the index of a data file and an offset. The caller compares the key itself with the record.
- * With free cells a key takes 10 to 13 bytes, outside of the JavaScript heap.
+ * The in-memory index of a Bitcask store, which locates each key's newest record. `BitcaskStore` and its scans read it,
+ * while `KeydirLog`, `Merge` and recovery modify it.
  *
- * Each slot (CRC16 of the key) has its own hash table. A table is made of cache lines with 8 cells each. An entry is in
- * its home line or, if that is full, in the next line with a free cell. So a lookup reads one line, rarely two, and
- * then the record. A removal moves displaced entries back, and leaves no marker. A table grows by a quarter,
- * independently of the others: with 100 million keys that moves some 6,000 entries, in well under a millisecond. The
- * keys of one slot can be listed without reading the others.
+ * An 8-byte entry holds 22 bits of the key's hash (the fingerprint), a data file index and an offset. Keys are not
+ * stored, so the caller must compare the key in the record. Including free cells, a key takes 10 to 13 bytes, all
+ * off-heap.
  *
- * Rejected: one large table (growing it stops all other work, or lookups need two tables for a while); extendible
- * hashing with pages of one size (all pages split at about the same number of keys, and then half of the memory is
- * empty); larger entries (20 % fewer in a line). The short fingerprint has a price: with several million keys under one
- * hash tag, a lookup has to compare several records.
+ * Each slot (CRC16 of the key) has its own hash table, so one slot can be listed without reading the others. A table
+ * consists of cache lines of 8 cells. An entry goes in its home line or, if that is full, in the next line with a free
+ * cell, so a lookup reads one line, rarely two. Removal shifts displaced entries back instead of leaving a tombstone.
+ * Each table grows independently by a quarter: with 100 million keys, that moves about 6,000 entries, in well under a
+ * millisecond.
  *
- * `find` sets the cursor to an entry. "The entry found" is the one at the cursor, until the next call of any other
- * method.
+ * `find` positions a cursor on an entry. `findNext`, `file`, `offset`, `replace` and `remove` use that cursor, and
+ * other calls may invalidate it.
+ *
+ * Trade-offs:
+ * - A single large table would stall all work while growing, or need lookups in two tables for a while.
+ * - With extendible hashing, equal-sized pages all split at about the same key count, leaving half the memory empty.
+ * - With larger entries, 20 % fewer would fit in a line. The cost of the short fingerprint is that a lookup compares
+ *   several records if several million keys share one hash tag.
  */
 export class Keydir {
-  /** Two words for each slot: the position of its table, and the number of lines (0: no table). */
+  /**
+   * Two words per slot: the position of its hash table in `#memory`, and the table's line count (0 if it has no table).
+   */
   readonly #root = new Uint32Array(2 * slotCount)
   readonly #counts = new Uint32Array(slotCount)
   readonly #memory = new KeydirMemory()
   #size = 0
 
-  /** The slot at which cleaning continues. */
+  /** The slot at which `#clean` resumes. */
   #cleanNext = 0
 
-  // The cursor: the table searched, the fingerprint searched for, and the position of the entry found.
+  // Cursor state: the hash table and fingerprint of the last search, and the position of the entry that it found.
   #words: Uint32Array = new Uint32Array(0)
   #slot = 0
   #base = 0
@@ -82,18 +101,18 @@ export class Keydir {
   #fingerprint = 0
   #at = 0
 
-  // Read views, and the copies of tables that they need.
+  // The open read views, and the copy-on-write copies of hash tables that they need.
   #newestView = 0
   readonly #openViews = new Set<number>()
   readonly #saved = new Map<number, SavedTable[]>()
-  /** Of each slot, the newest read view when its table was last copied. */
+  /** The newest read view at the time each slot's hash table was last copied, indexed by slot. */
   readonly #savedUpTo = new Float64Array(slotCount)
 
   get size(): number {
     return this.#size
   }
 
-  /** Includes the copies for read views. */
+  /** Memory used, in bytes, including the table copies for read views. */
   get byteLength(): number {
     let bytes = this.#memory.byteLength + this.#root.byteLength + this.#counts.byteLength + this.#savedUpTo.byteLength
     for (const tables of this.#saved.values()) for (const { words } of tables) bytes += words.byteLength
@@ -102,7 +121,10 @@ export class Keydir {
 
   // Lookup
 
-  /** Whether there is an entry that may be the key's. `view`: from `openView`; 0: the newest state. */
+  /**
+   * Moves the cursor to the first entry with the key's fingerprint, and returns whether there is one. `view` is a read
+   * view from `openView`, or 0 for the current state.
+   */
   find(slot: number, hash: number, view = 0): boolean {
     const saved = view === 0 ? undefined : this.#savedFor(slot, view)
     if (saved !== undefined) {
@@ -122,13 +144,18 @@ export class Keydir {
     return this.#search(this.#base + homeLine(this.#fingerprint, this.#lines) * lineWords)
   }
 
-  /** Goes to the next entry that may be the key's, after the one found turned out to be another key's. */
+  /**
+   * Moves the cursor to the next entry with the same fingerprint, and returns whether there is one. Call it when the
+   * current entry belongs to another key.
+   */
   findNext(): boolean {
     const next = this.#at + 2
     return this.#search((next - this.#base) % lineWords === 0 ? this.#lineAfter(next - lineWords) : next)
   }
 
-  /** Ends at the first free cell. There is one: no table is full. */
+  /**
+   * Probes for the cursor's fingerprint until the first free cell. The loop terminates because no table is ever full.
+   */
   #search(from: number): boolean {
     const words = this.#words
     const fingerprint = this.#fingerprint
@@ -148,7 +175,7 @@ export class Keydir {
     return next === this.#base + this.#lines * lineWords ? this.#base : next
   }
 
-  /** Index of the data file of the entry found. */
+  /** The data file index of the entry at the cursor. */
   get file(): number {
     return entryFile(this.#words, this.#at)
   }
@@ -159,13 +186,13 @@ export class Keydir {
 
   // Changes
 
-  /** Points the entry found at another record of its key. */
+  /** Points the entry at the cursor to another record of the same key. */
   replace(file: number, offset: number): void {
     this.#copyOnWrite(this.#slot)
     writeEntry(this.#words, this.#at, this.#fingerprint, file, offset)
   }
 
-  /** Adds a key that the keydir does not have. */
+  /** Adds an entry for a key that is not yet in the keydir. */
   insert(slot: number, hash: number, file: number, offset: number): void {
     this.#copyOnWrite(slot)
     const count = ++this.#counts[slot]!
@@ -179,7 +206,7 @@ export class Keydir {
     writeEntry(words, at, hash >>> fingerprintShift, file, offset)
   }
 
-  /** Removes the entry found. */
+  /** Removes the entry at the cursor. */
   remove(): void {
     const slot = this.#slot
     this.#copyOnWrite(slot)
@@ -192,7 +219,8 @@ export class Keydir {
   }
 
   /**
-   * Fills a cell with the last entry of its line. If the line was full, an entry displaced from it fills the last cell.
+   * Fills a vacated cell with the last entry of its line. If the line was full, an entry that overflowed from it moves
+   * back into the last cell, and the process repeats for that entry's old cell.
    */
   #closeGap(from: number): void {
     const words = this.#words
@@ -210,7 +238,9 @@ export class Keydir {
     }
   }
 
-  /** The position of an entry that lies after `line` only because `line` was full. -1: there is none. */
+  /**
+   * Returns the position of an entry that was placed after `line` only because `line` was full, or -1 if there is none.
+   */
   #displacedBeyond(line: number): number {
     const words = this.#words
     const lines = this.#lines
@@ -251,7 +281,7 @@ export class Keydir {
     this.#clean(oldLines * movedPerDeadLine)
   }
 
-  /** Moves tables out of the chunk that is being cleaned, about `linesMax` lines. */
+  /** Moves about `linesMax` lines of hash tables out of the chunk that is being cleaned. */
   #clean(linesMax: number): void {
     const chunk = this.#memory.chunkToClean()
     if (chunk < 0) return
@@ -274,11 +304,11 @@ export class Keydir {
     }
   }
 
-  // Whole slots
+  // Operations on entire slots
 
   /**
-   * The first slot from `slot` on, in steps of 1 or -1, that may have entries in a read view (0: the newest state). If
-   * there is none, the result is no slot: -1 or `slotCount`.
+   * Returns the first slot from `slot` onwards that may have entries in `view` (0 for the current state). `step` is the
+   * direction, 1 or -1. If there is no such slot, the result is -1 or `slotCount`.
    */
   nextSlot(slot: number, step: number, view: number): number {
     const counts = this.#counts
@@ -287,7 +317,9 @@ export class Keydir {
     return slot
   }
 
-  /** A copy of a slot's entries, in no order. `view`: from `openView`; 0: the newest state. */
+  /**
+   * Returns an unordered copy of a slot's entries. `view` is a read view from `openView`, or 0 for the current state.
+   */
   entries(slot: number, view = 0): PackedEntries {
     const saved = view === 0 || this.#saved.size === 0 ? undefined : this.#savedFor(slot, view)
     const position = this.#root[2 * slot]!
@@ -305,7 +337,10 @@ export class Keydir {
     return packed.subarray(0, length)
   }
 
-  /** Calls `visitor`, which must not change the keydir, with each entry of a slot. Returns their number. */
+  /**
+   * Calls `visitor` for each entry of a slot, and returns the number of entries. The visitor must not modify the
+   * keydir.
+   */
   visit(slot: number, visitor: (file: number, offset: number) => void): number {
     const lines = this.#root[2 * slot + 1]!
     if (lines === 0) return 0
@@ -318,7 +353,7 @@ export class Keydir {
     return this.#counts[slot]!
   }
 
-  /** Fills an empty slot. Faster than `insert`, because the table gets its final size at once. */
+  /** Bulk-loads an empty slot. This is faster than `insert`, because the hash table is allocated at its final size. */
   load(slot: number, entries: PackedEntries): void {
     const count = entries.length / 2
     if (count === 0) return
@@ -338,7 +373,7 @@ export class Keydir {
     this.#size += count
   }
 
-  /** The sizes of all tables: `tables` and `restore` need them. */
+  /** Returns the sizes of all hash tables, which `tables` and `restore` need. */
   tableSizes(): TableSizes {
     const slots: number[] = []
     for (let slot = this.nextSlot(0, 1, 0); slot < slotCount; slot = this.nextSlot(slot + 1, 1, 0)) slots.push(slot)
@@ -350,8 +385,8 @@ export class Keydir {
   }
 
   /**
-   * The tables, in runs of at most 4 MiB (more if one table is larger). `sizes` must be of the present state. Each run
-   * is valid until the next one is requested.
+   * Yields copies of all hash tables, in runs of up to 4 MiB (more if a single table is larger). The argument must be
+   * the current `tableSizes()`. Each run is valid until the next is requested.
    */
   *tables({ slots, lines }: TableSizes): Generator<Uint32Array> {
     let copy = new Uint32Array(0)
@@ -370,8 +405,8 @@ export class Keydir {
   }
 
   /**
-   * Fills an empty keydir with the tables of another one. `fill` is called with the memory for each run of `tables`,
-   * and has to copy the run there. If it throws, the keydir is empty again.
+   * Fills an empty keydir with the runs that `tables` yielded for another keydir. `fill` must copy the next run into
+   * the given memory. If `fill` throws, the keydir is left empty.
    */
   restore({ slots, lines, counts }: TableSizes, fill: (words: Uint32Array) => void): void {
     try {
@@ -413,8 +448,8 @@ export class Keydir {
   // Read views
 
   /**
-   * Opens a read view of the present state. Until it is closed, `find` and `entries` can read it. Opening is O(1), but
-   * the first change of each slot after it copies the slot's table.
+   * Opens a read view, a snapshot of the current state that `find` and `entries` can read until it is closed. Opening
+   * is O(1), but the next change to each slot copies that slot's hash table.
    */
   openView(): number {
     this.#openViews.add(++this.#newestView)
@@ -431,18 +466,21 @@ export class Keydir {
     }
   }
 
-  /** Whether a read view with a number above `after`, up to `upTo`, is open. */
+  /** Whether any open read view has a number in `(after, upTo]`. */
   #hasOpenView(after: number, upTo: number): boolean {
     for (const view of this.#openViews) if (view > after && view <= upTo) return true
     return false
   }
 
-  /** The copy of a slot's table that a read view reads. `undefined`: the slot has not changed since. */
+  /**
+   * Returns a read view's copy of a slot's hash table, or `undefined` if the slot has not changed since the view was
+   * opened.
+   */
   #savedFor(slot: number, view: number): SavedTable | undefined {
     return this.#saved.get(slot)?.find((table) => table.view >= view)
   }
 
-  /** Call before each change of a slot: copies its table if a read view needs it. */
+  /** Copies a slot's hash table if a read view needs it. Call it before every change to the slot. */
   #copyOnWrite(slot: number): void {
     if (this.#openViews.size === 0 || this.#savedUpTo[slot]! >= this.#newestView) return
     this.#savedUpTo[slot] = this.#newestView
@@ -457,7 +495,7 @@ export class Keydir {
   }
 }
 
-/** The position of the first free cell for a fingerprint. */
+/** Returns the position of the first free cell at or after a fingerprint's home line. */
 function freeCell(words: Uint32Array, base: number, lines: number, fingerprint: number): number {
   const end = base + lines * lineWords
   let at = base + homeLine(fingerprint, lines) * lineWords
@@ -481,8 +519,8 @@ function moveEntry(words: Uint32Array, from: number, to: number): void {
 
 const noEntries: PackedEntries = new Uint32Array(0)
 
-// An entry: fingerprint (22 bits) | file (13) | offset / 4 (29). If the second word is 0, the cell is free: no record
-// has the offset 0.
+// Entry layout: fingerprint (22 bits) | file index (13) | offset / 4 (29). A second word of 0 marks a free cell,
+// because no record has offset 0.
 
 export function writeEntry(words: Uint32Array, at: number, fingerprint: number, file: number, offset: number): void {
   words[at] = (fingerprint << fingerprintShift) | (file >>> 3)

@@ -14,26 +14,26 @@ export interface DataFileLocation {
   merged: boolean
   path: string
   hint: string
-  /** The file's entry in the manifest. */
+  /** The file's manifest entry, or `undefined` if it is not listed. */
   listed: SegmentEntry | undefined
 }
 
-/** What the repair found when it read every frame of a data file. */
+/** The result of verifying every frame of a data file during a repair. */
 export interface FileCheck extends DataFileLocation {
-  /** `undefined`: it is lost, and without it no checksum can be verified. */
+  /** The file's salt, or `undefined` if it is lost. Without the salt, no checksum can be verified. */
   salt: number | undefined
-  /** The end of the last valid frame that follows the others without a gap. */
+  /** End offset of the unbroken series of valid frames at the start of the file. */
   end: number
-  /** The file has a seal at `end`, or the manifest lists this end: no record is missing. */
+  /** Whether the file is known to be complete: it has a seal at `end`, or the manifest records that end offset. */
   closed: boolean
   records: number
   largestSequence: number
-  /** The records before it were synced. */
+  /** Offset up to which the file is known to have been fsynced. */
   syncedEnd: number
   damage: CorruptionError | undefined
 }
 
-/** Reads and verifies a data file. Damage is part of the result; other errors are thrown. */
+/** Reads and verifies a data file. Corruption is reported in the result, while other errors are thrown. */
 export function checkFile(storage: Storage, location: DataFileLocation): FileCheck {
   const segment = readFile(storage, location)
   const { salt, damage } = saltOf(storage, location, segment)
@@ -67,7 +67,10 @@ export function checkFile(storage: Storage, location: DataFileLocation): FileChe
   return check
 }
 
-/** Reads a data file up to the end that the manifest lists: records after it do not count. Returns at least a page. */
+/**
+ * Reads a data file up to the end offset in its manifest entry, ignoring any later records. The result is zero-padded
+ * to at least one page.
+ */
 export function readFile(storage: Storage, { path, listed }: DataFileLocation): SegmentBytes {
   const file = storage.open(path)
   try {
@@ -81,8 +84,8 @@ export function readFile(storage: Storage, { path, listed }: DataFileLocation): 
 }
 
 /**
- * The salt is in the manifest, in the file's header and in its hint: so frames can be read even if the header is
- * damaged.
+ * Finds a data file's salt, and reports any corruption in its header. The manifest and the hint also store the salt, so
+ * frames can be read even if the header is corrupt.
  */
 function saltOf(
   storage: Storage,

@@ -23,19 +23,20 @@ export interface BitcaskRepairOptions {
   salt: () => number
 }
 
-/** More records than any data file can have. */
+/** Upper bound on the number of records in a data file. */
 const recordsMax = offsetLimit / (frameHeaderBytes + recordHeaderBytes)
 
 /**
- * Repairs a store, so that it can be opened. Records whose checksums match are kept. The order of the files does not
- * matter, because each record has its sequence.
+ * Repairs a Bitcask store so that it can be opened, keeping every record with a valid checksum. File order is
+ * irrelevant, because each record carries its sequence.
  *
- * - The valid frames of a damaged data file are copied to a new file.
- * - A damaged hint is removed. The next open writes a new one.
- * - If the manifest is damaged, all data files are kept, except those that its readable part drops.
+ * - The valid frames of a corrupt data file are copied to a new file.
+ * - A corrupt hint is deleted, and the next open rebuilds it.
+ * - If the manifest is corrupt, all data files are kept, except those that its readable part drops.
  *
- * After a crash, run the repair again: until the new manifest is in force, only hints are removed. If the secret of the
- * store is lost, all hints are removed before that: a hint does not tell its secret, and the next open would use it.
+ * An interrupted repair can be rerun, because only hints are deleted before the new manifest takes effect. If the
+ * store's hash secret is lost, all hints are deleted first: a hint does not identify its secret, so the next open would
+ * otherwise trust it.
  */
 export async function repairBitcask(
   storage: Storage,
@@ -51,6 +52,7 @@ export async function repairBitcask(
   }
 }
 
+/** The state of one `repairBitcask` run. */
 class BitcaskRepair {
   readonly #storage: Storage
   readonly #directory: string
@@ -59,7 +61,7 @@ class BitcaskRepair {
   readonly #isManifestComplete: boolean
   readonly #dropped: ReadonlySet<number>
   readonly #report: RepairReport
-  /** Damaged files, which will be moved to `lost/`. */
+  /** Paths of the corrupt files, which will be moved to `lost/`. */
   readonly #lost: string[] = []
   readonly #damagedHints: string[] = []
 
@@ -141,7 +143,10 @@ class BitcaskRepair {
     }
   }
 
-  /** Reports a log segment that has lost its end although a later one was synced. No open accepts such a log. */
+  /**
+   * Reports a log segment whose tail is missing although a later segment was fsynced. Opening a store with such a gap
+   * fails.
+   */
   #reportHoles(checks: readonly FileCheck[]): void {
     let torn: FileCheck | undefined
     for (const check of checks) {
@@ -155,7 +160,10 @@ class BitcaskRepair {
     }
   }
 
-  /** A sequence higher than that of any lost record: readers of `changes` then get an error instead of a gap. */
+  /**
+   * Returns a sequence above that of any lost record, so that readers of `changes` get an error rather than a silent
+   * gap.
+   */
   #newestSequence(checks: readonly FileCheck[]): number {
     const newest = Math.max(this.#state.sequence, ...checks.map(({ largestSequence }) => largestSequence))
     return newest + this.#report.damage.length * recordsMax
@@ -169,7 +177,8 @@ class BitcaskRepair {
   }
 
   /**
-   * The entries of the new manifest for a file: the file itself, or the files to which its valid frames were copied.
+   * Returns the new manifest's entries for a checked file. An intact file is listed as is, while a corrupt one is
+   * salvaged into new files.
    */
   #manifestEntriesFor(check: FileCheck, secret: readonly [number, number]): SegmentEntry[] {
     const { number, salt, end, merged, listed, path, records, damage } = check

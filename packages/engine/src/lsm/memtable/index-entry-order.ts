@@ -5,15 +5,15 @@ import { RunSet } from './run-set.js'
 import type { SortedRun } from './sorted-run.js'
 
 /**
- * The sorted order of the entries of indexes in a memtable. They are only written to be read in order. So the writer sorts them
- * as they come, apart from the other records, which a query does not need in order.
+ * Keeps a memtable's secondary index entries sorted. They are only ever read in order, so the writer sorts them as they
+ * arrive. They have their own runs, so that an index query need not sort the other records.
  */
 export class IndexEntryOrder {
   readonly sorted: RunSet
-  /** The number of entries that are in no run yet. */
+  /** Number of entries that are not yet in a sorted run. */
   unsorted = 0
   readonly #segment: MemtableBytes
-  /** Ascending. It ends with the unsorted entries. */
+  /** Segment offsets of index entries, ascending. The last `unsorted` elements are not yet in a run. */
   #offsets: number[] = []
   #cached: { readonly runs: readonly SortedRun[]; readonly cursors: readonly RunCursor[] } | undefined
 
@@ -27,13 +27,13 @@ export class IndexEntryOrder {
     this.unsorted++
   }
 
-  /** Removes the newest entry, which is in the open frame. */
+  /** Removes the newest entry, which must be in the open frame. */
   rollBack(): void {
     this.#offsets.pop()
     this.unsorted--
   }
 
-  /** As `MemtableOrder.sort`. */
+  /** Like `MemtableOrder.sort`, for the index entries. */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const { view, verifier } = this.#segment
     const offsets = this.#offsets
@@ -51,7 +51,7 @@ export class IndexEntryOrder {
     return fresh.length < count
   }
 
-  /** Cursors over the sorted entries, for a read that ends before the next one begins. */
+  /** Returns shared cursors over the sorted entries. The caller must finish its read before the next one begins. */
   cachedCursors(): readonly RunCursor[] {
     this.sorted.recordSearch()
     const { runs } = this.sorted

@@ -1,24 +1,25 @@
 /**
- * An off-heap hash index from a key's hash to its newest record in the segment. It uses open addressing with linear
- * probing. Hash and offset lie side by side, so a lookup touches one cache line and then the record. Keys stay in the
- * index: an offset of 0 means that the key's record was removed with an aborted batch. The caller, who has the
- * segment's bytes, compares keys. The cells are shared memory: the thread that flushes a sealed memtable finds the
- * newest records in them.
+ * A memtable's off-heap hash index, which maps a key's hash to the segment offset of its newest record. It stores no
+ * keys, so `Memtable` compares them in the segment.
+ *
+ * It uses open addressing with linear probing. Hash and offset are adjacent, so a lookup touches one cache line and
+ * then the record. Entries are never removed: one whose record was rolled back reports offset 0. The cells are in
+ * shared memory, so that the flush thread can find a sealed memtable's newest records.
  */
 export class MemtableIndex {
   #cells: Uint32Array
   #mask: number
   #used = 0
   #growAt: number
-  /** Number of keys at which `insert` next has to grow the index, or to prepare that. */
+  /** Key count at which `insert` must next grow the index or prepare its growth. */
   #stepAt: number
   #next: NextCells | undefined
 
   readonly #segmentBytes: number
 
   /**
-   * Offsets are less than `segmentBytes`. The index has room for `keysExpected` keys before it grows. Cells that are
-   * never touched take no memory, unless they are those of an earlier index.
+   * Creates an index that holds `keysExpected` keys before it grows. All offsets must be below `segmentBytes`.
+   * Untouched cells use no physical memory, unless they come from `pooled`.
    */
   constructor(segmentBytes: number, keysExpected = 0, pooled?: PooledCells) {
     this.#segmentBytes = segmentBytes
@@ -38,22 +39,25 @@ export class MemtableIndex {
     return this.#cells.byteLength
   }
 
-  /** For `newestOffsets`, on any thread, after the last insert. */
+  /** The raw cells. After the last insert, any thread may pass them to `newestOffsets`. */
   get cells(): Uint32Array {
     return this.#cells
   }
 
-  /** Reads the cell where the search for `hash` begins, only to bring it into the processor's cache. */
+  /** Prefetches the first cell that a search for `hash` probes into the CPU cache. The return value is meaningless. */
   cellAt(hash: number): number {
     return this.#cells[2 * (hash & this.#mask)]!
   }
 
-  /** Returns the first cell that has `hash`, or -1 - c, where c is the free cell to insert it in. */
+  /**
+   * Returns the first cell that holds `hash`. If there is none, returns `-1 - c`, where `c` is the free cell to insert
+   * into.
+   */
   probe(hash: number): number {
     return this.#probeFrom(hash, hash & this.#mask)
   }
 
-  /** Returns the next such cell after `cell`, which had the same hash but another key. */
+  /** Like `probe`, but continues after `cell`, which had the same hash but a different key. */
   probeAfter(hash: number, cell: number): number {
     return this.#probeFrom(hash, (cell + 1) & this.#mask)
   }
@@ -67,7 +71,7 @@ export class MemtableIndex {
     }
   }
 
-  /** 0: the record was removed again. */
+  /** Returns a cell's record offset, or 0 if the record was rolled back. */
   offsetAt(cell: number): number {
     return recordAt(this.#cells[2 * cell + 1]!)
   }
@@ -90,12 +94,14 @@ export class MemtableIndex {
     else this.#next = new NextCells(this.#grownCapacity(offset), this.#growAt - this.#used)
   }
 
-  /** Estimates how many keys the full segment will have. */
+  /** Estimates how many keys the segment will hold when full, by extrapolating from the write position `offset`. */
   #expectedKeys(offset: number): number {
     return this.#used * (this.#segmentBytes / offset)
   }
 
-  /** Returns the capacity to grow to. The index should grow rarely, as the writer waits while it moves all entries. */
+  /**
+   * Returns the capacity to grow to. Growth should be rare, because the writer stalls while all entries are rehashed.
+   */
   #grownCapacity(offset: number): number {
     const old = this.#cells.length
     const capacity = capacityFor(this.#expectedKeys(offset))
@@ -125,8 +131,8 @@ export class MemtableIndex {
 }
 
 /**
- * The cells for the next growth, made ahead of it. Each insert before the growth touches some of their pages. The
- * kernel takes some 10 µs to provide a page, so a put that touched all 2,048 of them would take 25 ms.
+ * The cell array for the next growth, allocated in advance. Each insert before the growth prefaults a few of its pages.
+ * A page fault takes about 10 µs, so a single put that faulted in 2,048 pages would take 25 ms.
  */
 class NextCells {
   readonly cells: Uint32Array
@@ -138,7 +144,7 @@ class NextCells {
     this.#perStep = pageWords * Math.ceil(this.cells.length / pageWords / steps)
   }
 
-  /** Touches the next pages. Returns whether any are left. */
+  /** Prefaults the next few pages. Returns whether any remain. */
   touch(): boolean {
     const end = Math.min(this.#touched + this.#perStep, this.cells.length)
     for (; this.#touched < end; this.#touched += pageWords) this.cells[this.#touched] = 0
@@ -146,12 +152,12 @@ class NextCells {
   }
 }
 
-/** `PooledCells.clearSome` clears so many words, in some 0.1 ms. */
+/** Number of words that one `PooledCells.clearSome` call zeroes, which takes about 0.1 ms. */
 const clearedPerStep = 1 << 18
 
 /**
- * The cells of a flushed memtable, kept for the next one. New ones would hold up the writer: either the allocator clears them
- * at once, or the first puts wait for a new page each.
+ * Keeps the index cells of a flushed memtable for reuse by the next one. A new array would stall the writer: either the
+ * allocator zeroes it all up front, or each early put takes a page fault.
  */
 export class PooledCells {
   #cells: Uint32Array | undefined
@@ -161,7 +167,7 @@ export class PooledCells {
     return this.#cells?.byteLength ?? 0
   }
 
-  /** Nothing may use them afterwards. */
+  /** Adds cells to the pool. The caller must not use them afterwards. */
   recycle(cells: Uint32Array): void {
     this.#cells = cells
     this.#cleared = 0
@@ -192,12 +198,15 @@ export function newestOffsets(cells: Uint32Array): Uint32Array {
 }
 
 const capacityMin = 4096
-/** An index of at most this length grows eightfold at most: the estimate of the segment's keys is still rough. */
+/**
+ * An index whose cell array has at most this many words grows at most eightfold, because the key estimate is still
+ * rough at that point.
+ */
 const roughEstimateLengthMax = 2 * 4096
-/** How many keys fit before it grows. */
+/** Returns how many keys an index with `capacity` cells holds before it grows. */
 const keysMax = (capacity: number) => (capacity * 3) >>> 2
 
-/** Returns the power of two that has room for so many keys. */
+/** Returns the smallest capacity, a power of two, that holds `keys` keys without growing. */
 function capacityFor(keys: number): number {
   let capacity = capacityMin
   while (keysMax(capacity) <= keys) capacity *= 2
@@ -206,6 +215,9 @@ function capacityFor(keys: number): number {
 
 const newCells = (capacity: number) => new Uint32Array(new SharedArrayBuffer(capacity * 8))
 const freeCell = 0
-/** In place of an offset: the record was removed again. No record has offset 1, as the header page comes first. */
+/**
+ * Stored instead of an offset when a key's record was rolled back. No record has offset 1, because the header page
+ * comes first.
+ */
 const rolledBack = 1
 const recordAt = (offset: number) => (offset === rolledBack ? 0 : offset)

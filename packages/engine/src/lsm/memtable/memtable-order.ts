@@ -5,13 +5,16 @@ import type { MemtableBytes } from './memtable-verifier.js'
 import { RunSet } from './run-set.js'
 
 /**
- * The sorted order of a memtable, made only when somebody needs it. So puts cost nothing. The entries of indexes are not in it:
- * see `IndexEntryOrder`.
+ * Sorts a memtable's records lazily, so that puts pay nothing for ordering until a scan needs it. Secondary index
+ * entries are sorted separately, by `IndexEntryOrder`.
  */
 export class MemtableOrder {
   readonly sorted: RunSet
   readonly #segment: MemtableBytes
-  /** The first record that is in no run, if it lies before `#frameEnd`. Otherwise the next frame has that record. */
+  /**
+   * Offset of the first record that is not yet in a run. If it has reached `#frameEnd`, that record is in the next
+   * frame.
+   */
   #next = framesStart
   #frameEnd = framesStart
 
@@ -20,7 +23,10 @@ export class MemtableOrder {
     this.sorted = new RunSet(segment)
   }
 
-  /** Takes at most `count` more records up to `sequenceMax` before `end`, the end of a frame. Returns whether these were all. */
+  /**
+   * Adds up to `count` more records to the sorted runs. It stops at the frame boundary `end`, or at the first record
+   * newer than `sequenceMax`. Returns whether it has caught up.
+   */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const segment = this.#segment
     const { view, verifier } = segment
@@ -37,7 +43,7 @@ export class MemtableOrder {
         frameEnd = record + view.getUint32(frame + 4, true)
         continue
       }
-      // An earlier call has verified this frame, and it may have changed since.
+      // This frame was verified by an earlier call and may have been corrupted since, so verify the record again.
       if (frameEnd === this.#frameEnd) verifier?.verifyRecord(record)
       if (recordSequence(view, record) > sequenceMax) break
       if (!isRangeRecord(view, record) && recordSpace(segment, record) !== hiddenSpace.index) fresh.push(record)

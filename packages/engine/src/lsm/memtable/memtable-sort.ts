@@ -5,17 +5,17 @@ import type { SortedRun } from './sorted-run.js'
 
 /** Ranges shorter than this are insertion-sorted. */
 const shortRange = 16
-/** Six bytes and three bits fit in a double exactly. */
+/** Key bytes per sort word. Six bytes plus a three-bit length are exactly representable in a double. */
 const wordBytes = 6
-/** In place of the number of bytes: the key has more than `wordBytes`. */
+/** The length code in a sort word that means the key continues beyond the word. */
 const moreBytes = 7
 
 /**
- * Sorts record offsets in place: by key ascending, and for the same key by offset descending (newest first).
+ * Sorts record offsets in place by ascending key, and within a key by descending offset (newest first).
  *
- * This is multikey quicksort (Bentley and Sedgewick, 1997) over six key bytes at a time. They are kept in a typed array
- * beside the offsets, so most comparisons touch no record. The offsets should be ascending: then records are touched in
- * the order in which they lie in memory.
+ * The algorithm is multikey quicksort (Bentley and Sedgewick, 1997) on six key bytes at a time. Those bytes are cached
+ * in a typed array, so most comparisons do not touch the records. Pass the offsets in ascending order, so that records
+ * are read sequentially.
  */
 export function sortRecords(segment: SegmentBytes, offsets: Uint32Array): void {
   if (offsets.length > 1) new RecordSort(segment, offsets).sort()
@@ -27,7 +27,7 @@ export function compareRecords({ bytes, view }: SegmentBytes, a: number, b: numb
   let bAt = recordKeyStart(view, b)
   const aEnd = aAt + view.getUint16(a + keyLengthAt, true)
   const bEnd = bAt + view.getUint16(b + keyLengthAt, true)
-  // Neighbours share long prefixes.
+  // Skip equal bytes four at a time, because neighbouring keys often share long prefixes.
   while (aAt + 4 <= aEnd && bAt + 4 <= bEnd && view.getInt32(aAt, true) === view.getInt32(bAt, true)) {
     aAt += 4
     bAt += 4
@@ -39,9 +39,9 @@ class RecordSort {
   readonly #segment: SegmentBytes
   readonly #offsets: Uint32Array
   /**
-   * For each offset, six key bytes at the current depth as a big-endian number (zeros after the key's end), times
-   * eight, plus how many of them the key has, or `moreBytes`. So a key that ends here comes before a longer one, and
-   * two keys that end here with equal words are the same.
+   * The sort word of each record: six key bytes at the current depth as a zero-padded big-endian number, times eight,
+   * plus a length code. The code is the number of key bytes in the word, or `moreBytes`. A key that ends in this word
+   * thus sorts before a longer one, and two keys that end in equal words are identical.
    */
   readonly #words: Float64Array
 
@@ -90,9 +90,9 @@ class RecordSort {
   }
 
   /**
-   * Moves what equals the pivot to [less, greater), between what is smaller and what is larger. Equal elements wait at
-   * both ends until then (Bentley and McIlroy, "Engineering a sort function", 1993). What is in order already is not
-   * moved.
+   * Three-way partition that leaves the elements equal to the pivot in `[less, greater)`. They are parked at both ends
+   * during the pass (Bentley and McIlroy, "Engineering a sort function", 1993). Elements that are already in order are
+   * not moved.
    */
   #partition(low: number, high: number, pivot: number): { less: number; greater: number } {
     const words = this.#words
@@ -114,7 +114,10 @@ class RecordSort {
     return { less, greater }
   }
 
-  /** Recurses into all parts but the largest, and loops on that: the stack stays logarithmic for any keys. */
+  /**
+   * Sorts a range. It recurses into the two smaller partitions and loops on the largest, so the stack depth is
+   * logarithmic for any input.
+   */
   #sortRange(from: number, to: number, startDepth: number): void {
     let low = from
     let high = to
@@ -169,7 +172,7 @@ class RecordSort {
   }
 }
 
-/** Merges two runs of the same segment into one, in steps. */
+/** An incremental merge of two sorted runs of the same segment. */
 export class RunMerge {
   readonly inputs: readonly [SortedRun, SortedRun]
   readonly merged: Uint32Array
@@ -181,12 +184,12 @@ export class RunMerge {
     this.merged = new Uint32Array(a.offsets.length + b.offsets.length)
   }
 
-  /** Records that are not in `merged` yet. */
+  /** Number of records that are not yet in `merged`. */
   get remaining(): number {
     return this.merged.length - this.#i - this.#j
   }
 
-  /** `count` is at most `remaining`. */
+  /** Merges the next `count` records. `count` must not exceed `remaining`. */
   step(segment: SegmentBytes, count: number): void {
     const { merged } = this
     const [{ offsets: a }, { offsets: b }] = this.inputs

@@ -5,17 +5,17 @@ import { recordEnd, type SegmentBytes } from '../../log/segment-record.js'
 import type { SegmentWriter } from '../../log/segment-writer.js'
 import { RecordChecksums } from './record-checksums.js'
 
-/** The records of a memtable. With `verifier`, each one is verified before it is used. */
+/** The bytes of a memtable. If `verifier` is set, each record must be verified before use. */
 export interface MemtableBytes extends SegmentBytes {
   readonly verifier?: MemtableVerifier | undefined
 }
 
 /**
- * Verifies the records of a memtable when they are read. A memtable is a mapped file, so it shows what the disk or another program
- * has changed.
+ * Verifies a memtable's records as they are read. A memtable is a mapped file, so it reflects any corruption by the
+ * disk or another program.
  *
- * A record that is alone in its frame has the checksum of the frame. The frame of a batch may be large: it is verified once,
- * and then each of its records has a checksum in memory.
+ * A record with its own frame is checked against the frame's checksum. A batch's frame may be large, so it is verified
+ * only once. Its records then get individual in-memory checksums for later reads.
  */
 export class MemtableVerifier {
   readonly #segment: SegmentWriter
@@ -23,20 +23,23 @@ export class MemtableVerifier {
   onDamage: ((error: Error) => void) | undefined
   readonly checksums: RecordChecksums
 
-  /** `batches`: where the frames with several records begin, ascending. The memtable adds to it. `undefined`: not known. */
+  /**
+   * `batches` lists the offsets of the multi-record frames in ascending order, and the memtable keeps appending to it.
+   * If it is `undefined`, the verifier finds those frames by scanning the segment.
+   */
   constructor(segment: SegmentWriter, batches: readonly number[] | undefined) {
     this.#segment = segment
     this.#batches = batches
     this.checksums = new RecordChecksums(segment.bytes.length)
   }
 
-  /** @throws CorruptionError */
+  /** Throws `CorruptionError` unless the frame at `start` matches its checksum. */
   verifyFrame(start: number): void {
     const { view, bytes, salt } = this.#segment
     if (frameEnd(view, bytes, salt, start) === 0) this.#fail(start)
   }
 
-  /** @throws CorruptionError */
+  /** Throws `CorruptionError` unless the record at `offset` matches its checksum. */
   verifyRecord(offset: number): void {
     const { view, committedEnd } = this.#segment
     // The open frame has no checksum yet.
@@ -53,7 +56,7 @@ export class MemtableVerifier {
     if (batch !== 0) this.#cacheChecksums(batch)
   }
 
-  /** 0: the record is in no batch. */
+  /** Returns the offset of the multi-record frame that contains a record, or 0 if there is none. */
   #batchContaining(offset: number): number {
     this.#batches ??= this.#findBatches()
     const batches = this.#batches
@@ -67,7 +70,10 @@ export class MemtableVerifier {
     return start !== 0 && offset < this.#endOf(start) ? start : 0
   }
 
-  /** For a replayed segment. If a damaged header misleads this, later records fail their check. */
+  /**
+   * Scans a replayed segment for multi-record frames. If a corrupt frame header derails the scan, later records fail
+   * verification.
+   */
   #findBatches(): number[] {
     const { view, committedEnd } = this.#segment
     const batches: number[] = []

@@ -12,7 +12,10 @@ const keys = Buffer.from(
 const value = Buffer.alloc(100, 'some value ')
 const capacity = segmentCapacityFor(records * frameBytes(keyLength, value.length, 0))
 
-/** A segment in memory. What is measured is encoding, checksum and index, as with a mapping that is resident. */
+/**
+ * Returns an in-memory segment. The benchmark thus measures encoding, checksumming and indexing, as with a resident
+ * mapping.
+ */
 function memorySegment(): SegmentFile {
   const bytes = new Uint8Array(capacity)
   return {

@@ -164,7 +164,7 @@ describe('recovery', () => {
       const records: number[] = []
       const walk = walkFrames(memtable, salt, 'x', memtable.end, (offset) => records.push(offset))
       const complete = ends.filter((end) => end <= at).length
-      // Padding between frames belongs to none.
+      // The padding between frames is not covered by any checksum.
       const paddedTo = ends.find((end) => end > at)!
       expect(records.length === complete || (paddedTo - at < 8 && records.length === 20), `byte ${at}`).toBe(true)
       expect(walk.sealed).toBe(false)
@@ -194,7 +194,7 @@ test('header and watermark are read as they were written, and damage to them is 
     expect(readWatermark(view, file.bytes, salt)).toEqual({ generation: i, syncedEnd: memtable.end })
   }
   const [older, newest] = [memtable.end - 40, memtable.end]
-  // The newest copy is damaged: the one before still counts.
+  // Corrupt the newest watermark copy. The previous copy must then be used.
   file.bytes[64 + 64 * (5 & 1)]! ^= 1
   const { generation, syncedEnd } = readWatermark(view, file.bytes, salt)
   expect(generation).toBe(4)
@@ -208,8 +208,8 @@ test('header and watermark are read as they were written, and damage to them is 
 })
 
 /**
- * Frames of a segment of version 1 as the first release wrote them: a put without times, one with an expiry, one with a
- * time of writing, one with both, and a deletion.
+ * Version 1 segment frames as the first release wrote them: a plain put, one with an expiry, one with a write time, one
+ * with both, and a delete.
  */
 const goldenFrames =
   'W4D9ZyQAAAABAAAAAAAFAAgAAAAAAAAAAQAAAAAAAABwbGFpbm5vIHRpbWVzAAAAeRU62SQAAAABAAAAAgAHAAEAAAAAAAAAAgAAAAAAAAAAAIAzDaZ7QmV4cGlyZXN4UAjDMiQAAAABAAAABAAHAAIAAAAAAAAAAwAAAAAAAAAAbFDEoAFzdGFtcGVkeXoAGgDdbSgAAAABAAAABgAEAAAAAAAAAAAABAAAAAAAAAAAAAAAAADwP////////2JvdGgAAAAAAABXq8VGHAAAAAEAAAABAAUAAAAAAAwQAAAFAAAAAAAAAHBsYWluAAAA'
@@ -254,7 +254,7 @@ test('checking the frames of some records finds damage in these frames, and igno
   memtable.bytes[offsets[1]! + 30]! ^= 1
   expect(check(2, 3)).toBe(4)
   expect(() => check(1, 3)).toThrow(CorruptionError)
-  // The length of a frame, by which the next one is found.
+  // Corrupt a frame's length field, which is needed to find the next frame.
   memtable.bytes[offsets[0]! - 7]! ^= 0x40
   expect(() => check(2, 3)).toThrow(CorruptionError)
 })
@@ -281,7 +281,7 @@ test('long merges of sorted runs are spread over many scans, which see all recor
     step.mockClear()
     expect(memtable.cursors().length).toBeLessThan(20)
     expect(step.mock.calls.reduce((merged, [, count]) => merged + count, 0)).toBeLessThan(1000)
-    // Just after 4096 and 8192, the longest merges are under way.
+    // The longest merges are in progress just after 4,096 and 8,192 records.
     if (sequence % 4096 < 40 && sequence % 8 === 0)
       expect(new Set(ordered(memtable).map(([, , each]) => each)).size).toBe(sequence)
   }

@@ -33,29 +33,32 @@ const noBytes = new Uint8Array(0)
 const countedKeysMax = 10_000
 
 /**
- * A log segment and its memtable. A put encodes its record once, into the segment, where it survives the death of the
- * process, and a hash index points at it there. Records are sorted only when somebody needs them in order. A put that
- * throws has changed nothing.
+ * A memtable, which is a log segment plus an in-memory hash index. `MemtableLog` writes to it, `LsmReads` searches it,
+ * and a flush job reads it once it is sealed.
+ *
+ * A put encodes its record once, directly into the segment, where it survives a process crash. The index points at each
+ * key's newest record, which links to the key's previous one. Records are sorted only on demand. A put that throws has
+ * no effect. The segment is reference-counted, and closed by the last `release`.
  */
 export class Memtable extends SegmentWriter {
   readonly #index: MemtableIndex
   readonly #order: MemtableOrder = new MemtableOrder(this)
   readonly indexEntries: IndexEntryOrder = new IndexEntryOrder(this)
-  /** 1 for each space in which it has had a record. */
+  /** One flag per key space, set to 1 once the memtable has received a record in that space. */
   readonly #spaces = new Uint8Array(256)
   #rangeTombstones = noRangeTombstones
   #smallestSequence = 0
   #largestSequence = 0
-  /** Both sequences as they were before the open frame. */
+  /** The smallest and largest sequence before the open frame, which a rollback restores. */
   #sequencesBefore: readonly [smallest: number, largest: number] = [0, 0]
   /**
-   * For each range deleted in the open frame: the number of records before it, and the deleted ranges as they were
-   * then.
+   * Rollback state for each range deletion in the open frame: its record index within the frame, and the range
+   * tombstones before it.
    */
   #rangeTombstonesBefore: { record: number; rangeTombstones: RangeTombstones }[] = []
-  /** See `liveKeys`. */
+  /** The running estimate behind `liveKeys`, which ignores range tombstones. */
   #liveKeys = 0
-  /** Where the frames with several records begin. Not known of a replayed segment. */
+  /** Offsets of the frames with several records. It stays empty for a replayed segment. */
   readonly #batches: number[] = []
   verifier: MemtableVerifier = new MemtableVerifier(this, this.#batches)
   #verifiesPlainReads = false
@@ -67,7 +70,7 @@ export class Memtable extends SegmentWriter {
     this.#index = index
   }
 
-  /** The index starts with room for `keysExpected` keys. */
+  /** Creates an empty memtable in a new segment, with an index sized for `keysExpected` keys. */
   static create(number: number, file: SegmentFile, salt: number, keysExpected = 0, pooled?: PooledCells): Memtable {
     const memtable = new Memtable(number, file, salt, new MemtableIndex(file.capacity, keysExpected, pooled))
     memtable.writeHeader()
@@ -75,7 +78,7 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Makes the memtable of a segment that an earlier process wrote, from its records up to `limit`. It takes no writes.
+   * Rebuilds a read-only memtable from a segment that an earlier process wrote, using the records up to offset `limit`.
    */
   static replay(
     number: number,
@@ -99,20 +102,21 @@ export class Memtable extends SegmentWriter {
     return { memtable, walk }
   }
 
-  /** From now on plain reads verify checksums too. */
+  /** Makes plain reads verify checksums too, and reports any corruption to `onDamage`. */
   verifyReads(onDamage: (error: Error) => void): void {
     this.verifier.onDamage = onDamage
     this.#verifiesPlainReads = true
   }
 
-  /** Distinct keys, tombstones included. */
+  /** Number of distinct keys, including those with tombstones. */
   get keys(): number {
     return this.#index.size
   }
 
   /**
-   * Its part of the store's live keys, about: negative if it deletes more of older keys than it adds. With deleted ranges,
-   * the keys are counted if there are few: then it matters, and costs little.
+   * Estimates this memtable's contribution to the store's live key count. The result is negative if it deletes more
+   * older keys than it adds. A small memtable with range tombstones counts its live keys instead, because the error
+   * would be significant and counting is cheap.
    */
   get liveKeys(): number {
     const { size } = this.#index
@@ -124,12 +128,12 @@ export class Memtable extends SegmentWriter {
     return live.length
   }
 
-  /** The cells of the index. The flush of a sealed memtable reads them. */
+  /** The cells of the hash index, which the flush job reads once the memtable is sealed. */
   get cells(): Uint32Array {
     return this.#index.cells
   }
 
-  /** Deleted ranges, with those of the open frame. */
+  /** The memtable's range tombstones, including those of the open frame. */
   get rangeTombstones(): RangeTombstones {
     return this.#rangeTombstones
   }
@@ -146,7 +150,10 @@ export class Memtable extends SegmentWriter {
     return this.end + this.#index.byteLength + this.#order.sorted.byteLength + this.indexEntries.sorted.byteLength
   }
 
-  /** Newest record of a key with a sequence of at most `sequenceMax`, tombstones included. */
+  /**
+   * Decodes a key's newest record with a sequence up to `sequenceMax` into `target`, and returns whether there is one.
+   * The record may be a tombstone.
+   */
   find(
     hash: number,
     source: Uint8Array,
@@ -169,7 +176,10 @@ export class Memtable extends SegmentWriter {
     return true
   }
 
-  /** Before keys are compared: a record with a damaged key would seem to be of another one. */
+  /**
+   * Verifies every indexed record with this hash. Call it before comparing keys, or a record with a corrupt key would
+   * be mistaken for another key's.
+   */
   #verifyCandidates(hash: number, verifier: MemtableVerifier): void {
     const index = this.#index
     for (let cell = index.probe(hash); cell >= 0; cell = index.probeAfter(hash, cell)) {
@@ -179,10 +189,11 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Brings what lookups of these keys would read into the processor's cache. Those that it does not have remain in `keys`.
+   * Prefetches the index cells and records of a batch of keys into the CPU cache. Keys whose hash is found here are
+   * removed from `keys`.
    *
-   * The loops that miss the cache do nothing else, so that the processor waits for many misses at the same time. A
-   * mispredicted branch that waits for memory would delay the reads after it.
+   * The loops that miss the cache do nothing else, so that their misses overlap. A mispredicted branch that waits for
+   * memory would delay the loads after it.
    */
   prefetch(keys: PrefetchedKeys): void {
     const { count, hashes, numbers, offsets } = keys
@@ -204,7 +215,7 @@ export class Memtable extends SegmentWriter {
       const offset = offsets[i]!
       touched ^= bytes[offset]! ^ bytes[Math.min(offset + 64, last)]! ^ bytes[Math.min(offset + 128, last)]!
     }
-    // The result is stored, or else the compiler would remove the reads.
+    // Store the result, or the compiler would eliminate the reads.
     this.#prefetched ^= touched
     keys.count = count - found
   }
@@ -219,7 +230,7 @@ export class Memtable extends SegmentWriter {
     return cell
   }
 
-  /** The caller has checked `hasRoom`. */
+  /** Appends a put or a tombstone, and indexes it. The caller must have checked `hasRoom`. */
   put(
     hash: number,
     keySource: Uint8Array,
@@ -253,8 +264,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Deletes every key in `[lower, upper)`; without `upper`, every key from `lower` on. The caller has checked
-   * `hasRoom`. `snapshots` are the snapshot sequences, ascending.
+   * Appends a range tombstone for `[lower, upper)`, which is unbounded if `upper` is `undefined`. `snapshots` lists the
+   * snapshot sequences in ascending order. The caller must have checked `hasRoom`.
    */
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined, sequence: number, snapshots: readonly number[]): void {
     if (this.openFrameStart !== 0)
@@ -275,17 +286,21 @@ export class Memtable extends SegmentWriter {
     this.#includeSequence(sequence)
   }
 
-  /** False: a scan within this space need not sort it. 0 stands for any other scan. */
+  /**
+   * Whether the memtable may have records in a key space. If not, scans within that space can skip sorting it. Space 0
+   * stands for any other scan, and always gives true.
+   */
   mayHaveSpace(space: number): boolean {
     return space === 0 || this.#spaces[space] === 1
   }
 
-  /** By how much the newest record of a key changes `#liveKeys`. */
+  /** Returns how much the record at `offset`, the newest of its key, changes `#liveKeys`. */
   #liveKeysDelta(offset: number, space: number): number {
     const { view } = this
     if (isDerivedSpace(space)) return 0
     const previous = view.getUint32(offset + previousAt, true)
-    // Most tombstones without a record before them here hide one in an older memtable or table.
+    // A tombstone with no earlier record in this memtable usually deletes a live key in an older memtable or table, so
+    // assume that it does.
     const wasLive = previous === 0 ? isTombstone(view, offset) : !isTombstone(view, previous)
     return Number(!isTombstone(view, offset)) - Number(wasLive)
   }
@@ -295,7 +310,10 @@ export class Memtable extends SegmentWriter {
     this.#largestSequence = sequence
   }
 
-  /** See `walkFrames`, and for the first loop `prefetch`. */
+  /**
+   * Indexes replayed records, which `walkFrames` supplies as pairs of offset and key hash. The first loop prefetches
+   * their index cells.
+   */
   #indexHashed(records: Uint32Array): void {
     const index = this.#index
     let touched = 0
@@ -326,7 +344,7 @@ export class Memtable extends SegmentWriter {
     this.#updateIndex(this.#cellOf(hash, this.bytes, start, end), hash, offset, recordSequence(this.view, offset))
   }
 
-  /** Whether it has a record or a deleted range for any key from `first` to `last`. */
+  /** Whether the memtable has a record or a range tombstone for any key in `[first, last]`. */
   overlaps(first: Uint8Array, last: Uint8Array): boolean {
     const inRange = this.#rangeTombstones.fragments.some(
       ({ lower, upper }) => compareBytes(lower, last) <= 0 && (upper === undefined || compareBytes(upper, first) > 0),
@@ -350,7 +368,7 @@ export class Memtable extends SegmentWriter {
     if (openRecordCount > 1) this.#batches.push(openFrameStart)
   }
 
-  /** Removes the records of the open frame but its first `keptCount`. */
+  /** Rolls back all but the first `keptCount` records of the open frame. */
   rollBack(keptCount: number): void {
     const records = this.openRecords()
     for (const offset of records.splice(keptCount).reverse()) {
@@ -377,7 +395,7 @@ export class Memtable extends SegmentWriter {
     return record
   }
 
-  /** Estimates the bytes that the range takes, by its share of the records. Sorts them, as a scan does. */
+  /** Estimates a range's size in bytes from its share of the records. Like a scan, this sorts the memtable. */
   approximateSize({ lower, upper }: KeyInterval): number {
     const { committedEnd } = this
     let records = 0
@@ -391,7 +409,7 @@ export class Memtable extends SegmentWriter {
     return records === 0 ? 0 : Math.ceil((within / records) * (committedEnd - framesStart))
   }
 
-  /** Does a part of the work of `cursors`, and returns whether none was left. */
+  /** Does one bounded step of the sorting that `cursors` needs, and returns whether sorting is complete. */
   sortSome(sequenceMax: number, space = 0, count: number = recordsPerSort): boolean {
     const { committedEnd } = this
     if (!this.indexEntries.sort(committedEnd, sequenceMax, count)) return false
@@ -404,14 +422,17 @@ export class Memtable extends SegmentWriter {
     return space === 0 ? [...this.#order.sorted.runs, ...this.indexEntries.sorted.runs] : this.#order.sorted.runs
   }
 
-  /** Returns cursors that together have every record up to `sequenceMax`, of one space or of all. Later puts do not change them. */
+  /**
+   * Returns cursors that together cover every record up to `sequenceMax` in one key space, or in all if `space` is 0.
+   * Later puts do not affect the cursors.
+   */
   cursors(sequenceMax = Infinity, space = 0): RunCursor[] {
     const cursors = this.#runs(sequenceMax, space).map((run) => new RunCursor(run))
     if (this.openFrameStart !== 0 && this.openRecordCount > 0) cursors.push(this.#openCursor())
     return cursors
   }
 
-  /** Makes a cursor over a copy of the open frame, because its records may still be removed and overwritten. */
+  /** Returns a cursor over a copy of the open frame, whose records may still be rolled back and overwritten. */
   #openCursor(): RunCursor {
     const bytes = this.bytes.slice(this.openFrameStart, this.end)
     const copy = { bytes, view: viewOf(bytes) }
@@ -421,13 +442,15 @@ export class Memtable extends SegmentWriter {
     return new RunCursor(new SortedRun(copy, run))
   }
 
-  /** Keeps the segment open until `release`, for a read that takes more than one call, or a sync that is running. */
+  /** Keeps the segment open until `release`, for a read that spans several calls or an fsync in flight. */
   retain(): this {
     this.#references++
     return this
   }
 
-  /** Call it once for each `retain`, and once by the owner. */
+  /**
+   * Drops a reference, and closes the segment if it was the last. The memtable's creator holds the initial reference.
+   */
   release(): void {
     if (--this.#references !== 0) return
     this.verifier.checksums.clear()

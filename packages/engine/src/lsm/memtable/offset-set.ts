@@ -1,21 +1,24 @@
-/** Offsets of records in a segment, as one bit for four bytes. That sorts them several times as fast as comparisons do. */
+/**
+ * A set of record offsets, stored as a bitmap with one bit per four segment bytes. Reading the bitmap in order is
+ * several times faster than a comparison sort.
+ */
 export class OffsetSet {
   readonly #bits: Int32Array
   readonly #end: number
 
-  /** Offsets are less than `end`. */
+  /** Creates an empty set for offsets below `end`. */
   constructor(end: number) {
     this.#end = end
     this.#bits = new Int32Array((end >>> 7) + 1)
   }
 
-  /** Numbers below 128 are left out. They lie in the segment's header, and stand for no record. */
+  /** Adds an offset. Values below 128 are ignored, because they lie in the segment's header and cannot be records. */
   add(offset: number): void {
     if (offset >= this.#end) throw new RangeError(`a record at ${offset} lies behind the end of its segment`)
     this.#bits[offset >>> 7]! |= 1 << (offset >>> 2)
   }
 
-  /** Adds the newest record of each key. `cells` are those of a `MemtableIndex`. */
+  /** Adds the offset of each key's newest record, from the cells of a `MemtableIndex`. */
   addNewest(cells: Uint32Array): void {
     for (let i = 1; i < cells.length; i += 2) this.add(cells[i]!)
   }

@@ -1,15 +1,18 @@
 import { isProcessDedicated } from '../../dedicated-process.js'
 
-/** A chunk has the checksums of 256 KiB of a segment. */
+/** Each chunk holds the checksums for 256 KiB of a segment. */
 const chunkShift = 18
-/** Records begin at least 20 bytes apart, so each has a cell of its own. */
+/** There is one cell per 16 segment bytes. Records start at least 20 bytes apart, so no two share a cell. */
 const cellShift = 4
 const chunkCells = 1 << (chunkShift - cellShift)
 
-/** A server reuses chunks, since V8 begins a full collection for every 64 MiB of new buffers. */
+/**
+ * Free chunks, which a server process reuses because V8 starts a full garbage collection for every 64 MiB of new
+ * buffers.
+ */
 const pooledChunks: Uint16Array[] = []
 
-/** Checksums of the records of a memtable, by their offset. 0: not known. */
+/** In-memory 16-bit checksums of a memtable's records, indexed by record offset. 0 means that none is stored. */
 export class RecordChecksums {
   readonly #chunks: (Uint16Array | undefined)[]
 

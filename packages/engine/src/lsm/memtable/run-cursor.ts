@@ -7,7 +7,7 @@ import type { RecordCursor } from '../record-cursor.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
-/** A cursor over records of a segment in the order of a sorted run of their offsets. */
+/** A cursor over the records of one sorted run of a memtable. */
 export class RunCursor extends RecordView implements RecordCursor {
   valid = false
   readonly #segment: MemtableBytes
@@ -60,8 +60,8 @@ export class RunCursor extends RecordView implements RecordCursor {
   }
 
   /**
-   * The position of the last version of the key in this direction, up to `sequenceMax`. With steps that double, then halve:
-   * n versions cost 2 log n comparisons.
+   * Returns the position of the current key's furthest version in `direction` with a sequence up to `sequenceMax`. It
+   * uses galloping search, so n versions take 2 log n comparisons.
    */
   #lastVersion(direction: 1 | -1, sequenceMax: number): number {
     let last = this.#position
@@ -93,7 +93,8 @@ export class RunCursor extends RecordView implements RecordCursor {
 
   seek(source: Uint8Array, start: number, end: number): void {
     const position = this.#sorted.lowerBound(source, start, end)
-    // A damaged key that has misled the search is next to the result.
+    // If a corrupt key has misled the binary search, that key is adjacent to the result, so verify the preceding record
+    // too.
     if (position > 0) this.#verify(position - 1)
     this.#moveTo(position)
   }

@@ -2,24 +2,28 @@ import { RunMerge, sortRecords } from './memtable-sort.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
-/** One call merges so many records, and so many more for each new one. A record takes part in fewer merges than that. */
+/**
+ * The merge budget of one `add` call, in records: a fixed amount, plus an amount per new record. A record takes part in
+ * fewer than `mergedPerRecord` merges, so merging keeps up.
+ */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
-/** To merge so many records takes as long as a search in one more run. */
+/** Cost of searching one extra run, expressed as the number of records that could be merged in the same time. */
 const mergedPerSearch = 32
-/** One step of sorting takes so many records. */
+/** Number of records that one incremental sort step handles. */
 export const recordsPerSort = 512
 
 /**
- * Sorted runs of records, the largest first. New records become a run, and runs of similar size are merged (the logarithmic
- * method, Bentley and Saxe 1980). So n records cost O(n log n) in all, however often their order is needed.
+ * The sorted runs of a memtable, largest first. `MemtableOrder` and `IndexEntryOrder` each own one set.
  *
- * Long merges are spread over many calls. Otherwise a short scan could hold up its thread for a tenth of a second.
+ * New records form a run, and runs of similar size are merged (the logarithmic method of Bentley and Saxe, 1980).
+ * Sorting n records thus takes O(n log n) in total, however often they are scanned. Long merges are spread over many
+ * calls, because a short scan could otherwise block the thread for 100 ms.
  */
 export class RunSet {
   readonly #segment: MemtableBytes
   readonly #items: (SortedRun | RunMerge)[] = []
   #runs: readonly SortedRun[] | undefined
-  /** What searches in several runs have cost since the last new record, as a number of merged records. */
+  /** Accumulated cost of searching several runs since the last new record, in units of merged records. */
   #searchCost = 0
 
   constructor(segment: MemtableBytes) {
@@ -31,7 +35,7 @@ export class RunSet {
     return this.runs.reduce((sum, run) => sum + run.byteLength, merging)
   }
 
-  /** The same array as long as the runs are the same. */
+  /** The current runs. The same array is returned until the set of runs changes. */
   get runs(): readonly SortedRun[] {
     if (this.#runs !== undefined) return this.#runs
     const runs: SortedRun[] = []
@@ -42,7 +46,7 @@ export class RunSet {
     return runs
   }
 
-  /** Makes a run of the records at these offsets, if there are any, and goes on merging. */
+  /** Sorts the records at the given offsets into a new run, if there are any, and advances the pending merges. */
   add(fresh: readonly number[]): void {
     if (fresh.length > 0) {
       const offsets = Uint32Array.from(fresh)
@@ -54,7 +58,10 @@ export class RunSet {
     this.#merge(mergedPerCall + mergedPerRecord * fresh.length)
   }
 
-  /** While there are searches and no writes, runs of any size are merged, once the searches have cost as much as that. */
+  /**
+   * Accounts for one search. During a read-only period, the last two runs are merged regardless of size once searching
+   * extra runs has cost as much as that merge.
+   */
   recordSearch(): void {
     const items = this.#items
     if (items.length < 2) return
@@ -68,7 +75,7 @@ export class RunSet {
     items.splice(-2, 2, new RunMerge(before, last))
   }
 
-  /** Merges up to so many records, those of the shortest runs first. */
+  /** Advances the merges by up to `records` records, starting with the shortest runs. */
   #merge(records: number): void {
     const items = this.#items
     for (let at = items.length - 1, left = records; at >= 0 && left > 0; ) {
@@ -81,7 +88,7 @@ export class RunSet {
         if (item.remaining > 0) return
         items[at] = new SortedRun(this.#segment, item.merged)
         this.#runs = undefined
-        // The runs after it may have grown meanwhile.
+        // Restart from the end, because later runs may have grown while this merge was in progress.
         at = items.length - 1
       } else if (before instanceof SortedRun && before.offsets.length < 2 * item.offsets.length)
         items.splice(--at, 2, new RunMerge(before, item))

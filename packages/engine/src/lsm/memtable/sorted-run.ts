@@ -3,14 +3,23 @@ import { keyLengthAt } from '../../log/segment-format.js'
 import { compareRecordKey, recordKeyStart } from '../../log/segment-record.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 
-/** The layers have every fourth key, or fewer: it takes about a millisecond to build them of `samplesMax` keys. */
+/**
+ * Minimum distance between the keys that are sampled for a run's search layers. Long runs use a larger stride, to stay
+ * within `samplesMax` keys, whose layers take about 1 ms to build.
+ */
 const strideMin = 4
 const samplesMax = 8192
-/** The layers are built when the searches without them have cost about as much. Most runs are merged before. */
+/**
+ * A run builds its search layers after about one search per this many sampled keys, when the slower searches have cost
+ * about as much as the build. Most runs are merged before that.
+ */
 const samplesPerSearch = 8
 const searchesMin = 32
 
-/** Offsets of records of a segment, in the order of `sortRecords`. */
+/**
+ * An immutable list of a segment's record offsets, in the order of `sortRecords`. A frequently searched run builds
+ * `KeyLayers` over a sample of its keys to speed up seeks.
+ */
 export class SortedRun {
   readonly segment: MemtableBytes
   readonly offsets: Uint32Array
@@ -29,7 +38,10 @@ export class SortedRun {
     return this.offsets.byteLength + (this.#layers?.byteLength ?? 0)
   }
 
-  /** The position of the first record whose key is >= `source[start, end)`. It was compared, and so was the one before it. */
+  /**
+   * Returns the position of the first record whose key is >= `source[start, end)`. The search always compares both that
+   * record and its predecessor, so verifying those two detects a misleading corrupt key.
+   */
   lowerBound(source: Uint8Array, start: number, end: number): number {
     const { length } = this.offsets
     if (this.#layers === undefined && --this.#searchesLeft < 0) this.#layers = this.#buildLayers()
@@ -39,7 +51,8 @@ export class SortedRun {
       const low = Math.max(0, (less - 1) * this.#stride)
       const high = Math.min(length, (less + layers.tied) * this.#stride + 1)
       const position = this.#search(low, high, source, start, end)
-      // Otherwise the layers were built of a damaged key.
+      // A result on the edge of the narrowed range means that the layers were built from a corrupt key. Fall back to a
+      // full search in that case.
       if ((position > low || low === 0) && (position < high || high === length)) return position
     }
     return this.#search(0, length, source, start, end)

@@ -11,7 +11,7 @@ import {
 } from './block-layout.js'
 import type { ValueCompressor } from './value-compressor.js'
 
-/** Collects the records of one block. It is used again for the next block of the table. */
+/** Encodes records into one data block. A `TableBuilder` reuses it for all blocks of its table. */
 export class BlockBuilder {
   count = 0
   #records = Buffer.allocUnsafeSlow(8192)
@@ -20,9 +20,9 @@ export class BlockBuilder {
   #offsets = new Uint32Array(256)
   #fingerprints = new Uint8Array(256)
   #baseSequence = 0
-  /** Of the whole table: the first stamp in it. */
+  /** The table's first stamp, from which all its stamps are stored as deltas. It persists across blocks. */
   #baseStamp = 0
-  /** Where the last key lies in `#records`. */
+  /** Start of the last added key in `#records`. */
   #keyStart = 0
   #keyEnd = 0
 
@@ -31,14 +31,14 @@ export class BlockBuilder {
     return finishedBytes(this.count, this.#recordsLength)
   }
 
-  /** Size that the block can have at most after `fields` has been added. */
+  /** Returns an upper bound on the block's size after adding `fields`. */
   lengthWith(fields: RecordFields): number {
     const keyBytes = fields.keyEnd - fields.keyStart
     const valueBytes = fields.valueEnd - fields.valueStart
     return finishedBytes(this.count + 1, this.#recordsLength + recordHeaderBytesMax + keyBytes + valueBytes)
   }
 
-  /** 0: no record so far has a stamp. */
+  /** The table's first stamp, or 0 if no record has had a stamp yet. */
   get baseStamp(): number {
     return this.#baseStamp
   }
@@ -48,8 +48,9 @@ export class BlockBuilder {
   }
 
   /**
-   * With a compressor, the value is compressed if that saves enough. If `fields` has fewer bytes of the value than `size`,
-   * they are compressed already. `view` is over `fields.valueBytes`.
+   * Appends a record whose uncompressed value has `size` bytes. If the value in `fields` is shorter, it is already
+   * compressed. Otherwise `compressor`, if given, compresses it when that saves enough. `view` is a view of
+   * `fields.valueBytes`.
    */
   add(
     fields: RecordFields,
@@ -74,14 +75,14 @@ export class BlockBuilder {
     this.#recordsLength = copyWithViews(bytes, view, start, end, this.#records, this.#view, at)
   }
 
-  /** Finishes a block that has only this record, without the value: the caller writes that after it. */
+  /** Encodes a single-record block up to the end of its key. The caller must write the value after it. */
   finishWithoutValue(fields: RecordFields, hash: number): Buffer {
     const size = fields.valueEnd - fields.valueStart
     this.#addHeader(fields, hash, size, size)
     return this.finish()
   }
 
-  /** Returns the block in new memory, and empties the builder. */
+  /** Returns the encoded block in a new buffer, and resets the builder. */
   finish(): Buffer {
     const { count } = this
     const offsetBytes = offsetBytesFor(count, this.#recordsLength)
@@ -141,7 +142,7 @@ export class BlockBuilder {
     this.#recordsLength = this.#keyEnd
   }
 
-  /** Makes room for `length` more bytes and returns where they go. */
+  /** Ensures capacity for `length` more bytes, and returns the offset at which to write them. */
   #ensureCapacity(length: number): number {
     const needed = this.#recordsLength + length
     if (needed > this.#records.length) {

@@ -2,7 +2,10 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BlockCache } from './block-cache.js'
 
-/** Reads a block as a table does: on a miss it reserves memory, fills it and keeps it. Returns whether it was a hit. */
+/**
+ * Reads a block as a table does: on a miss, it reserves a buffer, fills it and inserts it. Returns whether the read was
+ * a hit.
+ */
 function read(cache: BlockCache, fileNumber: number, block: number, length: number): boolean {
   const file = cache.file(fileNumber, 1000)
   const stamp = (fileNumber * 1000 + block) % 251

@@ -1,8 +1,8 @@
-/** The memory of one block. It stays valid until the next `reserve` from the same cache. */
+/** The buffer of one cached block. It stays valid until the next `reserve` on the same cache. */
 export interface CachedBlock {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** How many of `bytes` are in use. */
+  /** Number of bytes in use at the start of `bytes`. */
   length: number
 }
 
@@ -15,30 +15,38 @@ export interface BlockCacheStats {
   blocks: number
 }
 
-/** Capacities are multiples of this, so that the memory of an evicted block mostly fits the next one. */
+/** Buffer sizes are rounded up to a multiple of this, so that an evicted block's buffer usually fits the next block. */
 const capacityUnit = 512
-/** A block larger than this part of the cache is not kept: it would evict too many others. */
+/** A block larger than this fraction of the cache is not cached, because it would evict too many others. */
 const blockShareMax = 1 / 8
 const none = 0
 
 /**
- * Blocks in off-heap memory, bounded in bytes, shared by all tables of a store. Eviction is SIEVE (Zhang et al., NSDI
- * 2024). The blocks form a queue in order of arrival. A hand moves along it and evicts the first block that was not
- * used since the hand passed it. So a block that is read once is evicted first, and one scan does not empty the cache.
- * A hit costs two array loads and one store: each file has an array from block number to cell, so nothing is hashed.
+ * An off-heap cache of data blocks, bounded in bytes and shared by all tables of a store. `TableBlocks` uses it for
+ * point reads of unmapped tables.
+ *
+ * Eviction uses SIEVE (Zhang et al., NSDI 2024). Blocks are queued in insertion order, and a hand sweeps the queue,
+ * evicting the first block that was not used since the hand last passed it. Blocks that are read only once go first, so
+ * one scan does not flush the cache.
+ *
+ * Each file has an array from block number to cache cell, so a hit takes two array loads and one store, without
+ * hashing.
  */
 export class BlockCache {
-  /** If it is lowered, the next blocks that are kept evict the excess. */
+  /** The cache's capacity in bytes. If it is lowered, the next insertions evict the excess. */
   bytesMax: number
-  /** Hears of each damaged block that a table with this cache reads. */
+  /** Called for each corrupt block that is found in a table that uses this cache. */
   onDamage: ((error: Error) => void) | undefined
-  /** By file number: an array with the cell of each block. Cells are numbered from 1; 0 is none. */
+  /**
+   * Maps each file number to an array with the cache cell of each block. Cells are numbered from 1, and 0 means not
+   * cached.
+   */
   readonly #files = new Map<number, Int32Array>()
   readonly #cells: (CachedBlock | undefined)[] = [undefined]
   #fileOf: (Int32Array | undefined)[] = [undefined]
   #blockOf: Int32Array = new Int32Array(1)
   #visited = new Uint8Array(1)
-  /** The queue, by cell: the next newer and the next older cell. */
+  /** Links of the doubly linked eviction queue, indexed by cell. */
   #newer: Int32Array = new Int32Array(1)
   #older: Int32Array = new Int32Array(1)
   #newest = none
@@ -54,7 +62,10 @@ export class BlockCache {
     this.bytesMax = bytesMax
   }
 
-  /** Returns the array from block number to cell of a file, for `find` and `insert`. It is the same one at each call. */
+  /**
+   * Returns a file's array from block number to cell, for `find` and `insert`. Every call for a file returns the same
+   * array.
+   */
   file(fileNumber: number, blocks: number): Int32Array {
     let file = this.#files.get(fileNumber)
     if (file === undefined) {
@@ -64,7 +75,10 @@ export class BlockCache {
     return file
   }
 
-  /** Unlike `find`, it does not count as a use. If the block is missing, it counts as a miss. */
+  /**
+   * Whether a block is cached. Unlike `find`, this neither marks the block as used nor counts a hit, but it does count
+   * a miss.
+   */
   has(file: Int32Array, block: number): boolean {
     if (file[block] === none) this.#misses++
     return file[block] !== none
@@ -82,8 +96,8 @@ export class BlockCache {
   }
 
   /**
-   * Returns memory for a block of `length` bytes, and evicts others if it has to. It is part of the cache only after
-   * `insert`.
+   * Returns a buffer for a block of `length` bytes, evicting other blocks if necessary. The buffer joins the cache only
+   * on `insert`.
    */
   reserve(length: number): CachedBlock {
     const capacity = Math.ceil(length / capacityUnit) * capacityUnit
@@ -100,11 +114,12 @@ export class BlockCache {
     return { bytes, view: new DataView(bytes.buffer), length }
   }
 
-  /** Caches a block whose memory was reserved and is now filled. */
+  /** Caches a block whose buffer came from `reserve` and has been filled. */
   insert(file: Int32Array, block: number, content: CachedBlock): void {
     const capacity = content.bytes.length
     if (capacity > this.bytesMax * blockShareMax || file[block] !== none) return
-    // Several blocks may be reserved before they are kept. Each `reserve` made room for one only.
+    // Evict again if needed: several blocks may be reserved before any is inserted, and each `reserve` freed space for
+    // only one.
     while (this.#bytes + capacity > this.bytesMax) this.#evict()
     const cell = this.#free.pop() ?? this.#newCell()
     this.#cells[cell] = content

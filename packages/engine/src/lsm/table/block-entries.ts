@@ -1,10 +1,13 @@
 import type { IndexColumns } from './index-section.js'
 
-/** What a point read needs of each block, as two 32-bit words. One more entry says where the last block ends. */
+/**
+ * Size of a block's in-memory index entry, in 32-bit words. An entry holds the block's file offset and flags. One extra
+ * entry marks the end of the last block.
+ */
 const entryWords = 2
-/** Offset in the file: its lower 32 bits. */
+/** Index of the word with the low 32 bits of the block's file offset. */
 const entryOffset = 0
-/** Flags, and from bit 8 on the upper bits of the offset. */
+/** Index of the word with the block's flags in its low byte, and the upper bits of its file offset above them. */
 const entryFlags = 1
 
 export function blockEntries(columns: IndexColumns): Uint32Array {

@@ -4,10 +4,13 @@ import { type KeyInterval, successor } from '../../scan-range.js'
 import { blockEntries, blockOffset, hasFlag } from './block-entries.js'
 import { blockContinues, type IndexColumns } from './index-section.js'
 
-/** What a `BlockIndex` needs besides the bytes of the index section. It is plain data, so another thread can build it. */
+/**
+ * The arrays that a `BlockIndex` needs besides the raw index section. They are plain data, so a worker thread can build
+ * them.
+ */
 export interface BuiltIndex extends Pick<IndexColumns, 'commonPrefix' | 'separatorStarts' | 'separatorEnds'> {
   readonly entries: Uint32Array
-  /** Of the separators from block 1 on. Block 0 has none. */
+  /** Search layers over the separators, starting with block 1. Block 0 has no separator. */
   readonly layers: BuiltLayers
 }
 
@@ -18,10 +21,12 @@ export function buildIndex(columns: IndexColumns): BuiltIndex {
   return { commonPrefix, separatorStarts, separatorEnds, entries: blockEntries(columns), layers }
 }
 
-/** Finds the block that may hold a key. */
+/** The in-memory block index of a table, which finds the block that may hold a key. */
 export class BlockIndex {
   readonly blocks: number
-  /** See `blockEntries`. `TableBlocks` keeps a flag of its own in them. */
+  /**
+   * Each block's offset and flags, in the format of `blockEntries`. `TableBlocks` also stores its verified flag here.
+   */
   readonly entries: Uint32Array
   readonly #bytes: Uint8Array
   readonly #commonPrefix: Uint8Array
@@ -40,8 +45,8 @@ export class BlockIndex {
   }
 
   /**
-   * Returns the first block that may hold a key >= `source[start, end)`. For keys after the last one it is the last
-   * block. `group`: from `groupOf`, which saves a part of the search.
+   * Returns the first block that may hold a key >= `source[start, end)`, or the last block if the key is beyond the
+   * table. Passing `group` from `groupOf` skips part of the search.
    */
   locate(source: Uint8Array, start: number, end: number, group = -1): number {
     const commonPrefix = this.#commonPrefix
@@ -55,22 +60,22 @@ export class BlockIndex {
     return tied === 0 ? block : this.#locateAmong(block, block + tied, source, at, end)
   }
 
-  /** Which part of the index `locate` reads for this key. */
+  /** Returns the group of index entries that `locate` would search for this key. */
   groupOf(source: Uint8Array, start: number, end: number): number {
     return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
   }
 
-  /** The same in steps. */
+  /** Starts a stepwise `groupOf`, so that the searches for several keys can be interleaved. */
   beginSearch(search: GroupSearch, source: Uint8Array, start: number, end: number): void {
     this.#layers.beginSearch(search, source, start + this.#commonPrefix.length, end)
   }
 
-  /** Brings that part into the processor's cache. The result means nothing. */
+  /** Prefetches a group of index entries into the CPU cache. The return value is meaningless. */
   touch(group: number): number {
     return this.#layers.touch(group, this.entries)
   }
 
-  /** As `locate`, from block `first` to block `last`. The key is without the common prefix. */
+  /** Like `locate`, restricted to blocks `first` to `last`. `source[at, end)` is the key without the common prefix. */
   #locateAmong(first: number, last: number, source: Uint8Array, at: number, end: number): number {
     let low = first
     let isNextEqual = false
@@ -93,12 +98,15 @@ export class BlockIndex {
     return isNextEqual && !this.continues(low + 1) ? low + 1 : low
   }
 
-  /** Returns the file offset of the block that `locate` finds. The difference of two of them is the size of a range. */
+  /**
+   * Returns the file offset of the block that `locate` finds. The difference between two such offsets approximates the
+   * size of a range.
+   */
   approximateOffset(source: Uint8Array): number {
     return blockOffset(this.entries, this.locate(source, 0, source.length))
   }
 
-  /** Returns the range of keys that the block may have. `smallestKey` and `largestKey` are those of the table. */
+  /** Returns the key range that a block may cover, given the table's smallest and largest key. */
   spanOf(block: number, smallestKey: Uint8Array, largestKey: Uint8Array): KeyInterval & { lower: Uint8Array } {
     const lower = block === 0 ? smallestKey : this.#separator(block)
     if (block + 1 === this.blocks) return { lower, upper: successor(largestKey) }
@@ -111,18 +119,18 @@ export class BlockIndex {
     return Buffer.concat([this.#commonPrefix, bytes])
   }
 
-  /** Whether some block begins with an older version of the key that ends the block before. */
+  /** Whether the versions of any key span a block boundary. */
   get anyContinues(): boolean {
     for (let block = 0; block < this.blocks; block++) if (this.continues(block)) return true
     return false
   }
 
-  /** Whether the block begins with an older version of the key that ends the block before. */
+  /** Whether the block starts with an older version of the previous block's last key. */
   continues(block: number): boolean {
     return hasFlag(this.entries, block, blockContinues)
   }
 
-  /** Whether the block exists and begins with an older version of the given key, which ends the block before. */
+  /** Whether the block exists and starts with an older version of the given key, continuing from the previous block. */
   continuesWith(block: number, source: Uint8Array, start: number, end: number): boolean {
     if (block >= this.blocks || !this.continues(block)) return false
     const commonPrefix = this.#commonPrefix

@@ -2,14 +2,18 @@ import { kindDelete, type RecordFields } from '../../log/record.js'
 import type { BlockRef } from './block-memory.js'
 
 /**
- * The layout of a data block; docs/engine/table-format.md has a drawing. Records are not delta-coded, so any of them
- * can be read in place; only a compressed value needs a copy. A block begins with one fingerprint byte for each record.
- * So a point read touches the fingerprints, one offset and the record: two or three cache lines, where a binary search
- * over the keys would touch five.
+ * Encoding and decoding of data blocks. docs/engine/table-format.md shows the layout.
+ *
+ * Keys are not prefix-compressed, so any record can be read in place, and only a compressed value needs a copy. A block
+ * starts with one fingerprint byte per record. A point read thus touches the fingerprints, one offset and the record:
+ * two or three cache lines, where a binary search over the keys would touch five.
  */
 export const blockHeaderBytes = 10
 export const blockEntriesMax = 65_535
-/** Key length, value length, meta, sequence, expiry, stamp, uncompressed size of the value. */
+/**
+ * Maximum size of a record header: key length, value length, meta byte, sequence, expiry, stamp and uncompressed value
+ * size.
+ */
 export const recordHeaderBytesMax = 3 + 5 + 1 + 7 + 8 + 8 + 3
 
 const metaDelete = 1
@@ -19,14 +23,16 @@ const metaTagMask = 15
 const metaStamp = 1 << 6
 const metaCompressed = 1 << 7
 
-/** The low byte of the key's hash. The line in the filter depends on the high bits. */
+/**
+ * Returns a key's in-block fingerprint: the low byte of its hash. The Bloom filter selects its line with the high bits.
+ */
 export function fingerprintOf(hash: number): number {
   return hash & 0xff
 }
 
 /**
- * Writes a record up to its key, and returns the offset after that. The value will take `storedBytes`. If these are
- * fewer than its `size`, the record is marked as compressed.
+ * Writes a record header, and returns the offset at which the key belongs. The record is flagged as compressed if the
+ * value's `storedBytes` differs from its uncompressed `size`.
  */
 export function encodeRecordHeader(
   bytes: Uint8Array,
@@ -52,7 +58,10 @@ export function encodeRecordHeader(
   return compressed ? putVarint(bytes, at, size) : at
 }
 
-/** Writes a difference as a zigzag varint. That may have 54 bits, one more than a number holds. */
+/**
+ * Writes a signed difference as a zigzag varint. The zigzag value may need 54 bits, one more than a double holds
+ * exactly.
+ */
 export function putDifference(bytes: Uint8Array, at: number, difference: number): number {
   const sign = difference < 0 ? 1 : 0
   const rest = difference < 0 ? -difference - 1 : difference
@@ -62,8 +71,9 @@ export function putDifference(bytes: Uint8Array, at: number, difference: number)
 }
 
 /**
- * Lends the record at `at` to `target`. The block must have passed `checkBlock`. Returns 0 or, if the value is
- * compressed, its uncompressed size; `target` then has the compressed bytes.
+ * Decodes the record at `at` into `target` without copying. The block must have passed `checkBlock`. If the value is
+ * compressed, `target` points at the compressed bytes, and the result is the uncompressed size. Otherwise the result is
+ * 0.
  */
 export function decodeRecord(
   bytes: Uint8Array,
@@ -142,7 +152,7 @@ function wideVarint(bytes: Uint8Array, at: number): number {
   return value
 }
 
-/** Reads what `putDifference` wrote. */
+/** Reads a zigzag varint that `putDifference` wrote. */
 export function getDifference(bytes: Uint8Array, at: number): number {
   let byte = bytes[at++]!
   const isNegative = (byte & 1) !== 0
@@ -160,8 +170,9 @@ function skipVarint(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Returns what is wrong with the block in `bytes[start, start + length)`, or `undefined`. No record of a block that
- * passes can lead a reader out of the block, even if somebody forged the checksum. Costs a few nanoseconds a record.
+ * Validates the structure of the block in `bytes[start, start + length)`. Returns a description of the problem, or
+ * `undefined` if it is well-formed. A well-formed block cannot cause an out-of-bounds read, even if its checksum was
+ * forged. The check takes a few nanoseconds per record.
  */
 export function checkBlock(bytes: Uint8Array, start: number, length: number): string | undefined {
   if (length < blockHeaderBytes) return `a block of ${length} bytes has no room for its header`
@@ -182,7 +193,7 @@ export function checkBlock(bytes: Uint8Array, start: number, length: number): st
 }
 
 /**
- * Returns the end of the record at `at`; -1 if it is malformed or reaches beyond the block. `decodeRecord` relies on
+ * Returns the end of the record at `at`, or -1 if it is malformed or extends beyond the block. `decodeRecord` relies on
  * this check.
  */
 function recordEnd(bytes: Uint8Array, at: number, end: number): number {
@@ -197,7 +208,7 @@ function recordEnd(bytes: Uint8Array, at: number, end: number): number {
   byte = 0x80
   for (let shift = 0; byte >= 0x80; shift += 7) {
     if (at >= end || shift > 21) {
-      // Only a length of exactly 256 MiB takes a fifth byte, and uses its lowest bit alone.
+      // Only a length of exactly 256 MiB needs a fifth byte, in which only the lowest bit may be set.
       if (at >= end || shift > 28 || bytes[at]! > 1) return -1
     }
     byte = bytes[at++]!
@@ -214,7 +225,7 @@ function recordEnd(bytes: Uint8Array, at: number, end: number): number {
   return at > end ? -1 : at
 }
 
-/** Returns the end of a varint of at most `bytesMax` bytes; -1 if it is longer or reaches beyond the block. */
+/** Returns the end of a varint, or -1 if it is longer than `bytesMax` bytes or extends beyond the block. */
 function varintEnd(bytes: Uint8Array, at: number, end: number, bytesMax: number): number {
   for (let digits = 0; digits < bytesMax && at < end; digits++) if (bytes[at++]! < 0x80) return at
   return -1
@@ -231,9 +242,11 @@ export function offsetAt(bytes: Uint8Array, offsets: number, offsetBytes: number
 }
 
 /**
- * Returns the index of the first of `count` bytes from `start` that equals `fingerprint`, beginning at index `from`;
- * `count` or more if there is none. Compares four bytes at a time (the zero-byte test of Warren, "Hacker's Delight"
- * 6-1). It may read up to three bytes after the last one, which in a block are offsets.
+ * Searches the `count` fingerprints at `start` for `fingerprint`, from index `from` onwards. Returns the first matching
+ * index, or at least `count` if there is none.
+ *
+ * It compares four bytes at a time with the zero-byte test from Warren's "Hacker's Delight" (6-1). It may therefore
+ * read up to three bytes past the fingerprints, into the block's offset array.
  */
 export function findFingerprint(
   view: DataView,
@@ -251,7 +264,7 @@ export function findFingerprint(
   return count
 }
 
-/** The offset, from the block's start, of its first record that may have a key with this hash. 0: there is none. */
+/** Returns the block-relative offset of the first record whose fingerprint matches `hash`, or 0 if there is none. */
 export function recordWithFingerprint({ bytes, view, start }: BlockRef, hash: number): number {
   const count = bytes[start]! | (bytes[start + 1]! << 8)
   const fingerprints = start + blockHeaderBytes

@@ -1,14 +1,17 @@
 /**
- * So many blocks are waited for at a time. Each takes one of libuv's four threads, which also sync the log. The disk still
- * works on all: the kernel has begun to read each block when it was found missing.
+ * Maximum number of loads that run concurrently. Each occupies one of libuv's four threads, which also fsync the log.
+ * Queued loads still make progress, because the OS started reading each block when it was found missing.
  */
 const runningMax = 2
-/** At least so many of the latest loads are remembered. */
+/** Minimum number of recently loaded blocks that `begin` remembers. */
 const rememberedMin = 4096
 
-/** The blocks that are on their way from the disk, by a number that differs for each block of a store. */
+/**
+ * Tracks a store's in-flight block reads from disk, and limits their concurrency. Blocks are identified by a number
+ * that is unique across the store's tables.
+ */
 export class BlockLoads {
-  /** Since the store was opened. */
+  /** Number of loads started since the store was opened. */
   count = 0
   readonly #pending = new Map<number, Promise<void>>()
   readonly #waiting: (() => void)[] = []
@@ -21,8 +24,8 @@ export class BlockLoads {
   }
 
   /**
-   * Returns `undefined` if the block has just been loaded. It may have left the memory again, or be unreadable. But a caller
-   * that asks again after each load must come to an end, so its read waits this time.
+   * Starts loading a block. Returns `undefined` instead if it was loaded recently: it may have been evicted again or be
+   * unreadable, and a caller that retries after each load would loop forever. The caller's read then blocks.
    */
   begin(block: number, load: () => Promise<void>): Promise<void> | undefined {
     if (this.#loaded.has(block) || this.#loadedBefore.has(block)) return undefined
@@ -35,7 +38,7 @@ export class BlockLoads {
   async #run(block: number, load: () => Promise<void>): Promise<void> {
     if (this.#running < runningMax) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    // The read of the block reports what is wrong with it.
+    // Ignore errors here, because the subsequent read of the block reports them.
     await load().catch(() => {})
     const next = this.#waiting.shift()
     if (next === undefined) this.#running--

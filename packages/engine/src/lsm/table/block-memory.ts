@@ -1,7 +1,7 @@
 import { CorruptionError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
 
-/** Where a block lies in memory. The object is reused: each read changes it. */
+/** The location of a block in memory. The object is reused, so each read overwrites it. */
 export interface BlockRef {
   bytes: Uint8Array
   view: DataView
@@ -16,7 +16,7 @@ export function newBlockRef(): BlockRef {
   return { bytes: nothing, view: nothingView, start: 0, length: 0 }
 }
 
-/** Memory that is reused, and grows when it is too small. */
+/** A reusable buffer that grows on demand. */
 export class ScratchBuffer {
   bytes: Uint8Array = nothing
   view: DataView = nothingView
@@ -28,20 +28,24 @@ export class ScratchBuffer {
   }
 }
 
-/** A part of a file, read with pread. It reads ahead in either direction, so that one call serves many blocks. */
+/**
+ * A buffered window over part of a file, filled with `pread`. It reads ahead in either direction, so that one system
+ * call serves many blocks.
+ */
 export class FileWindow {
   readonly memory = new ScratchBuffer()
   #aheadBytes: number
   #from = 0
   #to = 0
 
-  /** With `aheadBytes` 0 it reads only what is asked for. */
+  /** `aheadBytes` is the readahead size. With 0, only the requested bytes are read. */
   constructor(aheadBytes: number) {
     this.#aheadBytes = aheadBytes
   }
 
   /**
-   * Loads `[offset, offset + length)` and returns where in `memory` it begins. Never reads outside of `[least, most)`.
+   * Loads the file range `[offset, offset + length)`, and returns its position in `memory`. Readahead stays within
+   * `[minOffset, maxOffset)`.
    */
   load(
     file: ReadFile,
@@ -61,7 +65,7 @@ export class FileWindow {
         file.read(this.memory.bytes, 0, to - from, from)
       } catch (error) {
         if (!(error instanceof CorruptionError) || to - from === length) throw error
-        // The unreadable sector may lie outside of what was asked for.
+        // Retry without readahead, because the unreadable sector may lie outside the requested range.
         this.#aheadBytes = 0
         return this.load(file, offset, length, minOffset, maxOffset, backward)
       }
@@ -72,7 +76,10 @@ export class FileWindow {
   }
 }
 
-/** Reads three cache lines from `at` on, but nothing after `last`, so that their misses overlap. The result means nothing. */
+/**
+ * Prefetches three cache lines from `at`, without reading past `last`, so that their misses overlap. The return value
+ * is meaningless.
+ */
 export function touchLines(bytes: Uint8Array, at: number, last: number): number {
   return bytes[at]! ^ bytes[Math.min(at + 64, last)]! ^ bytes[Math.min(at + 128, last)]!
 }

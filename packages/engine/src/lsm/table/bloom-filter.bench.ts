@@ -16,7 +16,10 @@ function probeEachOf(probed: Uint32Array): () => boolean {
 
 const keysOf = (prefix: string): string[] => Array.from({ length: count }, (_, i) => `${prefix}:${i}`)
 
-/** Both filters have the same number of bits and probes, and each gets its keys in the form that it prefers. */
+/**
+ * Benchmarks lookups of absent keys, for comparison with the `bloom-filters` package. Both filters have the same number
+ * of bits and probes, and each receives keys in its preferred form.
+ */
 function lookUpAbsentKeys(): () => boolean {
   const keyHashes = Uint32Array.from(keysOf('present'), (key) => hashOf(Buffer.from(key)))
   const keyFilter = buildFilter(keyHashes, count, bitsPerKey)

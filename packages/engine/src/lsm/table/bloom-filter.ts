@@ -1,29 +1,32 @@
 /**
- * A blocked Bloom filter: all bits of a key lie in one line of 64 bytes, so a lookup costs one cache miss (Putze,
- * Sanders and Singler, "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). It has some 20 % more false positives
- * than a classic filter of the same size. A lookup needs only the key's 32-bit hash: the high bits choose the line, a
- * mix of all bits chooses the places in it.
+ * A blocked Bloom filter (Putze, Sanders and Singler, "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). All
+ * bits of a key lie in one 64-byte line, so a lookup takes one cache miss, at the cost of about 20 % more false
+ * positives than a classic filter of the same size.
  *
- * Keys with equal hashes add n / 2^32 to the false-positive rate: 0.02 % for a million keys.
+ * A lookup needs only the key's 32-bit hash: the high bits select the line, and a mix of all bits selects the positions
+ * within it. Hash collisions among n keys add n / 2^32 to the false positive rate, or 0.02 % for a million keys.
  */
 export const filterLineBytes = 64
 const bitIndexBits = 9
-/** Keeps `hash * lines` below 2^53: exact in a double. */
+/** Maximum number of lines, which keeps `hash * lines` below 2^53 and therefore exact in a double. */
 const linesMax = 2 ** 21
 const goldenRatio = 0x9e3779b9
 
-/** Bytes of the filter for `count` keys: a multiple of 64. */
+/** Returns the filter size for `count` keys, in bytes. It is a multiple of 64. */
 export function filterBytes(count: number, bitsPerKey: number): number {
   const lines = Math.ceil((count * bitsPerKey) / (filterLineBytes * 8))
   return Math.min(linesMax, Math.max(1, lines)) * filterLineBytes
 }
 
-/** Bits set for each key. Lines fill unevenly, so the best number is a little below the classic ln 2 * bits. */
+/**
+ * Returns the number of bits to set per key. Lines fill unevenly, so the optimum is slightly below the classic
+ * `ln 2 * bitsPerKey`.
+ */
 export function filterProbes(bitsPerKey: number): number {
   return Math.min(12, Math.max(1, Math.round(bitsPerKey * 0.6)))
 }
 
-/** The filter of the first `count` hashes. */
+/** Builds a filter from the first `count` hashes. */
 export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: number): Uint8Array {
   const filter = new Uint8Array(filterBytes(count, bitsPerKey))
   const probes = filterProbes(bitsPerKey)
@@ -41,14 +44,15 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
   return filter
 }
 
-/** Returns false if no key with this hash was added. */
+/** Tests the filter. A result of false means that no key with this hash was added. */
 export function filterMayContain(filter: Uint8Array, probes: number, hash: number): boolean {
   const line = filterLine(filter, hash)
   let probeBits = mix(hash)
   let all = 1
   for (let probe = 0; probe < probes; probe++) {
     const bit = probeBits >>> (32 - bitIndexBits)
-    // An early exit would be mispredicted for most absent keys, which costs more than the other probes.
+    // Do not exit early: that branch would be mispredicted for most absent keys, which costs more than the remaining
+    // probes.
     all &= filter[line + (bit >>> 3)]! >>> (bit & 7)
     probeBits = Math.imul(probeBits, goldenRatio)
   }
@@ -61,8 +65,8 @@ export function filterLine(filter: Uint8Array, hash: number): number {
 }
 
 /**
- * A checksum in memory for each line of a mapped filter. A bit that changes in the file would hide a record, and the
- * checksum of the whole filter is too slow for one lookup.
+ * In-memory checksums for each line of a mapped filter. A bit flip in the file could hide a record, and the checksum of
+ * the entire filter is too slow to verify on each lookup.
  */
 export class FilterChecksums {
   readonly #view: DataView
@@ -79,7 +83,7 @@ export class FilterChecksums {
     return this.#checksums.byteLength
   }
 
-  /** Whether the line of this hash is unchanged. */
+  /** Whether the filter line for this hash still matches its checksum. */
   isIntact(hash: number): boolean {
     const line = lineOf(hash, this.#checksums.length)
     return this.#checksums[line / filterLineBytes] === lineChecksum(this.#view, line)
@@ -98,7 +102,10 @@ function lineOf(hash: number, lines: number): number {
   return Math.floor(((hash >>> 0) * lines) / 2 ** 32) * filterLineBytes
 }
 
-/** Keys of one line have the same high bits. Without this mix they would also have the same first place in the line. */
+/**
+ * Remixes a hash to derive the probe positions. Keys in one line share their high bits, so they would otherwise share
+ * their first probe too.
+ */
 function mix(hash: number): number {
   const mixed = Math.imul(hash ^ (hash >>> 16), 0x7feb352d)
   return mixed ^ (mixed >>> 15)

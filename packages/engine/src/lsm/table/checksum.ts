@@ -9,8 +9,9 @@ import { crc32 } from '../../bytes/checksum.js'
 const nativeBytesMin = 256
 
 /**
- * CRC-32 of the parts of one file. The checksum also covers the file's number, the part's offset and its kind. So a
- * part does not match if it lies in the wrong place or file, or is read as another kind of part.
+ * Computes the CRC-32 of a table's parts: its header, blocks, sections and footer. Each checksum also covers the file
+ * number and the part's offset and kind. A part therefore fails verification if it is at the wrong offset, in the wrong
+ * file, or read as another kind.
  */
 export class PartChecksum {
   readonly #context = new Uint8Array(16)
@@ -21,7 +22,7 @@ export class PartChecksum {
     this.#view.setUint32(4, Math.floor(fileNumber / 2 ** 32), true)
   }
 
-  /** Continue with `extendChecksum` over the part's bytes. */
+  /** Returns the checksum seed for a part. Pass it to `extendChecksum` with the part's bytes. */
   begin(kind: number, offset: number): number {
     this.#view.setUint32(8, offset, true)
     this.#view.setUint32(12, Math.floor(offset / 2 ** 32) | (kind << 24), true)

@@ -9,7 +9,8 @@ function encodeIndex(entries: { storedBytes: number; flags: number; separator: U
 }
 
 test('an index of a hundred thousand blocks is decoded right, by the first call too', () => {
-  // Long enough for V8 to replace the loop with optimized code while it runs. Node 26.10 once got this wrong.
+  // The index is long enough for V8 to optimise the decoding loop while it runs (on-stack replacement), which Node
+  // 26.10 has miscompiled.
   const entries = Array.from({ length: 100_000 }, (_, i) => ({
     storedBytes: i % 1000 === 0 ? 2 ** 28 + i : 100 + (i % 5000),
     flags: i % 4,

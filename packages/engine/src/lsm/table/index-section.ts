@@ -2,18 +2,21 @@ import { copyBytes, keptCopy } from '../../bytes/copy-bytes.js'
 import { putVarint } from './block-layout.js'
 
 /*
- * The index section has the common prefix of all keys of the table, then for each block its stored length, its flags
- * and the separator before it, without that prefix. A separator is the shortest key that is greater than every key of
- * the block before and not greater than the block's first key. Block 0 has none.
+ * The index section holds the common prefix of all the table's keys, followed by each block's stored length, flags and
+ * separator (without that prefix). A separator is the shortest key that is greater than every key of the previous
+ * block, and not greater than its own block's first key. Block 0 has none.
  */
-/** Flag: the block begins with an older version of the key that ends the block before. */
+/** Block flag: the block starts with an older version of the previous block's last key. */
 export const blockContinues = 1
 
 const fixedBytes = 8
 
-/** Collects the entries of an index, without an object for each: those would outlive several garbage collections. */
+/**
+ * Builds a table's index section. Entries go into flat arrays, because one object per entry would survive several
+ * garbage collections.
+ */
 export class IndexBuilder {
-  /** For each block: its stored length, its flags, and where its separator ends. */
+  /** Three numbers per block: its stored length, its flags, and the end of its separator in `#separators`. */
   readonly #fields: number[] = []
   #separators = new Uint8Array(1024)
   #separatorsEnd = 0
@@ -26,7 +29,9 @@ export class IndexBuilder {
     return 8 * this.blocks + this.#separatorsEnd
   }
 
-  /** `storedBytes` is without the checksum. The separator has the common prefix, and is copied. */
+  /**
+   * Adds a block's entry. `storedBytes` excludes the checksum. `separator` includes the common prefix, and is copied.
+   */
   add(storedBytes: number, flags: number, separator: Uint8Array): void {
     const needed = this.#separatorsEnd + separator.length
     if (needed > this.#separators.length) {
@@ -61,7 +66,7 @@ export class IndexBuilder {
 export interface IndexColumns {
   bytes: Uint8Array
   commonPrefix: Uint8Array
-  /** Where each block begins in the file. The last entry is where the last block's checksum ends. */
+  /** File offset of each block. One extra element gives the end of the last block's checksum. */
   offsets: Float64Array
   flags: Uint8Array
   separatorStarts: Uint32Array
@@ -69,15 +74,15 @@ export interface IndexColumns {
 }
 
 /**
- * Returns `undefined` if the section is malformed. `firstOffset` is the offset of block 0. After each block lies a
- * checksum of `checksumBytes`.
+ * Decodes an index section, or returns `undefined` if it is malformed. `firstOffset` is the file offset of block 0, and
+ * `checksumBytes` is the size of the checksum after each block.
  */
 export function decodeIndex(bytes: Uint8Array, firstOffset: number, checksumBytes: number): IndexColumns | undefined {
   if (bytes.length < fixedBytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const count = view.getUint32(0, true)
   const prefixEnd = fixedBytes + view.getUint32(4, true)
-  // An entry takes three bytes at least. So a wrong count cannot make this allocate too much.
+  // An entry takes at least three bytes. Checking that keeps a corrupt count from causing a huge allocation.
   if (prefixEnd > bytes.length || count > (bytes.length - prefixEnd) / 3) return undefined
   const columns: IndexColumns = {
     bytes,

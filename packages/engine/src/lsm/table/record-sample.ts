@@ -3,14 +3,14 @@ import { type RecordFields, RecordView } from '../../log/record.js'
 
 const sampleBytes = 128 * 1024
 /**
- * The most that a record takes in a table besides key and value: header, fingerprint, offset, header of a block of its
- * own, index entry.
+ * Upper bound on a record's overhead in a table: its header, fingerprint and offset, plus a block header and index
+ * entry in case it gets its own block.
  */
 const overheadBytes = 64
 
-/** The first records of a table, kept in memory until its dictionary is made from them. */
+/** Buffers a table's first records until its compression dictionary has been chosen from their values. */
 export class RecordSample {
-  /** The most that the records take in the table. */
+  /** Upper bound on the bytes that the buffered records will take in the table. */
   bytes = 0
   readonly #records: { fields: RecordView; hash: number; order: number }[] = []
 
@@ -23,7 +23,7 @@ export class RecordSample {
     return last?.fields.keyBytes
   }
 
-  /** Copies the record. `forEach` gives back `hash` and `order`. */
+  /** Buffers a copy of the record. `hash` and `order` are stored for `forEach`. */
   add(fields: RecordFields, hash: number, order: number): void {
     const copy = new RecordView()
     copy.keyBytes = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)

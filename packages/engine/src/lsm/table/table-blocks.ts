@@ -15,44 +15,49 @@ import { PartChecksum } from './checksum.js'
 import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 
 /**
- * A flag beside those of the file, in memory only: this process has checked the mapped block, either after it opened
- * the table or when it wrote it.
+ * An in-memory block flag, stored beside the flags from the file. It means that this process has verified the mapped
+ * block, either after opening the table or after writing it.
  */
 const verifiedFlag = 0x80
 const readaheadBytes = 256 * 1024
 /**
- * A scan asks the system to read ahead only after so many bytes of a table, if this process has had them in memory. The
- * system looks at each page of that range, in each table, and a short scan needs few of them.
+ * Bytes of a table that a scan reads before it requests readahead, as long as this process has read those blocks
+ * before. A request makes the OS check every page in its range, which is wasteful for a short scan over many tables.
  */
 const unadvisedBytes = 128 * 1024
 /**
- * A mapped table is cold while more than this part of its blocks (a sixteenth) is unread. Below that, prefetching no
- * longer pays: it costs a third of a read.
+ * A mapped table is cold while more than a sixteenth of its blocks are unread. Below that, preloading blocks is not
+ * worthwhile, since it costs a third as much as a read.
  */
 const coldShift = 4
-/** A load of a mapped block looks so often, a millisecond apart, whether the system has read it. */
+/** Maximum number of times that the load of a mapped block polls for its residency, at 1 ms intervals. */
 const pollsMax = 1000
-/** After so many looks it asks the disk, because an unreadable block never arrives. */
+/**
+ * Number of polls after which a load tests whether the block is readable, since an unreadable block never becomes
+ * resident.
+ */
 const pollsBeforeProbe = 20
-/** The number of a block in `BlockLoads` is that of its file times this, plus its own. */
+/** A block's id in `BlockLoads` is `fileNumber * blocksPerTableMax + block`. */
 const blocksPerTableMax = 2 ** 24
 
 /**
- * How a cursor reads a table. `random`: only the blocks it is asked for. `sequential`, for scans: it reads ahead, and
- * values are only to be had with `copyEntry` or after `decompress`. `once`: the same, and it releases the pages of the mapping
- * behind it. Without that, a compaction would make all of its inputs resident.
+ * How a cursor reads a table:
+ * - `random`: reads only the requested blocks, and decompresses each value immediately.
+ * - `sequential`: for scans. Reads ahead, and leaves values compressed until `copyEntry` or `decompress`.
+ * - `once`: like `sequential`, but also releases mapped pages behind the cursor, so that a compaction does not make all
+ *   its inputs resident.
  */
 export type AccessPattern = 'random' | 'sequential' | 'once'
 
-/** The memory and state of one cursor that reads blocks without the cache. */
+/** The read buffer and readahead state of one cursor, which bypasses the block cache. */
 export class BlockScratch {
   readonly pattern: AccessPattern
   readonly window: FileWindow
-  /** The system has been told to fetch the mapping up to here. */
+  /** File offset up to which readahead of the mapping has been requested. */
   advisedTo = 0
-  /** The system has been told to drop the mapping up to here. */
+  /** File offset up to which the mapping's pages have been released. */
   releasedTo = 0
-  /** Size of the mapped blocks that the cursor has entered, going forward. */
+  /** Total size of the mapped blocks that the cursor has entered while moving forwards. */
   enteredBytes = 0
 
   constructor(pattern: AccessPattern) {
@@ -62,11 +67,12 @@ export class BlockScratch {
 }
 
 /**
- * The data blocks of an open table. Checks a block's checksum before anything else looks at the block, and its
- * structure before any of its records is used. So damage gets no further than here.
+ * Reads and verifies the data blocks of an open table, either from its mapping or from the file. `TableReader` owns it,
+ * and cursors, compactions and the warm-up use it too.
  *
- * A mapped block is verified at each read, except for plain reads (see plain-reads.ts). Its structure is checked once. A
- * block that is read into memory is checked each time it is read from the file. A block that the disk cannot read is damaged.
+ * Callers never see a corrupt block: both its checksum and its structure are checked before any record is used. A
+ * mapped block's structure is checked once, and its checksum on every read except plain reads (see plain-reads.ts). An
+ * unmapped block is checked each time it is read from the file. A block that the disk cannot read counts as corrupt.
  */
 export class TableBlocks {
   readonly #file: ReadFile
@@ -79,9 +85,14 @@ export class TableBlocks {
   readonly #cached: Int32Array
   readonly #mapping: Uint8Array | undefined
   readonly #mappingView: DataView | undefined
-  /** `BlockScratch.advisedTo` of the latest scan. The next one often goes on there. */
+  /**
+   * The `BlockScratch.advisedTo` of the latest scan. The next scan often resumes there, and can reuse its readahead.
+   */
   #advisedTo = 0
-  /** From `beginWarmup` until its end, or until damage is suspected. */
+  /**
+   * Whether a warm-up is in progress. Any suspected corruption clears the flag, so that the warm-up's result is
+   * ignored.
+   */
   #isWarming = false
 
   constructor(file: ReadFile, fileNumber: number, index: BlockIndex, cache: BlockCache) {
@@ -102,8 +113,9 @@ export class TableBlocks {
   }
 
   /**
-   * For point reads: the block in place, or through the cache. It is valid until the next read of this table or through
-   * the same cache. `isPlain`: a mapped block that was checked before is not verified again.
+   * Points `blockRef` at a block for a point read, either in the mapping or in the block cache. It stays valid until
+   * the next read of any table that shares the cache. With `isPlain`, an already verified mapped block is not verified
+   * again.
    */
   read(block: number, blockRef: BlockRef, isPlain: boolean): void {
     if (this.#mapping !== undefined) {
@@ -117,7 +129,10 @@ export class TableBlocks {
     blockRef.length = content.length
   }
 
-  /** Tells where the block is, without reading it. False: it is not mapped, or not checked yet. */
+  /**
+   * Points `blockRef` at a block without touching its bytes. Returns false if the block is not mapped or not yet
+   * verified.
+   */
   peek(block: number, blockRef: BlockRef): boolean {
     if (this.#mapping === undefined || !hasFlag(this.#entries, block, verifiedFlag)) return false
     this.#readInPlace(block, this.#mapping, blockRef, true)
@@ -125,9 +140,9 @@ export class TableBlocks {
   }
 
   /**
-   * Call ahead of `read` for a block that may have to come from the disk. Resolves when it is in the cache. Returns
-   * `undefined` if there is nothing to wait for: it is in the cache already, or (mapped) the system has been told to
-   * fetch it. `read` reports what cannot be read.
+   * Starts fetching a block from disk ahead of `read`. For an unmapped block that is not cached, it returns a promise
+   * that resolves once the block is. Otherwise it returns `undefined`, after requesting readahead for an unverified
+   * mapped block. The later `read` reports an unreadable block.
    */
   fetch(block: number): Promise<void> | undefined {
     if (this.#mapping !== undefined) {
@@ -139,12 +154,13 @@ export class TableBlocks {
   }
 
   /**
-   * `undefined`: `read` does not wait for the disk. Otherwise the block is on its way. `isMemoryShort`: mapped blocks that
-   * were read before may have been evicted, and the blocks around this one are not worth their memory.
+   * Starts loading a block if `read` would block on the disk, and returns a promise for that load. Returns `undefined`
+   * if there is nothing to wait for. With `isMemoryShort`, previously read mapped blocks may have been evicted, and
+   * neighbouring blocks are not read ahead.
    */
   load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
     const isMapped = this.#mapping !== undefined
-    // The warm-up evicts small pages, and reads the blocks around this one anyway.
+    // Treat a warm-up like memory pressure: it evicts small pages, and will read the neighbouring blocks anyway.
     const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unverifiedCount > 0)
     if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, verifiedFlag) : this.#cache.has(this.#cached, block))
       return undefined
@@ -153,14 +169,14 @@ export class TableBlocks {
     if (pending !== undefined) return pending
     if (!isMapped) return this.#fetchNow(block) ? undefined : loads.begin(number, () => this.#fetchLater(block))
     if (this.#isResident(block)) return undefined
-    // As a page fault would: a store that fits into the memory gets there in few reads.
+    // Read around the block as a page fault would, so that a store that fits in memory is loaded in few reads.
     const around = mayBeEvicted ? 0 : readaheadBytes / 2
     const from = Math.max(0, this.offsetOf(block) - around)
     this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
     return loads.begin(number, () => this.#untilResident(block))
   }
 
-  /** Whether reads trust this mapped block although it is no longer in memory. */
+  /** Whether a mapped block is marked as verified, and so assumed to be resident, but has been evicted from memory. */
   isEvicted(block: number): boolean {
     return (
       this.#mapping !== undefined &&
@@ -183,7 +199,10 @@ export class TableBlocks {
     }
   }
 
-  /** Brings a block from the page cache into the cache. False: it is not there. */
+  /**
+   * Copies a block from the OS page cache into the block cache without blocking. Returns false if that would need a
+   * disk read.
+   */
   #fetchNow(block: number): boolean {
     if (this.#file.readNow === undefined) return true
     const length = this.storedBytes(block)
@@ -204,7 +223,7 @@ export class TableBlocks {
   }
 
   /**
-   * Whether reads may often wait for the disk: blocks are not mapped, or this process has not read many of them yet.
+   * Whether reads may often wait for the disk, because the table is unmapped or many of its blocks are still unread.
    */
   get anyCold(): boolean {
     return this.#mapping === undefined || this.#unverifiedCount > this.#count >>> coldShift
@@ -215,8 +234,8 @@ export class TableBlocks {
   }
 
   /**
-   * For cursors: the block in place, or in the memory of `scratch`. It is valid until the next read with the same
-   * scratch.
+   * Points `blockRef` at a block for a cursor, either in the mapping or in the buffer of `scratch`. It stays valid
+   * until the next read with the same `scratch`.
    */
   readUncached(block: number, blockRef: BlockRef, scratch: BlockScratch, backward: boolean): void {
     if (this.#mapping !== undefined) {
@@ -235,8 +254,8 @@ export class TableBlocks {
   }
 
   /**
-   * Copies the blocks from `first` up to `end` into the kernel's memory, and checks them there. Returns the first damaged
-   * one, or `end`; or `first` if the disk cannot read them all.
+   * Copies blocks `[first, end)` to address `at` of the WebAssembly kernel, and verifies them there. Returns the first
+   * corrupt block, or `end` if all are intact. If the disk read fails, it returns `first`.
    */
   copyToKernel(first: number, end: number, kernel: Kernel, at: number, scratch: BlockScratch): number {
     const { bytes, view, code } = kernel
@@ -267,20 +286,26 @@ export class TableBlocks {
     return blockOffset(this.#entries, block + 1) - blockOffset(this.#entries, block) - checksumBytes
   }
 
-  /** Plain reads skip the check of mapped blocks. Call it if another reader of this process has checked them. */
+  /**
+   * Marks all mapped blocks as verified, so that plain reads trust them. Call it only if another reader in this process
+   * has verified them.
+   */
   markVerified(): void {
     if (this.#mapping === undefined) return
     for (let block = 0; block < this.#count; block++) setFlag(this.#entries, block, verifiedFlag)
     this.#unverifiedCount = 0
   }
 
-  /** Returns the pages for another thread to load. */
+  /** Marks the start of a warm-up, and returns the mapped pages for another thread to load. */
   beginWarmup(): MappedPages | undefined {
     this.#isWarming = true
     return this.#file.pages
   }
 
-  /** `isIntact`: all blocks were loaded and checked. Damage that was found since `beginWarmup` overrides that. */
+  /**
+   * Ends a warm-up. If `isIntact`, all blocks are marked as loaded and verified, unless corruption was found since
+   * `beginWarmup`.
+   */
   endWarmup(isIntact: boolean): void {
     if (isIntact && this.#isWarming) {
       if (this.#unverifiedCount > 0) this.markVerified()
@@ -289,7 +314,7 @@ export class TableBlocks {
     this.#isWarming = false
   }
 
-  /** Makes the next read of each block check it again. */
+  /** Clears all verified flags, so that each block is verified again on its next read. */
   distrust(): void {
     this.#isWarming = false
     this.#file.setLoaded?.(false)
@@ -313,7 +338,9 @@ export class TableBlocks {
     this.#checkStructure(block, mapping, start, length)
   }
 
-  /** The error to throw if the read of a block from its file has failed. */
+  /**
+   * Converts a failed file read into the error to throw. An unreadable sector is reported as corruption of the block.
+   */
   #readError(block: number, error: unknown): unknown {
     return error instanceof CorruptionError ? this.damaged(block, unreadableMessage) : error
   }
@@ -325,7 +352,7 @@ export class TableBlocks {
     this.#verifyAndCache(block, content)
   }
 
-  /** The checksum is cached with the block, though nothing uses it again. */
+  /** Reads a block synchronously into the cache. Its checksum is cached too, although it is not used again. */
   #fetch(block: number): CachedBlock {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
@@ -388,7 +415,7 @@ export class TableBlocks {
 
   damaged(block: number, reason: string): CorruptionError {
     this.#isWarming = false
-    // Plain reads must no longer trust it either.
+    // Clear the verified flag, so that plain reads stop trusting the block too.
     if (hasFlag(this.#entries, block, verifiedFlag)) this.#unverifiedCount++
     clearFlag(this.#entries, block, verifiedFlag)
     const error = new CorruptionError(this.#file.path, this.offsetOf(block), reason)

@@ -16,24 +16,29 @@ import type { TableOptions, TableProperties } from './table-format.js'
 import { compressedValueBytesMax, ValueCompressor } from './value-compressor.js'
 import { chooseDictionary } from './value-dictionary.js'
 
-/** A value of this size or more gets a block of its own. It is written without a copy and never compressed. */
+/**
+ * Minimum size of a value that gets its own block. Such a value is written without copying, and is never compressed.
+ */
 export const streamedBytesMin = compressedValueBytesMax
 const sequenceMax = 2 ** 48 - 1
 
 /**
- * Writes one table, front to back. Takes memory for one block, 2 MiB of output, 4 bytes a record for the filter, and at
- * first 128 KiB of records from which the dictionary is made.
+ * Builds one table from sorted records, in JavaScript. It is the fallback for the WebAssembly kernel, and both must
+ * produce identical bytes. `TableOutput` calls `add` for each record, and then `finish`.
+ *
+ * It holds one block, 2 MiB of buffered output, and 4 bytes per key for the filter. With compression, it also buffers
+ * the first 128 KiB of records to choose a dictionary.
  */
 export class TableBuilder {
   readonly #file: TableFile
   readonly #options: TableOptions
   readonly #block = new BlockBuilder()
-  /** The first records, until the dictionary is made. */
+  /** The table's first records, which are buffered until the dictionary is chosen. */
   #sample: RecordSample | undefined
   readonly #dictionaries: readonly Uint8Array[]
   #dictionary: Uint8Array | undefined
   #compressor: ValueCompressor | undefined
-  /** Of the block being built. */
+  /** The index separator of the current block. */
   #separator: Uint8Array = new Uint8Array(0)
   #continues = false
   #hashes = new Uint32Array(1024)
@@ -41,14 +46,17 @@ export class TableBuilder {
   #lastKey: Uint8Array = new Uint8Array(0)
   #lastSequence = 0
   #olderVersions = 0
-  /** See `TableMeta`. */
+  /** Number of history and index records, minus their tombstones. */
   derivedKeys = 0
-  /** Records given to `add`. The properties do not count those in the sample yet. */
+  /** Number of records added. Unlike `properties.entries`, it includes those still buffered in the sample. */
   #entries = 0
   #finished = false
   readonly #properties: TableProperties
 
-  /** `dictionaries`: of other tables. It takes the first one that fits its values, if there is one. */
+  /**
+   * `dictionaries` are those of other tables. The builder reuses the first one that compresses its values well enough,
+   * if any.
+   */
   constructor(file: AppendFile, options: TableOptions, fileNumber: number, dictionaries: readonly Uint8Array[] = []) {
     this.#dictionaries = dictionaries
     this.#file = new TableFile(file, fileNumber, options)
@@ -58,8 +66,9 @@ export class TableBuilder {
   }
 
   /**
-   * Throws a `RangeError` unless keys ascend, and sequences of the same key descend. `hash` is `hashKey` of the key.
-   * The record is copied or written before this returns. That is faster with a `view` over `fields.valueBytes`.
+   * Appends a record, which is copied or written before the call returns. Throws `RangeError` unless keys ascend, and
+   * sequences descend within a key. `hash` is the key's `hashKey`. Passing a `view` of `fields.valueBytes` speeds up
+   * the copy.
    */
   add(fields: RecordFields, hash: number, view?: DataView): void {
     const order = this.#admit(fields)
@@ -75,17 +84,23 @@ export class TableBuilder {
     this.#append(fields, hash, order, size, view, this.#compressor)
   }
 
-  /** As `add`, for a value as it is stored in a table with the same `dictionary`. `size` is its uncompressed size. */
+  /**
+   * Like `add`, but copies a value in its stored form from a table with the same `dictionary`. `size` is its
+   * uncompressed size.
+   */
   addStored(fields: RecordFields, hash: number, view: DataView, size: number): void {
     this.#append(fields, hash, this.#admit(fields), size, view, undefined)
   }
 
-  /** `undefined`: it is not chosen yet, or values are not compressed. */
+  /** The table's compression dictionary, or `undefined` if it is not chosen yet or compression is off. */
   get dictionary(): Uint8Array | undefined {
     return this.#dictionary
   }
 
-  /** Returns 0 if the record has the key of the one before it. */
+  /**
+   * Validates a record's limits and order. Returns 0 if it has the same key as the previous record, and otherwise a
+   * positive number.
+   */
   #admit(fields: RecordFields): number {
     if (this.#finished) throw new Error('this table is finished: add records to another one')
     checkLimits(fields)
@@ -98,11 +113,11 @@ export class TableBuilder {
     return order
   }
 
-  /** Chooses and writes the dictionary, then the records that it was chosen for. */
+  /** Chooses and writes the dictionary, and then writes the buffered records. */
   #endSample(): void {
     const sample = this.#sample!
     this.#sample = undefined
-    // The dictionary of another table may be larger than all values of a small one.
+    // A small table does not reuse another table's dictionary, which may be larger than all its values.
     const dictionary = chooseDictionary(sample.values(), sample.full ? this.#dictionaries : [])
     this.#dictionary = dictionary
     this.#compressor = new ValueCompressor(dictionary)
@@ -140,20 +155,20 @@ export class TableBuilder {
     else this.#block.add(fields, hash, size, view, compressor)
   }
 
-  /** How many records have a newer one of the same key in the table, so that only snapshots see them. */
+  /** Number of records that a newer version of their key in this table hides from all readers except snapshots. */
   get olderVersions(): number {
     return this.#olderVersions
   }
 
-  /** What the size of the file would be if it were finished now, or a little more. */
+  /** A slight overestimate of the file's size if it were finished now. */
   get estimatedBytes(): number {
     const filterBytes = Math.ceil((this.#hashCount * this.#options.bloomBitsPerKey) / 8)
     return this.#file.estimatedBytes + this.#block.length + (this.#sample?.bytes ?? 0) + filterBytes
   }
 
   /**
-   * Writes everything that follows the records, range tombstones included. Does not sync the file: the caller does,
-   * before anything refers to it.
+   * Writes the rest of the table, including the range tombstones. The caller must fsync the file before anything refers
+   * to it.
    */
   finish(rangeTombstones: RangeTombstones = noRangeTombstones): TableSummary {
     const properties = this.#properties

@@ -13,18 +13,18 @@ import { type AccessPattern, BlockScratch, type TableBlocks } from './table-bloc
 import type { TableSections } from './table-sections.js'
 import { kernelValueBytesMin, ValueDecoder } from './value-decoder.js'
 
-/** Reused by every cursor. */
+/** A scratch record for `repeatsKey`, shared by all cursors. */
 const previousRecord = new RecordView()
 
-/** Decides whether a cursor skips a damaged block. If it returns false, or there is no guard, the cursor throws. */
+/** Decides whether a cursor may skip a corrupt block. If it returns false, or there is no guard, the cursor throws. */
 export type DamageGuard = (block: DamagedBlock) => boolean
 
-/** What a cursor needs of an open table. */
+/** The parts of an open table that a cursor uses. */
 export interface TableContents {
   readonly blocks: TableBlocks
   readonly index: BlockIndex
   readonly sections: TableSections
-  /** Added to every sequence in the file. */
+  /** An offset that is added to every sequence stored in the file, as for an ingested table. */
   readonly sequenceShift: number
 }
 
@@ -38,9 +38,11 @@ export function damagedBlockOf({ index, sections, sequenceShift }: TableContents
 }
 
 /**
- * A position in a table. Blocks that are not mapped are read into the cursor's own memory, and compressed values are
- * decompressed there. So what the cursor lends stays valid while others read, and a scan does not evict blocks from the
- * cache.
+ * A bidirectional cursor over a table's records, used by scans and JavaScript compactions. `LevelCursor` extends it to
+ * span the tables of a level.
+ *
+ * Unmapped blocks and decompressed values go into the cursor's own buffers. Its current record therefore stays valid
+ * during other reads, and a scan does not evict blocks from the block cache.
  */
 export class TableCursor extends RecordView implements RecordCursor {
   valid = false
@@ -57,7 +59,7 @@ export class TableCursor extends RecordView implements RecordCursor {
   #entries = 0
   /** End of the current record, where the next one begins. */
   #recordEnd = 0
-  /** If the current value is still compressed, its uncompressed size, else 0. */
+  /** The uncompressed size of the current value while it is still compressed, and otherwise 0. */
   #compressedSize = 0
   #baseSequence = 0
   #offsets = 0
@@ -72,7 +74,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     this.#baseStamp = table.sections.properties.baseStamp
   }
 
-  /** Goes on in another table. */
+  /** Rebinds the cursor to another table. The caller must then position it. */
   protected switchTable(table: TableContents): void {
     if (table === this.#table) return
     this.#table = table
@@ -82,7 +84,10 @@ export class TableCursor extends RecordView implements RecordCursor {
     this.#block = -1
   }
 
-  /** Calls `switchTable` with the table after this one (`step` 1) or before it (-1). Returns false if there is none. */
+  /**
+   * A hook for subclasses, which call `switchTable` with the next (`step` 1) or previous (-1) table. Returns false if
+   * there is none.
+   */
   protected switchToNextTable(_step: 1 | -1): boolean {
     return false
   }
@@ -97,7 +102,8 @@ export class TableCursor extends RecordView implements RecordCursor {
 
   seek(source: Uint8Array, start: number, end: number): void {
     const block = this.#table.index.locate(source, start, end)
-    // A kept cursor may be in a block that has to be checked again: see `TableBlocks.distrust`.
+    // Force a reload, because a reused cursor may be in a block that must be verified again. See
+    // `TableBlocks.distrust`.
     if (this.#pattern === 'random') this.#block = -1
     if (!this.#enter(block, false)) {
       this.#toFirstFrom(block + 1)
@@ -105,7 +111,8 @@ export class TableCursor extends RecordView implements RecordCursor {
     }
     let low = 0
     let high = this.#entries
-    // The keys between two others share at least as many bytes with the sought one as both of these do.
+    // Track how many leading bytes the target shares with each bound. Keys between the bounds share at least the
+    // smaller count, so comparisons skip those bytes.
     let lowShared = 0
     let highShared = 0
     while (low < high) {
@@ -192,7 +199,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     return sameSlices(bytes, previousRecord.keyStart, previousRecord.keyEnd, bytes, this.keyStart, this.keyEnd)
   }
 
-  /** Moves to the first record at or after the start of `block`. Skips damaged blocks if the guard allows it. */
+  /** Moves to the first record at or after the start of `block`. Skips corrupt blocks if the guard allows it. */
   #toFirstFrom(block: number): void {
     for (let next = block; next < this.#table.index.blocks; next++) {
       if (!this.#enter(next, false)) continue
@@ -203,7 +210,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     else this.valid = false
   }
 
-  /** Moves to the last record at or before the end of `block`. Skips damaged blocks if the guard allows it. */
+  /** Moves to the last record at or before the end of `block`. Skips corrupt blocks if the guard allows it. */
   #toLastFrom(block: number): void {
     for (let next = block; next >= 0; next--) {
       if (!this.#enter(next, true)) continue
@@ -214,7 +221,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     else this.valid = false
   }
 
-  /** Loads a block. Returns false if it is damaged and the cursor may skip it. */
+  /** Loads a block. Returns false if it is corrupt and the guard allows skipping it. */
   #enter(block: number, backward: boolean): boolean {
     if (block === this.#block) return true
     this.valid = false
@@ -256,12 +263,12 @@ export class TableCursor extends RecordView implements RecordCursor {
     if (this.#pattern === 'random') this.decompress()
   }
 
-  /** Of the table. */
+  /** The current table's compression dictionary. */
   get dictionary(): Uint8Array {
     return this.#table.sections.dictionary
   }
 
-  /** Of the value when it is not compressed. */
+  /** The uncompressed size of the current value. */
   get valueSize(): number {
     return this.#compressedSize || this.valueEnd - this.valueStart
   }
@@ -270,7 +277,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     return this.#blockRef.view
   }
 
-  /** Over `valueBytes`. */
+  /** A `DataView` of `valueBytes`. */
   get valueView(): DataView {
     return this.valueBytes === this.#blockRef.bytes ? this.#blockRef.view : this.#decoder!.view
   }

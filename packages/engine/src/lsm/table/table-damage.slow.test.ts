@@ -38,7 +38,7 @@ function corruptionOr<T>(read: () => T): T | undefined {
   }
 }
 
-/** Gives a changed part a valid checksum again, as an attacker would. */
+/** Recomputes the checksum of a modified part, as an attacker would. */
 function reseal(table: Uint8Array, kind: number, offset: number, length: number): void {
   const view = new DataView(table.buffer, table.byteOffset)
   const checksum = new PartChecksum(fileNumber).of(kind, offset, table.subarray(offset, offset + length))
@@ -120,7 +120,7 @@ test('a newer format is reported as newer, an impossible version as damage', () 
   expect(() => openTable(newer, true)).toThrow('no format version 0')
 })
 
-/** Opens a table of one block after `change` has changed it. The block gets a valid checksum again. */
+/** Builds a single-block table, applies `change` to the block, recomputes its checksum, and opens the table. */
 function withBlock(change: (stored: Uint8Array) => void, compression: 'lz4' | 'none', mapped: boolean) {
   const table = buildTable(model, { compression }).bytes
   const { start, blocks } = parts(table)
@@ -143,7 +143,7 @@ describe.each([true, false])('malformed blocks with a valid checksum, mapped: %s
       changed[sizeAt] = size
       expectValueRefused(changed)
     }
-    // Token, literals, then the distance.
+    // Corrupt the match distance, which follows the token and the literals.
     const changed = bytes.slice()
     const token = sizeAt + 1 + 1
     const distance = token + 1 + (changed[token]! >>> 4)
@@ -154,7 +154,7 @@ describe.each([true, false])('malformed blocks with a valid checksum, mapped: %s
   /** A table with one record: a key of one byte, a value of 64 bytes. */
   function oneCompressedValue() {
     const { bytes } = buildTable([put('k', 'abcdefgh'.repeat(8))], { compression: 'lz4' })
-    // Behind block header, fingerprint and offset: key length, stored length, meta, sequence, size.
+    // The size field follows the block header, fingerprint, offset, key length, stored length, meta byte and sequence.
     return { bytes, sizeAt: parts(bytes).start + 10 + 1 + 2 + 4 }
   }
 
@@ -173,8 +173,8 @@ describe.each([true, false])('malformed blocks with a valid checksum, mapped: %s
     const length = blocks.offsets[1]! - checksumBytes - start
     for (let at = 0; at < length; at++) {
       for (const value of [0, 0xff]) {
-        // With a valid checksum, a changed byte of a value is simply another value. Only a changed key may not match
-        // its fingerprint.
+        // With a valid checksum, a changed value byte just yields a different value. Only a changed key may fail to
+        // match its fingerprint.
         const reader = withBlock((stored) => stored.fill(value, at, at + 1), 'lz4', mapped)
         expect(corruptionOr(() => scan(reader))?.length ?? model.length).toBe(model.length)
         corruptionOr(() => model.map((r) => find(reader, r.key)))

@@ -25,22 +25,28 @@ import {
 } from './table-format.js'
 
 /**
- * Files are written in pieces of this size, at multiples of it. Then Linux (ext4 from 6.16 on, XFS) caches them in huge
- * pages, and maps them so. Random reads of a mapped table of some GiB mostly wait for TLB misses: with huge pages a
- * cache line takes 0.28 µs, otherwise 0.48.
+ * Tables are written in aligned chunks of this size, so that Linux (XFS, and ext4 since 6.16) caches and maps them as
+ * huge pages. Random reads of a mapped table of several GiB are dominated by TLB misses: a cache line takes 0.28 µs
+ * with huge pages, and 0.48 µs without.
  */
 const writeBytes = 2 << 20
-/** Enough for a small table. V8 collects all garbage after every 64 MiB of new buffers. */
+/**
+ * Initial size of the write buffer, which suffices for a small table. It starts small because V8 runs a full garbage
+ * collection for every 64 MiB of new buffers.
+ */
 const firstPendingBytes = 32 << 10
-/** The write buffer of the last large table, kept for the next one of this thread. */
+/** The write buffer of this thread's last large table, kept for reuse. */
 let pooledPending: Buffer<ArrayBuffer> | undefined
 
 const storedChecksum = new Uint8Array(checksumBytes)
 const storedChecksumView = viewOf(storedChecksum)
 
-/** Writes the parts of one table with their checksums, front to back. Others make its blocks and its filter. */
+/**
+ * Writes one table file sequentially, adding the checksums, index, properties and footer. The caller (`TableBuilder` or
+ * `KernelOutput`) supplies the encoded blocks and the filter.
+ */
 export class TableFile {
-  /** The caller fills in those about the records. */
+  /** The table's properties. The caller must fill in the fields that describe the records. */
   readonly properties: TableProperties
   readonly #file: AppendFile
   readonly #fileNumber: number
@@ -48,7 +54,7 @@ export class TableFile {
   readonly #index = new IndexBuilder()
   #pending = Buffer.allocUnsafeSlow(firstPendingBytes)
   #pendingLength = 0
-  /** Bytes written, with those still pending. */
+  /** The file's size so far, including buffered bytes. */
   #offset = 0
 
   constructor(file: AppendFile, fileNumber: number, { bloomBitsPerKey }: TableOptions) {
@@ -76,13 +82,13 @@ export class TableFile {
     this.#write(encodeHeader(fileNumber))
   }
 
-  /** The size of the finished file or a little more, without the filter and the bytes of one more block. */
+  /** A slight overestimate of the finished file's size, excluding the filter and the caller's open block. */
   get estimatedBytes(): number {
     const fixed = checksumBytes + 2 * filterAlignment + 256 + footerBytes
     return this.#offset + this.#index.estimatedBytes + this.properties.smallestKey.length + fixed
   }
 
-  /** Call it before the first block. */
+  /** Writes the compression dictionary. Call it before the first block. */
   addDictionary(dictionary: Uint8Array): void {
     this.properties.dictionaryBytes = dictionary.length
     if (dictionary.length > 0) this.#writeSection(partDictionary, dictionary)
@@ -93,7 +99,7 @@ export class TableFile {
     return this.#checksum.begin(partBlock, this.#offset)
   }
 
-  /** See index-section.ts for `separator` and `continues`. */
+  /** Appends an encoded block and its index entry. index-section.ts explains `separator` and `continues`. */
   addBlock(
     block: Uint8Array,
     separator: Uint8Array,
@@ -104,7 +110,7 @@ export class TableFile {
     this.#endBlock(block.length, separator, continues, checksum)
   }
 
-  /** As `addBlock`, for a block of one record. `head` ends with its key. */
+  /** Like `addBlock`, for a single record with a large value. `head` is the block up to the end of the key. */
   addLongBlock(head: Uint8Array, value: Uint8Array, separator: Uint8Array, continues: boolean): void {
     const checksum = extendChecksum(extendChecksum(this.blockSeed, head), value)
     this.#write(head)
@@ -117,7 +123,7 @@ export class TableFile {
     this.#index.add(storedBytes, continues ? blockContinues : 0, separator)
   }
 
-  /** Writes everything that follows the blocks. Does not sync the file. */
+  /** Writes the filter, index, properties and footer. It does not fsync the file. */
   finish(filterBytes: Uint8Array, rangeTombstones: RangeTombstones): TableSummary {
     const { properties } = this
     properties.blocks = this.#index.blocks

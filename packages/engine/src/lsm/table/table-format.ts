@@ -5,18 +5,21 @@ import { decodeRangeTombstones, encodeRangeTombstones } from '../range/range-sec
 import type { RangeTombstones } from '../range/range-tombstones.js'
 import { PartChecksum } from './checksum.js'
 
-/** docs/engine/table-format.md describes the file; this module has its fixed parts. All numbers are little-endian. */
+/**
+ * Encodes and decodes a table's header, properties and footer. All numbers are little-endian. See
+ * docs/engine/table-format.md.
+ */
 export const tableVersion = 1
-/** "CASKSST" and 0x89, a byte that no ASCII text has. */
+/** "CASKSST" followed by 0x89, a byte that never occurs in ASCII text. */
 const magic = Uint8Array.of(0x43, 0x41, 0x53, 0x4b, 0x53, 0x53, 0x54, 0x89)
 
 export const headerBytes = 24
 export const footerBytes = 64
 export const checksumBytes = 4
-/** The filter begins at a multiple of this, so that each of its lines is a cache line. */
+/** The filter's file offset is a multiple of this, so that each filter line occupies exactly one cache line. */
 export const filterAlignment = 64
 
-/** The kinds of parts. Each checksum covers the kind of its part. */
+/** The kinds of table parts. Each part's checksum covers its kind. */
 export const partHeader = 1
 export const partBlock = 2
 export const partDictionary = 3
@@ -26,9 +29,9 @@ export const partProperties = 6
 export const partFooter = 7
 
 export interface TableOptions {
-  /** A block is closed before it exceeds this; a larger record has a block of its own. */
+  /** Maximum size of a data block, in bytes. A larger record gets its own block. */
   blockBytes: number
-  /** 0: no filter. */
+  /** Bloom filter bits per key. 0 disables the filter. */
   bloomBitsPerKey: number
   compression: 'lz4' | 'none'
 }
@@ -36,26 +39,25 @@ export interface TableOptions {
 export interface TableProperties extends TableSummary {
   blocks: number
   /**
-   * Size of the dictionary for compressed values, which lies between the header and the first block; 0 if there is
-   * none.
+   * Size of the compression dictionary, which is stored between the header and the first block, or 0 if there is none.
    */
   dictionaryBytes: number
   filterProbes: number
   /**
-   * The first stamp in the table (see `hybrid-time.ts`); 0 if there is none. The others are stored as the difference
-   * from it.
+   * The table's first stamp (see `hybrid-time.ts`), or 0 if it has none. All stamps are stored as deltas from this
+   * base.
    */
   baseStamp: number
   rangeTombstones: RangeTombstones
 }
 
-/** Where the first block begins. */
+/** Returns the file offset of the first data block. */
 export const blocksStart = (dictionaryBytes: number) =>
   headerBytes + (dictionaryBytes === 0 ? 0 : dictionaryBytes + checksumBytes)
 
 export interface Section {
   offset: number
-  /** Without its checksum. */
+  /** The section's length, excluding its checksum. */
   length: number
 }
 
@@ -75,7 +77,10 @@ export function encodeHeader(fileNumber: number): Uint8Array {
   return bytes
 }
 
-/** The header has this layout in every version, so that a newer file can be told from a damaged one. */
+/**
+ * Verifies a table's header. Its layout is the same in every format version, so that a newer file can be distinguished
+ * from a corrupt one.
+ */
 export function checkHeader(bytes: Uint8Array, fileNumber: number, file: string): void {
   const view = viewOf(bytes)
   if (!hasMagic(bytes, 0)) throw new CorruptionError(file, 0, 'it does not begin with the magic bytes of a table')
@@ -132,8 +137,8 @@ export function decodeFooter(bytes: Uint8Array, fileNumber: number, fileBytes: n
 }
 
 /**
- * The size of the fixed fields. After them come the smallest and the largest key, then, if the table has any,
- * `baseStamp` and the range tombstones.
+ * Size of the fixed fields of the properties. The smallest and largest key follow, and then `baseStamp` and the range
+ * tombstones, if the table has either.
  */
 const propertiesFixedBytes = 84
 
@@ -166,7 +171,7 @@ export function encodeProperties(properties: TableProperties): Uint8Array {
   return bytes
 }
 
-/** `undefined`: the bytes cannot be the properties of a table. */
+/** Decodes a properties section, or returns `undefined` if it is malformed. */
 export function decodeProperties(bytes: Uint8Array, fileBytes: number): TableProperties | undefined {
   if (bytes.length < propertiesFixedBytes) return undefined
   const view = viewOf(bytes)
@@ -196,7 +201,10 @@ export function decodeProperties(bytes: Uint8Array, fileBytes: number): TablePro
   }
 }
 
-/** The field of a table's summary that covers its range tombstones. */
+/**
+ * Returns the `rangeSpan` field of a table summary: the key range that the range tombstones span. It is omitted if
+ * there are none.
+ */
 export function rangeSpanOf({ fragments }: RangeTombstones): { rangeSpan?: RangeSpan } {
   const first = fragments[0]
   return first === undefined ? {} : { rangeSpan: { lower: first.lower, upper: fragments.at(-1)!.upper } }

@@ -11,7 +11,7 @@ const value = (i: number) => `${text.slice(0, 50)}${Math.imul(i, 0x9e3779b1).toS
 const records = sorted(Array.from({ length: count }, (_, i) => put(`user${String(i).padStart(16, '0')}`, value(i))))
 const keys = records.map(({ key }) => ({ key, hash: hashOf(key) }))
 
-/** Finds in random order. */
+/** Returns a benchmark of point lookups in pseudo-random key order. */
 function find(compression: TableOptions['compression']): () => boolean {
   const { bytes } = buildTable(records, { compression })
   const reader = TableReader.open(new MemoryReadFile('table', bytes, true), fileNumber, new BlockCache(1 << 20))

@@ -22,19 +22,25 @@ import { ValueDecoder } from './value-decoder.js'
 const unused = new RecordView()
 
 /**
- * An open table, which owns its file and closes it. Reads lend bytes of the mapping, the cache or a cursor. None of
- * them may be used after `close`.
+ * An open table, which serves point reads and creates cursors. The LSM store keeps one per live table, and background
+ * jobs open their own.
+ *
+ * It owns its file, and keeps the index and dictionary in memory. Reads are zero-copy: their results point into the
+ * mapping, the block cache or a reused buffer, and must not be used after `close`.
  */
 export class TableReader {
   readonly #file: ReadFile
   readonly #fileNumber: number
   readonly #sections: TableSections
   readonly #filter: Uint8Array
-  /** 0: there is no filter, or it is damaged. */
+  /** Number of Bloom filter probes per key, or 0 if the filter is absent or corrupt. */
   #filterProbes: number
   readonly #filterChecksums: FilterChecksums | undefined
   readonly #baseStamp: number
-  /** Added to every sequence in the file: an ingested table is written before its sequence is known. */
+  /**
+   * An offset that is added to every stored sequence, because an ingested table is written before its sequence is
+   * known.
+   */
   #sequenceShift: number
   readonly #built: BuiltIndex
   readonly #index: BlockIndex
@@ -42,16 +48,20 @@ export class TableReader {
   #contents: TableContents
   readonly #blockRef = newBlockRef()
   #decoder: ValueDecoder | undefined
-  /** Whether some block begins with an older version of the key that ends the block before. */
+  /** Whether the versions of any key span a block boundary. */
   readonly #anyContinues: boolean
-  /** Every read checks it: once the file is unmapped, the filter would make every key look absent. */
+  /**
+   * Whether the table is closed. Every read checks this, because the filter of an unmapped file would make every key
+   * look absent.
+   */
   #closed = false
-  /** Bytes that were read only to overlap cache misses. They are stored, or else the compiler would remove the reads. */
+  /** A sink for prefetch reads, which the compiler would eliminate if their results were not stored. */
   #touched = 0
 
   /**
-   * Verifies header, footer, properties, filter and index. Data blocks are verified when they are first read. If this
-   * throws (`CorruptionError` or `NewerFormatError`), the caller has to close the file. `built`: see `builtIndex`.
+   * Opens a table, verifying everything but its data blocks, which are verified when they are read. If it throws
+   * `CorruptionError` or `NewerFormatError`, the caller must close the file. `built` is an optional index from an
+   * earlier reader's `builtIndex`.
    */
   static open(
     file: ReadFile,
@@ -86,7 +96,7 @@ export class TableReader {
     this.#contents = { blocks: this.#blocks, index: this.#index, sections, sequenceShift }
   }
 
-  /** For an ingested table, before its first read. */
+  /** Sets the sequence shift of an ingested table. Call it before the first read. */
   shiftSequences(sequenceShift: number): void {
     this.#sequenceShift = sequenceShift
     this.#contents = { blocks: this.#blocks, index: this.#index, sections: this.#sections, sequenceShift }
@@ -100,13 +110,13 @@ export class TableReader {
     return this.#sections.properties.rangeTombstones
   }
 
-  /** False if the filter excludes keys with this hash. */
+  /** Tests the Bloom filter. A result of false means that no key in the table has this hash. */
   mayContain(hash: number): boolean {
     if (this.#closed) throw this.#closedError()
     return this.#filterProbes === 0 || filterMayContain(this.#filter, this.#filterProbes, hash)
   }
 
-  /** For prefetching. It may be empty. */
+  /** The raw Bloom filter, exposed for prefetching. It is empty if the table has none. */
   get filter(): Uint8Array {
     return this.#filter
   }
@@ -115,14 +125,14 @@ export class TableReader {
     return this.#index
   }
 
-  /** Call ahead of `find` for a key whose block may have to come from the disk. `undefined`: there is nothing to wait for. */
+  /** Starts fetching a key's block from disk ahead of `find`. Returns `undefined` if there is nothing to wait for. */
   fetch(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     return this.#blocks.fetch(this.#index.locate(source, start, end))
   }
 
   /**
-   * Whether the table has a record of the key. If finding that out would wait for the disk, it returns the load of the block:
-   * see `TableBlocks.load`.
+   * Returns whether the table has a record of the key. If the lookup would block on the disk, it instead returns a
+   * promise for loading the block. See `TableBlocks.load`.
    */
   load(
     hash: number,
@@ -155,10 +165,11 @@ export class TableReader {
   }
 
   /**
-   * Lends the newest version of the key `source[start, end)` whose sequence is at most `sequenceMax` to `target`.
-   * Returns false if there is none; what `target` has then means nothing. A tombstone is found like a value. `hash` is
-   * `hashKey` of the key. What is lent is valid until the next `find` in any table with the same cache. Allocates
-   * nothing where blocks are mapped.
+   * Finds the newest version of the key `source[start, end)` with a sequence up to `sequenceMax`, which may be a
+   * tombstone. `hash` is the key's `hashKey`. Returns false if there is none, leaving `target` unspecified.
+   *
+   * On success, `target` points at the record without copying it, and is valid until the next `find` in any table that
+   * shares the cache. Lookups in a mapped table do not allocate.
    */
   find(
     hash: number,
@@ -172,7 +183,10 @@ export class TableReader {
     return this.#findFrom(this.#locate(source, start, end), hash, source, start, end, sequenceMax, target)
   }
 
-  /** As `find` in a plain read, for a key that the table probably has. It skips the filter if the block is mapped and checked. */
+  /**
+   * Like `find` in a plain read, for a key that is probably in the table. It skips the filter if the block is mapped
+   * and verified.
+   */
   findLikely(
     hash: number,
     source: Uint8Array,
@@ -215,13 +229,19 @@ export class TableReader {
     return false
   }
 
-  /** Reads go on without a damaged filter. A compaction or a check of the file reports it. */
+  /**
+   * Verifies the filter line for `hash`. A corrupt filter is disabled and reads continue without it, leaving a
+   * compaction or file verification to report the corruption.
+   */
   #isFilterIntact(hash: number): boolean {
     if (this.#filterChecksums?.isIntact(hash) === false) this.#filterProbes = 0
     return this.#filterProbes !== 0
   }
 
-  /** As `find`, in one block. Returns -1 if it has no such record, and otherwise what `decodeRecord` does. */
+  /**
+   * Like `find`, within one block and without decompressing. Returns -1 if there is no match, and otherwise the result
+   * of `decodeRecord`.
+   */
   findInBlock(
     { bytes, view, start: blockStart, length }: BlockRef,
     hash: number,
@@ -253,26 +273,26 @@ export class TableReader {
     return -1
   }
 
-  /** Replaces the compressed value of a record in this block. False: it is malformed. */
+  /** Decompresses the value of `target`, a record of the given block. Returns false if the value is malformed. */
   decompress({ view }: BlockRef, target: RecordFields, size: number): boolean {
     this.#decoder ??= new ValueDecoder(this.#sections.dictionary)
     return this.#decoder.decompressRecord(target, view, size)
   }
 
-  /** Cursors do not use the cache. */
+  /** Creates a cursor over the table. Cursors bypass the block cache. */
   cursor(pattern: AccessPattern = 'random', guard?: DamageGuard): RecordCursor {
     return new TableCursor(this.contents, pattern, guard)
   }
 
-  /** For cursors. */
+  /** The parts of the table that cursors use. Throws if the table is closed. */
   get contents(): TableContents {
     if (this.#closed) throw this.#closedError()
     return this.#contents
   }
 
   /**
-   * Bytes of the file that hold the records of a range, give or take a block at each end. For all records it is the
-   * size of the whole file.
+   * Estimates the file bytes that a key range occupies, to within a block at each end. A range that covers all records
+   * gives the full file size.
    */
   approximateSize({ lower, upper }: KeyInterval): number {
     const { smallestKey, largestKey } = this.summary
@@ -288,41 +308,49 @@ export class TableReader {
     return Math.max(end - start, 0)
   }
 
-  /** Checks every mapped block, as its first read would. Throws `CorruptionError`. */
+  /** Reads every block, verifying those that are not yet verified. Throws `CorruptionError`. */
   check(): void {
     for (let block = 0; block < this.#index.blocks; block++) this.#blocks.read(block, this.#blockRef, true)
   }
 
-  /** Skips the check of mapped blocks. Call it if another reader has checked them since the file was written. */
+  /**
+   * Marks all mapped blocks as verified. Call it only if another reader has verified them since the file was written.
+   */
   markVerified(): void {
     this.#blocks.markVerified()
   }
 
-  /** For the next reader of this table, which then need not build it. This one must not read afterwards. */
+  /**
+   * Hands over the in-memory index, so that the table's next reader need not rebuild it. This reader must not be used
+   * afterwards.
+   */
   builtIndex(): BuiltIndex {
-    // Whether a block has been checked is noted in the index.
+    // The verified flags are stored in the index, and must not carry over to the next reader.
     this.distrust()
     return this.#built
   }
 
-  /** Makes the next read of each block check it again. */
+  /** Makes the next read of each block verify it again. */
   distrust(): void {
     this.#blocks.distrust()
   }
 
-  /** Verifies the whole file: its checksums, and whatever it stores twice. Throws `CorruptionError`. */
+  /**
+   * Verifies the entire file, including its checksums and the consistency of all redundant data. Throws
+   * `CorruptionError`.
+   */
   verify(): { records: number; bytes: number } {
     return verifyTable(this.#file, this.#fileNumber, this.#index, this.#blocks)
   }
 
-  /** Memory besides the mapping and the cache. */
+  /** Memory used, in bytes, excluding the mapping and the block cache. */
   get memoryBytes(): number {
     const { dictionary, filter } = this.#sections
     const copied = dictionary.length + this.#index.sectionBytes + (this.#filterChecksums?.byteLength ?? filter.length)
     return this.#index.memoryBytes + copied + (this.#decoder?.bytes.length ?? 0)
   }
 
-  /** Closes the file; its blocks stay in the cache until `drop` or eviction. */
+  /** Closes the file. Its blocks stay cached until they are evicted or `BlockCache.drop` is called. */
   close(): void {
     this.#closed = true
     this.#file.close()

@@ -25,16 +25,16 @@ import {
 const noBytes = new Uint8Array(0)
 
 /**
- * All of a table but its data blocks. If the file is mapped, `filter` is a view of the mapping, valid until `close`. The
- * others are copies, which later damage to the file cannot change.
+ * Everything in a table except its data blocks. In a mapped file, `filter` is a view of the mapping, which is valid
+ * until `close`. The other fields are copies, so later corruption of the file cannot affect them.
  */
 export interface TableSections {
   properties: TableProperties
-  /** Empty if there is none: values are not compressed, or have nothing in common. */
+  /** The compression dictionary. It is empty if values are not compressed, or were too few to sample. */
   dictionary: Uint8Array
   filter: Uint8Array
   filterOffset: number
-  /** The section, which is not decoded yet. */
+  /** The raw index section. `indexColumns` decodes it. */
   index: Uint8Array
   indexOffset: number
 }
@@ -68,7 +68,7 @@ export function readSections(file: ReadFile, fileNumber: number): TableSections 
   return { properties, dictionary, filter, filterOffset: footer.filter.offset, index, indexOffset: footer.index.offset }
 }
 
-/** Decodes the index, and verifies that it fits the other sections. */
+/** Decodes the index, and verifies that it is consistent with the other sections. */
 export function indexColumns(
   path: string,
   { properties, filterOffset, index, indexOffset }: TableSections,
@@ -87,7 +87,7 @@ export function indexColumns(
   return columns
 }
 
-/** Returns a view of the mapping, or else a copy. */
+/** Reads a byte range of the file. The result is a view if the file is mapped, and otherwise a copy. */
 export function readPart(file: ReadFile, offset: number, length: number): Uint8Array {
   if (file.mapping === undefined) return copyPart(file, offset, length)
   checkReadable(file, offset, length)

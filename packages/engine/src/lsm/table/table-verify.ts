@@ -15,8 +15,8 @@ import { indexColumns, readPart, readSections } from './table-sections.js'
 import { ValueDecoder } from './value-decoder.js'
 
 /**
- * Verifies every byte against its checksum, the order of the records, and whatever the table stores twice: each key's
- * fingerprint and filter bits, its block in the index, and all counts.
+ * Verifies all of a table's checksums, its record order, and the consistency of its redundant data: each key's
+ * fingerprint, filter bits and index entry, and all counts in the properties.
  */
 export function verifyTable(
   file: ReadFile,

@@ -24,7 +24,10 @@ import { BlockCache } from './block-cache.js'
 import type { AccessPattern } from './table-blocks.js'
 import { TableBuilder } from './table-builder.js'
 
-/** Few letters and common prefixes, so that keys are prefixes of others, separators tie and keys have many versions. */
+/**
+ * Keys with a small alphabet and shared prefixes, so that some keys are prefixes of others, separators tie, and keys
+ * have many versions.
+ */
 const key = fc
   .tuple(
     fc.constantFrom('', 'debian/', 'debian/python3-', 'debian/python3-django-'),
@@ -146,7 +149,7 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
             const isRepeated = at > 0 && compareBytes(model[at - 1]!.key, model[at]!.key) === 0
             expect(cursor.repeatsKey()).toBe(isRepeated)
             expect(ownedAt(cursor)).toEqual(model[at])
-            // A scan's cursor lends no values.
+            // Only a `random` cursor exposes values directly. The other patterns leave them compressed.
             if (pattern === 'random') expect(owned(cursor)).toEqual(model[at])
           }
         },
@@ -293,6 +296,6 @@ test('a short scan reads ahead only from blocks that are new to the process, and
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([1, 1])
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([0, 0])
   expect([advicesOf(0, 50), advicesOf(300, 50), advicesOf(0, 50)]).toEqual([1, 1, 1])
-  // 100 KB are still short.
+  // A scan of 100 KB still counts as short.
   expect([advicesOf(300, 25), advicesOf(0, 25)]).toEqual([0, 0])
 })

@@ -17,7 +17,7 @@ function jsonValue(seed: number, length: number): Buffer {
 }
 
 export const cases: Cases = {}
-/** The library gets no dictionary, which makes it fastest. */
+/** The same cases for `lz4-napi`. It runs without a dictionary, which is its fastest mode. */
 const library: Cases = {}
 export const peers = { 'lz4-napi': library }
 

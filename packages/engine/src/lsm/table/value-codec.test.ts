@@ -18,7 +18,7 @@ function decode(dictionary: Uint8Array, stored: Uint8Array, size: number): Uint8
   expect(Buffer.compare(decoder.bytes.subarray(0, dictionary.length), dictionary)).toBe(0)
   expect(source.subarray(0, 8).every((byte) => byte === 0xee)).toBe(true)
   const decoded = isDecoded ? decoder.bytes.subarray(decoder.start, decoder.start + size) : undefined
-  // The same in memory of the caller, which has no dictionary before the value.
+  // Decode again into a caller-supplied buffer, where no dictionary precedes the value.
   const target = Buffer.alloc(8 + size + wideBytes, 0xdd)
   const isAlsoDecoded = decoder.decodeTo(viewOf(target), 8, source, viewOf(source), 8, 8 + stored.length, size)
   expect(isAlsoDecoded).toBe(isDecoded)
@@ -27,7 +27,7 @@ function decode(dictionary: Uint8Array, stored: Uint8Array, size: number): Uint8
   return decoded
 }
 
-/** From random bytes to long runs, with short and overlapping repeats. */
+/** Test data ranging from random bytes to long runs, with short and overlapping repeats. */
 const content = fc
   .array(
     fc.oneof(
@@ -45,7 +45,7 @@ test('a compressed value is decoded to the same bytes, and refused for any other
   fc.assert(
     fc.property(content, fc.array(content, { minLength: 1, maxLength: 6 }), (dictionary, values) => {
       const compressor = new ValueCompressor(dictionary)
-      // Values are pieces of the dictionary too, so that some matches reach into it.
+      // Some values contain the dictionary, so that matches refer into it.
       for (const value of [...values, dictionary, ...values.map((one) => Buffer.concat([one, dictionary, one]))]) {
         const source = Buffer.concat([Buffer.alloc(3), value, Buffer.alloc(3)])
         const length = compressor.compress(source, 3, 3 + value.length)
@@ -71,7 +71,7 @@ test('the decoder reads LZ4 blocks as lz4-napi writes them', () => {
 })
 
 test('the kernel decodes and refuses the same long values as JavaScript', () => {
-  // A thread begins in JavaScript.
+  // A thread decodes its first values in JavaScript, so use up that allowance.
   const zeros = Buffer.alloc(compressedValueBytesMax)
   const first = new ValueCompressor(none)
   const length = first.compress(zeros, 0, zeros.length)
@@ -93,7 +93,7 @@ test('the kernel decodes and refuses the same long values as JavaScript', () => 
       fc.pre(storedBytes > 0)
       const stored = compressor.output.subarray(0, storedBytes)
       for (const [at, byte] of changes) stored[at % storedBytes] = byte
-      // This compares the bytes of both decoders.
+      // The `decode` helper checks that the kernel and JavaScript produce the same bytes.
       const decoded = decode(dictionary, stored, value.length)
       if (changes.length === 0) expect(value.equals(decoded!)).toBe(true)
       const decoder = new ValueDecoder(dictionary)
@@ -141,7 +141,7 @@ test('random bytes, tiny values and very large ones are not compressed', () => {
 test('a compressor can be used for any number of values: offsets in earlier ones never match', () => {
   const compressor = new ValueCompressor(none)
   const stored: { bytes: Buffer; value: Buffer }[] = []
-  // After 2^30 bytes the offsets begin anew.
+  // Compress more than 2^30 bytes, at which point the compressor resets its stored offsets.
   const large = Buffer.alloc(compressedValueBytesMax)
   for (let i = 0; i < 1030; i++) {
     const value = i % 10 === 0 ? Buffer.from(`value ${i} `.repeat(8)) : large

@@ -1,32 +1,34 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { copyWithViews, wideBytes } from '../../bytes/copy-bytes.js'
 
-/** A match stores its distance in two bytes. */
+/** Maximum distance of a match, which is stored in two bytes. */
 const distanceMax = 65_535
 const matchMin = 4
 const hashBits = 12
-/** Larger values are not compressed. */
+/** Maximum size of a value that can be compressed. */
 export const compressedValueBytesMax = 1 << 20
 
 /**
- * Compresses values one by one, as LZ4 sequences (the LZ4 block format: token, literals, distance, match). A match may
- * reach back into a dictionary that stands before every value. So a point read decompresses only its own value, and
- * small values still save what they have in common (as with Zstandard's dictionaries). Unlike an LZ4 block, a value may
- * end with a match: its decoder knows its size.
+ * Compresses values individually in the LZ4 block format (token, literals, distance, match length). `TableBuilder`
+ * creates one per table.
+ *
+ * Matches may refer to a dictionary that logically precedes every value, as with Zstandard's dictionaries. A point read
+ * thus decompresses only its own value, while small values still benefit from their shared content. Unlike an LZ4
+ * block, a value may end with a match, because the decoder knows its size.
  */
 export class ValueCompressor {
-  /** What `compress` has made: `output[0, length)`, valid until the next call. */
+  /** The output buffer of `compress`. Its contents are valid until the next call. */
   output = Buffer.allocUnsafeSlow(512)
   outputView: DataView = viewOf(this.output)
-  /** The dictionary, then the value that is being compressed. */
+  /** The dictionary, followed by the value that is being compressed. */
   #window: Buffer
   #view: DataView
   readonly #dictionaryBytes: number
-  /** By hash of four bytes: their offset in the dictionary plus 1; 0 for none. */
+  /** Maps the hash of four bytes to their dictionary offset plus 1, or to 0 if there is none. */
   readonly #dictionaryOffsets = new Uint16Array(1 << hashBits)
   /**
-   * By hash of four bytes: their latest offset in the value plus `#epoch`. What is less than `#epoch` belongs to
-   * earlier values.
+   * Maps the hash of four bytes to their latest offset in the value, plus `#epoch`. Entries below `#epoch` belong to
+   * earlier values, so the table need not be cleared between values.
    */
   readonly #valueOffsets = new Int32Array(1 << hashBits)
   #epoch = 1
@@ -41,8 +43,8 @@ export class ValueCompressor {
   }
 
   /**
-   * Returns the length of the compressed value in `output`, or 0 if compression saves less than an eighth. It is faster with
-   * a view over `source`.
+   * Compresses a value into `output`. Returns the compressed length, or 0 if compression saves less than an eighth.
+   * Passing a view of `source` speeds up the copy.
    */
   compress(source: Uint8Array, start: number, end: number, sourceView?: DataView): number {
     const size = end - start
@@ -56,7 +58,8 @@ export class ValueCompressor {
     const windowEnd = base + size
     const epoch = this.#epoch - base
     const lastMatch = windowEnd - matchMin
-    // In a long value, skipping sooner would pass over much of what follows a part that does not compress.
+    // Accelerate more slowly in long values. Otherwise an incompressible stretch would cause much of the following data
+    // to be skipped.
     const skipShift = size <= 256 ? 4 : 6
     let literals = base
     let to = 0
@@ -68,7 +71,7 @@ export class ValueCompressor {
       if (from < base || at - from > distanceMax || view.getInt32(from, true) !== four) {
         from = dictionaryOffsets[hash]! - 1
         if (from < 0 || at - from > distanceMax || view.getInt32(from, true) !== four) {
-          // The longer nothing has matched, the more bytes are skipped (as in LZ4).
+          // As in LZ4, the step grows with the distance since the last match.
           at += 1 + ((at - literals) >>> skipShift)
           continue
         }
@@ -108,7 +111,10 @@ export class ValueCompressor {
     copyWithViews(source, sourceView, start, end, this.#window, this.#view, base)
   }
 
-  /** Writes a sequence and returns its end. The last one has no match (`length` 0). */
+  /**
+   * Writes an LZ4 sequence (literals and a match), and returns its end. A `length` of 0 writes the final literals
+   * without a match.
+   */
   #sequence(to: number, literals: number, literalsEnd: number, distance: number, length: number): number {
     const count = literalsEnd - literals
     const needed = to + count + count / 255 + length / 255 + 16 + wideBytes

@@ -3,21 +3,29 @@ import { copyWide, wideBytes } from '../../bytes/copy-bytes.js'
 import { withKernel } from '../../kernel/kernel.js'
 import type { RecordFields } from '../../log/record.js'
 
-/** From this size on, the kernel decodes a value faster than JavaScript, although it needs a copy of the dictionary. */
+/**
+ * Minimum value size for which the WebAssembly kernel decodes faster than JavaScript, despite having to copy the
+ * dictionary.
+ */
 export const kernelValueBytesMin = 512
-/** A thread first decodes this much in JavaScript, so that a process with a few reads does not pay for the kernel's start. */
+/**
+ * Bytes of large values that this thread still decodes in JavaScript. A process that does only a few reads thus avoids
+ * the kernel's startup cost.
+ */
 let bytesUntilKernel = 256 << 10
 
 /**
- * Decompresses the values of one table. `bytes` has the table's dictionary and then, from `start` on, the latest value,
- * so that a match in the dictionary is a copy like any other. Reads and writes nothing outside of the ranges it was
- * given.
+ * Decompresses the values of one table. `bytes` holds the table's dictionary, followed at `start` by the most recent
+ * value. Decoding is bounds-checked, so malformed input cannot cause an out-of-range access.
  */
 export class ValueDecoder {
-  /** No Buffer: where callers copy values, it would be the only one, and a get would take 60 ns longer. */
+  /**
+   * The dictionary and output buffer. It must not be a `Buffer`: it would be the only one at the call sites that copy
+   * values, which slows a get by 60 ns.
+   */
   bytes: Uint8Array
   view: DataView
-  /** Where every value begins: after the dictionary. */
+  /** Offset of the decoded value in `bytes`, directly after the dictionary. */
   readonly start: number
   readonly #dictionary: Uint8Array
 
@@ -30,8 +38,9 @@ export class ValueDecoder {
   }
 
   /**
-   * Decompresses the value of `record`, and lends it to `record` until the next value is decoded. `view` is over the
-   * bytes that have the compressed value, `size` is the uncompressed size. Returns false if the value is malformed.
+   * Decompresses a record's value and points `record` at the result, which is valid until the next value is decoded.
+   * `view` is a view of `record.valueBytes`, and `size` is the uncompressed size. Returns false if the value is
+   * malformed.
    */
   decompressRecord(record: RecordFields, view: DataView, size: number): boolean {
     if (!this.decode(record.valueBytes, view, record.valueStart, record.valueEnd, size)) return false
@@ -55,7 +64,7 @@ export class ValueDecoder {
     return this.decodeTo(this.view, this.start, source, sourceView, at, end, size)
   }
 
-  /** False: the value is malformed, or the kernel cannot run. */
+  /** Decodes a value in the WebAssembly kernel. Returns false if the value is malformed or the kernel cannot run. */
   #decodeInKernel(source: Uint8Array, at: number, end: number, size: number): boolean {
     const isDecoded = withKernel((kernel) => {
       const { code } = kernel
@@ -72,7 +81,10 @@ export class ValueDecoder {
     return isDecoded === true
   }
 
-  /** As `decode`, in JavaScript, to `view[start, start + size)`. It may overwrite up to `wideBytes` after that. */
+  /**
+   * Like `decode`, but always in JavaScript, and into `view[start, start + size)`. It may overwrite up to `wideBytes`
+   * bytes past that range.
+   */
   decodeTo(
     view: DataView,
     start: number,
@@ -83,7 +95,7 @@ export class ValueDecoder {
     size: number,
   ): boolean {
     const limit = start + size
-    // Read once: after each write through a view, the compiler would read the fields again.
+    // Copy the fields to locals, or the compiler would reload them after each write through a view.
     const dictionary = this.view
     const dictionaryEnd = this.start
     let to = start
@@ -117,7 +129,7 @@ export class ValueDecoder {
       let from = to - distance
       const matchEnd = to + matched
       if (from < start) {
-        // The match begins in the dictionary, and may go on at the start of the value.
+        // The match starts in the dictionary, and may continue into the start of the value.
         from += dictionaryEnd - start
         if (from < 0) return false
         const partEnd = Math.min(matchEnd, to + dictionaryEnd - from)

@@ -1,25 +1,29 @@
 import { ValueCompressor } from './value-compressor.js'
 
-/** A dictionary takes space in its table's file, and memory in each reader. */
+/** Maximum size of a dictionary, which takes space in its table's file and memory in each reader. */
 export const dictionaryBytesMax = 16 * 1024
-/** At most so many bytes of one value become part of the dictionary. */
+/** Maximum number of bytes that one value contributes to a dictionary. */
 const fragmentBytesMax = 1024
-/** Largest size of a dictionary relative to the values that it was made from. It is stored too. */
+/** Maximum size of a dictionary relative to the sampled values, since the dictionary must be stored too. */
 const sampleShare = 1 / 8
-/** A dictionary fits values if they take at most so many times the space that they would with a new one. */
+/** An existing dictionary is reused if the compressed values are at most this many times as large as with a new one. */
 const reuseRatioMax = 1.05
 
 /**
- * Makes a dictionary for a table's values: evenly spread pieces of its first ones. Any bytes would be correct. This
- * choice is cheap and has what most values share.
+ * Builds a dictionary from evenly spaced fragments of a table's first values. Any content would be valid, but this
+ * choice is cheap and captures what most values share.
  */
 export const makeDictionary = (values: readonly Uint8Array[]): Uint8Array => sampleFragments(values).dictionary
 
-/** The first of `candidates` that fits the values, or else a new dictionary. */
+/**
+ * Returns the first of `candidates` that compresses the values nearly as well as a new dictionary would, or else that
+ * new dictionary.
+ */
 export function chooseDictionary(values: readonly Uint8Array[], candidates: readonly Uint8Array[]): Uint8Array {
   const { dictionary, others } = sampleFragments(values)
   if (candidates.length === 0) return dictionary
-  // Values that are part of the new dictionary would make it look better than it is for the rest of the table.
+  // Compare only on values that are not in the new dictionary. The others would make it look better than it will be on
+  // the rest of the table.
   const bytesMax = reuseRatioMax * storedBytes(others, dictionary)
   return candidates.find((each) => storedBytes(others, each) <= bytesMax) ?? dictionary
 }
@@ -29,7 +33,7 @@ function storedBytes(values: readonly Uint8Array[], dictionary: Uint8Array): num
   return values.reduce((sum, value) => sum + (compressor.compress(value, 0, value.length) || value.length), 0)
 }
 
-/** `others`: the values of which it has no piece. */
+/** Builds a dictionary from a sample of the values. `others` lists the values that were not sampled. */
 function sampleFragments(values: readonly Uint8Array[]): { dictionary: Uint8Array; others: Uint8Array[] } {
   const others: Uint8Array[] = []
   let sampled = 0
