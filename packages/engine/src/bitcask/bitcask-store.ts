@@ -605,7 +605,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     await this.live.drain()
   }
 
-  /** Writes all records as one batch, which must be smaller than 1 GiB. */
+  /** Writes all records as one atomic batch, which must be smaller than 1 GiB. */
   async ingest(records: Iterable<IngestRecord> | AsyncIterable<IngestRecord>, options?: AbortOptions): Promise<number> {
     this.admitMaintenance('ingest')
     return this.operations.run(options, async (signal) => {

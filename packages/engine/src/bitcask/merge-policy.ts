@@ -13,9 +13,7 @@ export interface MergeCandidate {
 export interface MergePolicyOptions {
   /** Dead fraction at which a file is merged. */
   deadRatioMax: number
-  /**
-   * Dead fraction of all candidate files together above which the files with the best cost-benefit ratio are merged.
-   */
+  /** Store-wide dead fraction that triggers a merge of the files with the best cost-benefit ratio. */
   totalDeadRatioMax: number
   /** Minimum dead fraction of a file that is merged because `totalDeadRatioMax` is exceeded. */
   deadRatioMin: number

@@ -21,8 +21,8 @@ const loadMax = 0.8
 const loadMin = 0.4
 const growth = 1.25
 /**
- * Lines that cleaning may move per line released. The chunk being cleaned has at most six live lines per dead one, so
- * this rate keeps up.
+ * Number of hash table lines that cleaning may move for each line that a resize releases. The chunk being cleaned has
+ * at most six live lines per dead one, so this rate keeps up.
  */
 const movedPerDeadLine = 8
 

@@ -9,7 +9,7 @@ export interface CachedBlock {
 export interface BlockCacheStats {
   hits: number
   misses: number
-  /** Off-heap memory in use, never more than `bytesMax`. */
+  /** Off-heap memory in use. It exceeds `bytesMax` only after that limit was lowered, until the next insertion. */
   bytes: number
   bytesMax: number
   blocks: number

@@ -21,8 +21,8 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 const verifiedFlag = 0x80
 const readaheadBytes = 256 * 1024
 /**
- * Bytes of a table that a scan reads before it requests readahead, as long as this process has read those blocks
- * before. A request makes the OS check every page in its range, which is wasteful for a short scan over many tables.
+ * A scan over already verified blocks requests readahead only after this many bytes of a table. A request makes the OS
+ * check every page in its range, which is wasteful for a short scan over many tables.
  */
 const unadvisedBytes = 128 * 1024
 /**
@@ -70,8 +70,8 @@ export class BlockScratch {
  * Reads and verifies the data blocks of an open table, either from its mapping or from the file. `TableReader` owns it,
  * and cursors, compactions and the warm-up use it too.
  *
- * Callers never see a corrupt block: both its checksum and its structure are checked before any record is used. A
- * mapped block's structure is checked once, and its checksum on every read except plain reads (see plain-reads.ts). An
+ * A block's checksum and structure are both checked before any of its records is used. A mapped block's structure is
+ * checked once, and its checksum on every read, except that plain reads (see plain-reads.ts) trust an earlier check. An
  * unmapped block is checked each time it is read from the file. A block that the disk cannot read counts as corrupt.
  */
 export class TableBlocks {

@@ -25,8 +25,8 @@ const unused = new RecordView()
  * An open table, which serves point reads and creates cursors. The LSM store keeps one per live table, and background
  * jobs open their own.
  *
- * It owns its file, and keeps the index and dictionary in memory. Reads are zero-copy: their results point into the
- * mapping, the block cache or a reused buffer, and must not be used after `close`.
+ * It owns its file, and keeps the index and dictionary in memory. Read results point into the mapping, the block cache
+ * or a reused buffer, and must not be used after `close`.
  */
 export class TableReader {
   readonly #file: ReadFile
@@ -168,8 +168,8 @@ export class TableReader {
    * Finds the newest version of the key `source[start, end)` with a sequence up to `sequenceMax`, which may be a
    * tombstone. `hash` is the key's `hashKey`. Returns false if there is none, leaving `target` unspecified.
    *
-   * On success, `target` points at the record without copying it, and is valid until the next `find` in any table that
-   * shares the cache. Lookups in a mapped table do not allocate.
+   * On success, `target` points at borrowed bytes, which are valid until the next `find` in any table that shares the
+   * cache. Lookups in a mapped table do not allocate.
    */
   find(
     hash: number,
