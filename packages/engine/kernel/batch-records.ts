@@ -1,4 +1,5 @@
-// Records as `ingest` gathers them: src/lsm/ingest/record-batch.ts. It has checked their order and their limits.
+// Decodes the record batches of `ingest`. src/lsm/ingest/record-batch.ts encodes them, and has already checked the
+// records' order and limits.
 import { longValueBytesMin, metaTagShift, Version } from './record'
 import { write } from './table-writer'
 
@@ -6,7 +7,10 @@ const headerBytes: i32 = 25
 
 const current: Version = changetype<Version>(memory.data(offsetof<Version>(), 8))
 
-/** Writes the records that are complete, or lack only a long value. Returns the offset of the next record from `start`. */
+/**
+ * Writes the buffer's records to the output tables, stopping before the first incomplete one. A large value need not be
+ * in the buffer. Returns the offset of the next record, relative to `start`.
+ */
 export function addBatchRecords(start: usize, length: i32): i32 {
   let next = 0
   while (next + headerBytes <= length) {

@@ -1,7 +1,10 @@
 import { blockHeaderBytes, kindAndTagMask, metaCompressed, metaExpires, metaStamp, Version } from './record'
 import { loadDifference, loadVarint, varintBytes } from './varint'
 
-/** Whether each record lies where its offset says, and they fill the block exactly. As `checkBlock` of block-layout.ts. */
+/**
+ * Whether every record starts at its stored offset, and the records fill the block exactly. Mirrors `checkBlock` in
+ * src/lsm/table/block-layout.ts.
+ */
 export function isWellFormed(block: usize, length: i32): bool {
   const count: i32 = load<u16>(block)
   const offsetBytes: i32 = load<u16>(block, 2)
@@ -22,7 +25,9 @@ export function firstRecord(block: usize): usize {
   return block + blockHeaderBytes + i32(load<u16>(block)) * (1 + i32(load<u8>(block, 2)))
 }
 
-/** More than any block has. */
+/**
+ * The size that `recordBytes` returns for a malformed record. It exceeds any block, so the caller's bounds check fails.
+ */
 const malformed: i64 = 0x1_0000_0000
 
 function recordBytes(record: usize): i64 {
@@ -54,7 +59,7 @@ function recordBytes(record: usize): i64 {
   return i64(at - record) + keyBytes + storedBytes
 }
 
-/** Reads a record of a well-formed block, and returns its end. */
+/** Decodes a record of a well-formed block into `target`, and returns the record's end address. */
 export function decodeRecord(record: usize, baseSequence: i64, baseStamp: i64, target: Version): usize {
   let keyBytes: i32 = load<u8>(record)
   let storedBytes: i32 = load<u8>(record, 1)
@@ -86,7 +91,8 @@ export function decodeRecord(record: usize, baseSequence: i64, baseStamp: i64, t
       size = i32(loadVarint(at))
       at += varintBytes(at)
     }
-    // It must not pass for a value that is not compressed. `addVersion` refuses this size.
+    // Equal sizes would make this corrupt compressed value look uncompressed. Set an invalid size, which `addVersion`
+    // rejects.
     if (size === storedBytes) size = -1
   }
   target.sequence = sequence

@@ -1,4 +1,4 @@
-// Collects the records of one block, as src/lsm/table/block-builder.ts does.
+// Encodes records into one data block at a time. Mirrors src/lsm/table/block-builder.ts.
 import { copy, sharedBytes } from './bytes'
 import { noteExpiries, writeBlock } from './host'
 import { allocate } from './memory'
@@ -19,23 +19,27 @@ const recordHeaderBytesMax: i32 = 35
 @unmanaged
 class Block {
   baseSequence: i64
-  /** Of the whole table: the first stamp in it. */
+  /** The table's first stamp, or 0 if it has none yet. All stamps in the table are stored as deltas from this base. */
   baseStamp: i64
   count: i32
-  /** There is room before them for the header, the fingerprints and the offsets. */
+  /** Address of the encoded records. Space for the block header, fingerprints and offsets is reserved before it. */
   records: usize
   recordsLength: i32
-  /** For each record: its offset from `records`, times 256, plus its fingerprint. */
+  /**
+   * Address of an array with one u32 per record: the record's offset from `records` times 256, plus its fingerprint.
+   */
   entries: usize
-  /** For each record that expires: the time and the hash of its key, as doubles. */
+  /** Address of an array with two doubles per expiring record: the expiry time and the key hash. */
   expiries: usize
   expiryCount: i32
-  /** Valid until the next record is added, even after `finishBlock`. */
+  /** Address of the last key added. It stays valid until the next record is added, even after `finishBlock`. */
   lastKey: usize
   lastKeyBytes: i32
   firstKey: usize
+  /** Length of the block's index separator, which is a prefix of `firstKey`. */
   separatorBytes: i32
   bytesMax: i32
+  /** Whether the first record is an older version of the previous block's last key. */
   continues: bool
 }
 
@@ -50,7 +54,7 @@ export function allocateBlock(blockBytes: i32): void {
   block.expiries = allocate(16 * entriesMax)
 }
 
-/** Call it at the start of each table. */
+/** Resets the block writer at the start of each table. */
 export function beginBlocks(): void {
   block.baseStamp = 0
   block.lastKeyBytes = 0
@@ -63,7 +67,7 @@ function clearBlock(): void {
   block.expiryCount = 0
 }
 
-/** Offsets take two bytes in a block of up to 64 KiB, and otherwise four. */
+/** Returns the encoded size of a block. Offsets take two bytes in a block of up to 64 KiB, and otherwise four. */
 function finishedBytes(count: i32, recordsLength: i32): i32 {
   const narrow = blockHeaderBytes + 3 * count + recordsLength
   return narrow <= 65_536 ? narrow : narrow + 2 * count
@@ -78,7 +82,7 @@ export function fitsIntoBlock(keyAndValueBytes: i32): bool {
   return block.count < entriesMax && finishedBytes(block.count + 1, recordsLength) <= block.bytesMax
 }
 
-/** `value` 0: the record ends with its key. */
+/** Appends a record to the open block. If the address `value` is 0, the value is omitted and the host appends it. */
 export function addToBlock(record: Version, isNewKey: bool, hash: u32, value: usize, storedBytes: i32): void {
   const i = block.count++
   const keyBytes = record.keyBytes
@@ -121,7 +125,10 @@ function startBlock(first: Version, isNewKey: bool): void {
   }
 }
 
-/** Returns what `writeBlock` does. */
+/**
+ * Encodes the block's header, fingerprints and offsets, and passes the block to the host. Returns how many more bytes
+ * fit into the table.
+ */
 export function finishBlock(): f64 {
   const count = block.count
   const length = blockLength()

@@ -1,4 +1,7 @@
-/** Copies 16 bytes at a time, at least once, so it overwrites up to 16 more. Returns the end of the copy. */
+/**
+ * Copies `length` bytes and returns the end of the copy. It works in 16-byte chunks, so it may overwrite up to 16 bytes
+ * past that end.
+ */
 export function copy(to: usize, from: usize, length: i32): usize {
   let i = 0
   do {
@@ -8,7 +11,7 @@ export function copy(to: usize, from: usize, length: i32): usize {
   return to + length
 }
 
-/** How many bytes at the start are equal, up to `most`. */
+/** Returns the length of the common prefix of `a` and `b`, up to `most` bytes. */
 export function sharedBytes(a: usize, b: usize, most: i32): i32 {
   let i = 0
   do {
@@ -33,7 +36,7 @@ function mixWord(word: u32): u32 {
   return rotl<u32>(word * 0xcc9e2d51, 15) * 0x1b873593
 }
 
-/** As src/bytes/key-hash.ts. */
+/** Computes the same MurmurHash3 key hash as src/bytes/key-hash.ts. */
 export function hashKey(key: usize, length: i32): u32 {
   const wordsEnd = key + (length & ~3)
   let hash: u32 = 0

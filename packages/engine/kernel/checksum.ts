@@ -1,19 +1,21 @@
 /*
- * CRC-32 with SIMD. WebAssembly has no carry-less multiplication, but x^300 + x^155 + x^117 + x^89 + 1 is a multiple of the
- * CRC's polynomial, and so is its eighth power. So the checksum stays the same if a byte is cleared and XORed into those
- * 145, 183, 211 and 300 places behind it. That moves a whole message into its last 300 bytes, and only these go through
- * tables (Russell, "Chorba: A novel CRC32 implementation", 2024).
+ * CRC-32 with SIMD (Russell, "Chorba: A novel CRC32 implementation", 2024).
+ *
+ * WebAssembly has no carry-less multiplication. However, x^300 + x^155 + x^117 + x^89 + 1 is a multiple of the CRC
+ * polynomial, and so is its eighth power. The checksum therefore stays the same if a byte is zeroed and XORed into the
+ * bytes 145, 183, 211 and 300 positions later. Repeating this folds a message into its last 300 bytes, and only those
+ * need table lookups.
  */
 const reach: i32 = 300
-/** `reach` and up to 15 bytes that fill no vector, rounded up. */
+/** Size of the buffer for the folded message: `reach` plus up to 15 bytes that do not fill a vector, rounded up. */
 const tailBytes: i32 = 320
-/** Long messages go in pieces that fit into the first-level cache. */
+/** Long messages are processed in chunks of this size, which fit into the L1 cache. */
 const pieceBytesMax: i32 = 16 << 10
 
-/** Each byte as it was when it was cleared. Zeros lie before them. */
+/** Scratch buffer that holds the value of each message byte at the time it was folded forwards. Zeros precede it. */
 const moved: usize = memory.data(tailBytes + pieceBytesMax + tailBytes, 16) + tailBytes
 const tail: usize = memory.data(tailBytes, 16)
-/** Eight tables of 256 words, for slicing-by-8. */
+/** Eight lookup tables of 256 words each, for slicing-by-8. */
 const tables: usize = memory.data(8 << 10, 16)
 
 for (let i: u32 = 0; i < 8 * 256; i++) {
@@ -22,7 +24,7 @@ for (let i: u32 = 0; i < 8 * 256; i++) {
   store<u32>(tables + 4 * i, state)
 }
 
-/** `seed`: the CRC of the bytes before these, or 0. */
+/** Returns the CRC-32 of `length` bytes. `seed` is the CRC of the preceding bytes, or 0. */
 export function crc32(at: usize, length: i32, seed: u32): u32 {
   let state = ~seed
   while (length >= tailBytes + 64) {
@@ -34,7 +36,7 @@ export function crc32(at: usize, length: i32, seed: u32): u32 {
   return ~byTables(at, length, state)
 }
 
-/** What has been moved into the 16 bytes from place `i` on. */
+/** Returns the XOR of the earlier bytes that fold into the 16 bytes at offset `i`. */
 function movedTo(i: i32): v128 {
   const from = moved - reach + i
   const far = v128.xor(v128.load(from), v128.load(from, reach - 211))

@@ -1,8 +1,8 @@
-// The Bloom filter of a table, as src/lsm/table/bloom-filter.ts builds it.
+// Builds a table's Bloom filter. Mirrors src/lsm/table/bloom-filter.ts.
 import { allocate } from './memory'
 
 const lineBytes: i32 = 64
-/** Hashes are kept in a list of chunks. Each begins with the address of the next one, or 0. */
+/** Key hashes per chunk. The chunks form a linked list: each starts with the address of the next, or 0. */
 const chunkHashes: i32 = 1 << 14
 
 let firstChunk: usize = 0
@@ -13,7 +13,7 @@ export function allocateFilter(): void {
   firstChunk = newChunk()
 }
 
-/** Call it at the start of each table. */
+/** Discards the collected hashes at the start of each table. */
 export function beginFilter(): void {
   chunk = firstChunk
   hashCount = 0

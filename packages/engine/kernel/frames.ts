@@ -5,11 +5,12 @@ import { endOf, keyBytesOf, keyOf } from './segment-records'
 const frameHeaderBytes: i32 = 12
 
 /**
- * Checks a copy of whole frames that begin at `position` of their segment, and changes that copy. Returns the number of
- * records, or -1 if some frame is not valid. Unless `found` is 0, it gets the offset and the hash of each record.
+ * Verifies a copy of complete frames that start at offset `position` of their segment, modifying the copy. Returns the
+ * number of records, or -1 if any frame is invalid. Unless `found` is 0, each record's segment offset and key hash are
+ * written to that address.
  *
- * Most frames are too short for SIMD, so all get one checksum together. A valid frame with its seed XORed into its first
- * bytes, and followed by its checksum, is a multiple of the CRC's polynomial. So is a row of such frames.
+ * Most frames are too short for SIMD, so one CRC covers them all. A valid frame, with its seed XORed into its first
+ * bytes and its checksum appended, is a multiple of the CRC polynomial. So is any concatenation of such frames.
  */
 export function checkFrames(start: usize, length: i32, position: i32, salt: u32, found: usize): i32 {
   const end = start + length

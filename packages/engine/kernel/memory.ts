@@ -1,12 +1,15 @@
-/** Copies, comparisons and the headers of damaged records reach less than this beyond the end of their data. */
+/**
+ * Padding after every allocation. Copies, comparisons and the decoding of corrupt record headers may run past the end
+ * of their data, but by fewer bytes than this.
+ */
 export const slackBytes: i32 = 128
 
-/** The memory is not cleared. It is valid until `reset`. */
+/** Allocates uninitialised memory, which stays valid until `reset`. */
 export function allocate(bytes: i32): usize {
   return heap.alloc(bytes + slackBytes)
 }
 
-/** Frees all that was allocated. */
+/** Frees all allocations. */
 export function reset(): void {
   heap.reset()
 }

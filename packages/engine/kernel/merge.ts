@@ -1,4 +1,4 @@
-// Merges sorted runs of tables, as src/lsm/merge/merge-cursor.ts does.
+// K-way merge of a compaction's sorted runs. Mirrors src/lsm/merge/merge-cursor.ts.
 import { decodeRecord, firstRecord } from './block-reader'
 import { compare, loadUint48 } from './bytes'
 import { readBlocks } from './host'
@@ -8,29 +8,29 @@ import { addVersion } from './versions'
 
 const checksumBytes: i32 = 4
 
-/** The current record of a run. */
+/** A cursor over one sorted run. The inherited fields describe its current record. */
 @unmanaged
 class Cursor extends Version {
   baseSequence: i64
   baseStamp: i64
   sequenceShift: i64
   recordEnd: usize
-  /** Records of its block that follow. */
+  /** Number of records after the current one in its block. */
   left: i32
   blocksEnd: usize
 }
 
-/** A binary heap of cursors. The first has the next record. */
+/** Address of a binary min-heap of cursors. The root has the next record to merge. */
 let cursors: usize = 0
 let count = 0
-/** The cursor for which `readBlocks` was called. */
+/** The cursor that is waiting for `readBlocks`. `setTable` and `setBlocks` apply to it. */
 let reading: Cursor = changetype<Cursor>(0)
 let from: usize = 0
 let fromBytes = 0
 let to: usize = 0
 let toBytes = 0
 
-/** Only keys from `lower` on and before `upper` are merged. Address 0: no bound. */
+/** Starts a merge of the keys in `[lower, upper)`. A bound with address 0 is absent. */
 export function beginMerge(runs: i32, lower: usize, lowerBytes: i32, upper: usize, upperBytes: i32): void {
   cursors = allocate(4 * runs)
   count = 0
@@ -67,7 +67,7 @@ export function setBlocks(at: usize, length: i32): void {
   enterBlock(reading, at)
 }
 
-/** Passes on up to so many records. Returns whether any are left. */
+/** Passes up to `records` records to `addVersion` in merged order. Returns whether any remain. */
 export function merge(records: i32): bool {
   for (; count > 0 && records > 0; records--) {
     let cursor = cursorAt(0)
@@ -85,7 +85,7 @@ function enterBlock(cursor: Cursor, block: usize): void {
   cursor.recordEnd = firstRecord(block)
 }
 
-/** False: the run has ended. */
+/** Moves the cursor to the next record. Returns false at the end of its run. */
 function advance(cursor: Cursor): bool {
   if (cursor.left === 0) {
     const block = cursor.recordEnd + checksumBytes
@@ -111,7 +111,7 @@ function isBefore(a: Cursor, b: Cursor): bool {
   return order === 0 ? a.sequence > b.sequence : order < 0
 }
 
-/** Puts the cursor in the place of the first one, and restores the order. */
+/** Replaces the heap's root with `cursor`, and restores the heap order. */
 function siftDown(cursor: Cursor): void {
   let i = 0
   for (let child = 1; child < count; child = 2 * i + 1) {

@@ -1,4 +1,4 @@
-// The first records of a table, kept until its dictionary is chosen. As src/lsm/table/record-sample.ts.
+// Buffers a table's first records until its compression dictionary is chosen. Mirrors src/lsm/table/record-sample.ts.
 import { copy } from './bytes'
 import { allocate } from './memory'
 import { keyBytesMax, longValueBytesMin, Version } from './record'
@@ -15,12 +15,12 @@ class Sampled extends Version {
 @unmanaged
 class Sample {
   count: i32
-  /** The most that the records take in the table. */
+  /** Upper bound on the bytes that the buffered records will take in the table. */
   bytes: i32
   records: usize
-  /** The address and the length of each value. */
+  /** Address of an array with the address and length of each value. */
   values: usize
-  /** Keys and values. */
+  /** Address of the copied keys and values. */
   data: usize
   dataEnd: usize
 }
@@ -48,7 +48,7 @@ export function sampledAt(i: i32): Sampled {
   return changetype<Sampled>(sample.records + i * offsetof<Sampled>())
 }
 
-/** `value` is not compressed. */
+/** Copies a record into the sample. `value` is the address of its uncompressed value. */
 export function addToSample(record: Version, isNewKey: bool, value: usize): void {
   const i = sample.count++
   const sampled = sampledAt(i)

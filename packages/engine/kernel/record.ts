@@ -1,4 +1,4 @@
-// The constants are those of src/lsm/table/block-layout.ts and table-builder.ts.
+// These constants must match src/lsm/table/block-layout.ts and table-builder.ts.
 export const metaDelete: i32 = 1
 export const metaExpires: i32 = 2
 export const metaTagShift: i32 = 2
@@ -8,27 +8,33 @@ export const kindAndTagMask: i32 = metaDelete | (15 << metaTagShift)
 
 export const blockHeaderBytes: i32 = 10
 export const keyBytesMax: i32 = 65_535
-/** A value of this size or more has a block of its own, which JavaScript writes. It need not be in the kernel's memory. */
+/**
+ * Minimum size of a large value. Such a value gets its own block, which JavaScript writes, so it need not be in the
+ * kernel's memory.
+ */
 export const longValueBytesMin: i32 = 1 << 20
 
-/** One version of a key. Its value follows its key in memory. */
+/** A decoded record: one version of a key. In memory, the stored value directly follows the key. */
 @unmanaged
 export class Version {
   sequence: i64
-  /** 0: never. */
+  /** Expiry time in Unix milliseconds, or 0 if the record never expires. */
   expiresAt: i64
-  /** 0: none. */
+  /** The record's write time or version, or 0 if it has none. */
   stamp: i64
   key: usize
   keyBytes: i32
-  /** Less than `size`: the value is compressed. */
+  /** Length of the value as stored. It is less than `size`, the uncompressed length, if the value is compressed. */
   storedBytes: i32
   size: i32
   kindAndTag: i32
-  /** The number of the input that it comes from. */
+  /** Number of the input run that the record comes from. */
   run: i32
   dictionary: usize
   dictionaryBytes: i32
-  /** Equal dictionaries have the same one. 0: it comes from a segment. */
+  /**
+   * Identifies the dictionary of the record's table. Equal dictionaries share an id. 0 for a record from a log segment
+   * or an ingest batch.
+   */
   dictionaryId: i32
 }

@@ -1,4 +1,4 @@
-// Records as a segment of the log has them: src/log/segment-format.ts.
+// Decodes records in the log segment format. See src/log/segment-format.ts.
 import { loadUint48 } from './bytes'
 import { metaTagShift, Version } from './record'
 import { addVersion } from './versions'
@@ -19,12 +19,14 @@ export function keyBytesOf(record: usize): i32 {
   return load<u16>(record, 2)
 }
 
-/** Of a damaged record it may have more than 32 bits. */
+/** Returns a record's end address. The result has 64 bits, because a corrupt length could overflow 32. */
 export function endOf(record: usize): u64 {
   return (u64(keyOf(record) + keyBytesOf(record)) + u64(load<u32>(record, 4)) + 3) & ~3
 }
 
-/** Passes on sorted records that lie back to back. The last one may lack its value, if that is long. */
+/**
+ * Passes a buffer of sorted, contiguous records to `addVersion`. The last record's value may be omitted if it is large.
+ */
 export function addSegmentRecords(start: usize, length: i32): void {
   for (let next = u64(start); next < u64(start + length); next = endOf(usize(next))) {
     const at = usize(next)

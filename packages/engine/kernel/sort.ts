@@ -1,27 +1,29 @@
 /*
- * Sorts the records of a memtable without having them: a stable radix sort of items of 12 bytes. An item is a word of 64
- * bits and the offset of a record. The word has seven bytes of the key, and in its lowest byte how many of these the key
- * has, or 8 if more follow. Items with equal words and more bytes are a tied group. JavaScript gives them the next seven
- * bytes, and so on until there is no such group.
+ * Sorts a memtable's records without copying them into the kernel, using a stable radix sort of 12-byte items.
+ *
+ * An item is a 64-bit sort word plus a record offset. The word's upper seven bytes are key bytes. Its lowest byte is
+ * the number of those that the key fills, or 8 if the key continues. Items with equal words whose keys continue form a
+ * *tied group*. JavaScript loads the next seven key bytes for each tied group, and the sort repeats until no ties
+ * remain.
  */
 import { allocate } from './memory'
 
 const itemBytes: i32 = 12
 const moreBytes: u8 = 8
-/** Up to so many items are sorted by insertion. */
+/** Maximum number of items for which insertion sort is used. */
 const fewItems: i32 = 12
 const digitBitsMax: i32 = 12
 
-/** From an item to its place in a second array. */
+/** Distance in bytes from the item array to its scratch copy. */
 let toSpare: usize = 0
-/** The counters of all levels of the recursion. */
+/** Address of a stack of bucket counters, with one set per recursion level. */
 let counterStack: usize = 0
-/** Of each tied group: the address of its first item, and that of its end. */
+/** Address of an array with the start and end address of each tied group. */
 let groups: usize = 0
 let groupCount = 0
 let otherGroups: usize = 0
 
-/** Returns the address of the items. All of them are one tied group. */
+/** Allocates `count` items, which start as one tied group, and returns their address. */
 export function beginSort(count: i32): usize {
   const items = allocate(itemBytes * count)
   toSpare = allocate(itemBytes * count) - items
@@ -37,7 +39,7 @@ export function tiedGroups(): usize {
   return groups
 }
 
-/** Sorts each tied group by its words. Returns how many groups are tied then. */
+/** Sorts each tied group by its sort words. Returns the number of groups that are still tied. */
 export function sortGroups(): i32 {
   const sorted = groups
   const end = sorted + 8 * groupCount
@@ -72,7 +74,8 @@ function sort(start: usize, end: usize, counters: usize): void {
     if (u8(first) === moreBytes) addGroup(start, end)
     return
   }
-  // The digit begins at the highest bit in which the words differ. Few items are not worth many counters.
+  // The radix digit starts at the highest bit in which the words differ. Small inputs use a narrower digit, which needs
+  // fewer counters.
   const bits = count >= 4096 ? digitBitsMax : count >= 256 ? 8 : 4
   const countersEnd = counters + (4 << bits)
   distribute(start, end, counters, max(64 - bits - i32(clz(differing)), 0), (1 << bits) - 1)
@@ -83,7 +86,7 @@ function sort(start: usize, end: usize, counters: usize): void {
   }
 }
 
-/** Orders the items by one digit. Afterwards each counter has the end of the items with its digit. */
+/** Counting-sorts the items by one digit. Afterwards, each counter holds the end address of its bucket. */
 function distribute(start: usize, end: usize, counters: usize, shift: u64, mask: i32): void {
   const countersEnd = counters + 4 * (mask + 1)
   const spare = toSpare

@@ -1,8 +1,8 @@
-// What the properties of a table and its entry in the manifest say about its records.
+// Accumulates the record statistics for a table's properties and its manifest entry.
 import { compare } from './bytes'
 import { metaDelete, Version } from './record'
 
-/** src/lsm/kernel/kernel-output.ts reads the fields in this order. */
+/** The statistics of the current table. src/lsm/kernel/kernel-output.ts reads the fields in this order. */
 @unmanaged
 class Counts {
   entries: i64
@@ -23,7 +23,7 @@ let derivedLower: usize = 0
 let derivedUpper: usize = 0
 let derivedBytes = 0
 
-/** Both bounds begin with a zero. */
+/** Sets the key range of derived records (history and index entries). Both bounds must start with a zero byte. */
 export function setDerivedKeys(lower: usize, upper: usize, boundBytes: i32): void {
   derivedLower = lower
   derivedUpper = upper
@@ -55,7 +55,7 @@ function isDerived(key: usize, length: i32): bool {
   return compare(key, length, derivedLower, derivedBytes) >= 0 && compare(key, length, derivedUpper, derivedBytes) < 0
 }
 
-/** Converts them in place, and returns their address. */
+/** Converts the counts to doubles in place, so that JavaScript can read them, and returns their address. */
 export function countsAsDoubles(baseStamp: i64): usize {
   counts.baseStamp = baseStamp
   for (let at = countsAt; at < countsAt + offsetof<Counts>(); at += 8) store<f64>(at, f64(load<i64>(at)))

@@ -1,4 +1,4 @@
-// Cuts sorted records into tables and blocks, as src/lsm/table/table-builder.ts does.
+// Splits sorted records into tables and blocks. Mirrors src/lsm/table/table-builder.ts.
 import { addToBlock, allocateBlock, beginBlocks, block, blockLength, finishBlock, fitsIntoBlock } from './block-writer'
 import { compare, hashKey } from './bytes'
 import { addHash, allocateFilter, beginFilter, hashCount } from './filter'
@@ -13,14 +13,20 @@ let bloomBitsPerKey: i64 = 0
 let compresses = false
 let hasTable = false
 let isSampling = false
-/** Of the table. -1: it has none. */
+/** Id of the current table's compression dictionary, or -1 if none has been chosen. */
 let dictionaryId = -1
-/** The table is full when its sample, its open block and its filter have so many bytes. */
+/**
+ * Remaining capacity of the current table, in bytes. The table is full once its sample, open block and filter together
+ * reach this size.
+ */
 let room: i64 = 0
 let cut: usize = 0
 let cutBytes = 0
 
-/** The bounds are those of the derived keys. */
+/**
+ * Prepares to write a job's output tables. `bits` is the Bloom filter's bits per key, and `lower` and `upper` are
+ * passed to `setDerivedKeys`.
+ */
 export function beginOutput(blockBytes: i32, bits: i32, lz4: bool, lower: usize, upper: usize, boundBytes: i32): void {
   bloomBitsPerKey = bits
   compresses = lz4
@@ -36,19 +42,22 @@ export function endOutput(): void {
   if (hasTable) finishTable(0, 0)
 }
 
-/** The table ends before this key. Address 0: there is none. */
+/** Sets the split key, before which the current table must end. Address 0 means no split key. */
 export function setCut(key: usize, keyBytes: i32): void {
   cut = key
   cutBytes = keyBytes
 }
 
-/** The answer to `chooseDictionary`. */
+/** Sets the current table's compression dictionary. The host calls this from `chooseDictionary`. */
 export function setDictionary(at: usize, length: i32, id: i32): void {
   useDictionary(at, length)
   dictionaryId = id
 }
 
-/** `isNewKey`: no newer version of its key was written. */
+/**
+ * Appends a record to the output, starting a new table if needed. `isNewKey` is true if no newer version of its key was
+ * written.
+ */
 export function write(record: Version, isNewKey: bool): void {
   if (!hasTable || (isNewKey && endsBefore(record))) startTable(record)
   countRecord(record, isNewKey)
@@ -117,7 +126,7 @@ function writeLong(record: Version, isNewKey: bool): void {
   endBlock()
 }
 
-/** Also adds a new key to the filter. */
+/** Returns the hash of the record's key, and adds it to the filter if the key is new. */
 function hashOf(record: Version, isNewKey: bool): u32 {
   const hash = hashKey(record.key, record.keyBytes)
   if (isNewKey) addHash(hash)

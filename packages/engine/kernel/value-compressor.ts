@@ -1,4 +1,5 @@
-// Compresses values to the same bytes as src/lsm/table/value-compressor.ts, which explains the method.
+// LZ4-style value compression. The output is byte-identical to that of src/lsm/table/value-compressor.ts, which
+// explains the algorithm.
 import { copy, sharedBytes } from './bytes'
 import { allocate } from './memory'
 import { longValueBytesMin } from './record'
@@ -9,17 +10,21 @@ const hashBits: i32 = 12
 const dictionaryBytesMax: i32 = 16 << 10
 
 /**
- * By hash of four bytes, two cells of two words: for their latest place in a value, and their last one in the dictionary.
- * A cell has the four bytes themselves, so a place without a match costs one cache line and no unpredictable branch.
+ * The match finder's hash table, keyed by four-byte sequences. Each bucket has two cells: one for the latest occurrence
+ * in a value, and one for the last occurrence in the dictionary. A cell stores the four bytes along with their
+ * position, so a miss touches one cache line and takes no unpredictable branch.
  */
 const cells: usize = memory.data(16 << hashBits, 16)
 
 let dictionary: usize = 0
-/** Where the value goes: directly after the dictionary. */
+/** Address of the buffer for the uncompressed value, which directly follows the dictionary. */
 export let plain: usize = 0
-/** The result of `compress`. */
+/** Address of the output of `compress`. */
 export let compressed: usize = 0
-/** A cell has the offset in the value plus this. What is less belongs to earlier values. */
+/**
+ * Added to each value offset that is stored in a cell. It grows with every value, so entries of earlier values are
+ * recognised without clearing the table.
+ */
 let epoch = 1
 
 export function allocateCompressor(): void {
@@ -48,7 +53,9 @@ function cellOf(four: u32): usize {
   return cells + (((four * 0x9e3779b1) >> (32 - hashBits)) << 4)
 }
 
-/** Returns the length of the result, or 0 if compression saves less than an eighth. */
+/**
+ * Compresses a value into `compressed`. Returns the compressed length, or 0 if compression saves less than an eighth.
+ */
 export function compress(value: usize, size: i32): i32 {
   if (size < 2 * matchMin) return 0
   if (epoch > 0x4000_0000) resetCells()
@@ -71,7 +78,7 @@ export function compress(value: usize, size: i32): i32 {
     store<i32>(cell, i32(at) + shift, 4)
     if (!wasSeen || earlier < first || at - from > distanceMax) {
       from = load<usize>(cell, 12)
-      // An empty cell has address 0, which is too far away.
+      // An empty cell holds address 0, which fails the distance check.
       if (load<u32>(cell, 8) !== four || at - from > distanceMax) {
         at += 1 + ((at - literals) >> skipShift)
         continue
@@ -94,7 +101,7 @@ export function compress(value: usize, size: i32): i32 {
   return to > limit ? 0 : i32(to - compressed)
 }
 
-/** Writes the token of a sequence, and its literals. */
+/** Writes an LZ4 sequence's token and literals, and returns their end address. */
 function storeLiterals(to: usize, literals: usize, count: i32, extra: i32): usize {
   store<u8>(to++, (min(count, 15) << 4) | min(extra, 15))
   if (count >= 15) to = storeRest(to, count - 15)

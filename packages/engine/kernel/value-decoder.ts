@@ -1,6 +1,9 @@
 import { copy } from './bytes'
 
-/** As src/lsm/table/value-decoder.ts. False: the value is malformed, or has another size than its record says. */
+/**
+ * Decompresses a value to `target`. Returns false if the value is malformed or does not decompress to `size` bytes.
+ * Mirrors src/lsm/table/value-decoder.ts.
+ */
 export function decompress(
   dictionary: usize,
   dictionaryBytes: i32,

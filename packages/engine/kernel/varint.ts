@@ -1,9 +1,10 @@
-// No varint of a table has more than eight bytes, so each is read and written as one word. That takes no branch: the
-// lengths of sequences and stamps vary from record to record, and a loop over their bytes would often be mispredicted.
+// Branch-free varint coding. A table's varints have at most eight bytes, so each is read and written as one 64-bit
+// word. A byte-by-byte loop would often be mispredicted, because the lengths of sequences and stamps vary between
+// records.
 
 const topBits: u64 = 0x8080_8080_8080_8080
 
-/** 9: it has more than eight bytes. */
+/** Returns the length of the varint at `at`, or 9 if it is longer than eight bytes. */
 export function varintBytes(at: usize): i32 {
   return (i32(ctz(~load<u64>(at) & topBits)) >> 3) + 1
 }
@@ -22,7 +23,7 @@ export function loadDifference(at: usize): i64 {
   return (zigzag >> 1) ^ -(zigzag & 1)
 }
 
-/** Returns its end. Overwrites eight bytes. */
+/** Writes a varint and returns its end address. It always overwrites eight bytes. */
 export function storeVarint(at: usize, value: u64): usize {
   let word = (value & 0x0fff_ffff) | ((value >> 28) << 32)
   word = (word & 0x0000_3fff_0000_3fff) | ((word << 2) & 0x3fff_0000_3fff_0000)
@@ -36,7 +37,7 @@ export function storeDifference(at: usize, difference: i64): usize {
   return storeVarint(at, (difference << 1) ^ (difference >> 63))
 }
 
-/** As `storeVarint`, for a number that mostly takes one byte. */
+/** Like `storeVarint`, with a fast path for numbers that fit in one byte. */
 export function storeLength(at: usize, length: i32): usize {
   if (length >= 128) return storeVarint(at, length)
   store<u8>(at, length)

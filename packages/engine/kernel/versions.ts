@@ -1,4 +1,5 @@
-// Decides which records are written, as visible-versions.ts and compaction-run.ts of src/lsm/compaction do.
+// Decides which record versions a flush or compaction keeps, given the open snapshots, range tombstones and expiry
+// times. Mirrors visible-versions.ts and compaction-run.ts in src/lsm/compaction.
 import { compare, copy } from './bytes'
 import { faultField, faultOrder, refuse } from './host'
 import { allocate } from './memory'
@@ -9,19 +10,21 @@ import { write } from './table-writer'
 class DeletedRange {
   lower: usize
   lowerBytes: i32
-  /** 0: no bound. */
+  /** Address of the exclusive upper bound, or 0 if the range is unbounded. */
   upper: usize
   upperBytes: i32
-  /** Doubles, ascending. */
+  /** Address of the sequences of the range tombstones that cover this range, as ascending doubles. */
   sequences: usize
   count: i32
   next: usize
 }
 
-/** Doubles, ascending. */
+/** Address of the sequences of the open snapshots, as ascending doubles. */
 let snapshots: usize = 0
 let snapshotCount = 0
-/** The first `DeletedRange` that does not end before the last key. 0: none. */
+/**
+ * Head of the linked list of `DeletedRange`s, or 0 if it is empty. Ranges are unlinked once the keys have passed them.
+ */
 let ranges: usize = 0
 let now: i64 = 0
 let droppableTo: i64 = 0
@@ -30,7 +33,10 @@ let lastKeyBytes = 0
 let lastSequence: i64 = 0
 let isKeyWritten = false
 
-/** Records have expired up to `nowMs`. They and tombstones are dropped up to the sequence `droppable`. */
+/**
+ * Sets a job's rules. `sequences` lists the open snapshots. Records that expire at or before `nowMs` become tombstones,
+ * and tombstones with a sequence up to `droppable` are dropped.
+ */
 export function beginVersions(sequences: usize, count: i32, nowMs: f64, droppable: f64): void {
   snapshots = sequences
   snapshotCount = count
@@ -41,7 +47,7 @@ export function beginVersions(sequences: usize, count: i32, nowMs: f64, droppabl
   lastKeyBytes = 0
 }
 
-/** Ranges must not overlap, and are added from the last to the first. */
+/** Adds a range tombstone fragment. Fragments must not overlap, and must be added in descending key order. */
 export function addDeletedRange(
   lower: usize,
   lowerBytes: i32,
@@ -54,7 +60,10 @@ export function addDeletedRange(
   ranges = changetype<usize>(range)
 }
 
-/** Takes the records by key, newest first. It may change the record. */
+/**
+ * Writes a record to the output unless it is obsolete. Records must arrive in key order, newest version first. An
+ * expired `record` is turned into a tombstone in place.
+ */
 export function addVersion(record: Version): void {
   if (!isWithinLimits(record)) refuse(record.run, record.key, faultField)
   const sequence = record.sequence
@@ -100,7 +109,7 @@ function firstAtLeast(sequences: usize, count: i32, least: i64): i64 {
   return low < count ? i64(load<f64>(sequences + 8 * low)) : none
 }
 
-/** Whether a range was deleted after the record was written, with no snapshot between the two. */
+/** Whether a newer range tombstone covers the record, with no snapshot between the two. */
 function isDeletedByRange(record: Version): bool {
   let range = changetype<DeletedRange>(ranges)
   while (range.upper !== 0 && compare(range.upper, range.upperBytes, record.key, record.keyBytes) <= 0) {
