@@ -52,7 +52,7 @@ export interface HistoryRequest {
    */
   readonly database?: number | undefined
   /**
-   * Maximum number of changes in the page, at least 1. A page also ends after about 256 KiB.
+   * Maximum number of changes in the page. A limit below 1 counts as 1. A page also ends after about 256 KiB.
    * @default 1000
    */
   readonly limit?: number | undefined

@@ -26,7 +26,7 @@ export class ChangeSelection {
   constructor({ prefix = noBytes, database, limit = limitDefault }: HistoryRequest, after: HistoryPosition) {
     this.#prefix = prefix
     this.#database = database
-    this.#limit = limit
+    this.#limit = Math.max(1, limit)
     this.end = after
   }
 
