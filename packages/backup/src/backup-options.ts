@@ -49,7 +49,7 @@ export interface BackupOptions extends TargetOptions {
   baseEveryMs?: number | undefined
   /**
    * Interval between uploads of new changes (incremental "pieces"), in milliseconds. It is also the delay before a
-   * retry after a failure.
+   * retry after a failure. Values above 2 ** 31 - 1 (almost 25 days) count as that maximum.
    * @default 5000
    */
   pieceEveryMs?: number | undefined

@@ -17,8 +17,11 @@ export class Pace {
   }
 }
 
-/** Sleeps for `ms` milliseconds. If the signal aborts, rejects with its reason. */
+/** Longest timer delay, almost 25 days. Node fires a timer with a longer delay immediately. */
+const timerMsMax = 2 ** 31 - 1
+
+/** Sleeps for `ms` milliseconds, up to `timerMsMax`. If the signal aborts, rejects with its reason. */
 export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  if (ms > 0) await sleep(ms, undefined, { signal }).catch(() => {})
+  if (ms > 0) await sleep(Math.min(ms, timerMsMax), undefined, { signal }).catch(() => {})
   signal?.throwIfAborted()
 }
