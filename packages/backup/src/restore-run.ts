@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
+import { isDate } from 'node:util/types'
 import type { EncryptionOptions } from '@caskade/engine'
 import { copyRules } from '@caskade/engine/internal'
 import { checkNonNegative, jobsOf } from './backup-options.js'
@@ -135,8 +136,7 @@ export interface Restored {
  */
 export async function restore(target: string, to: string | Database, options: RestoreOptions = {}): Promise<Restored> {
   const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
-  if (at !== undefined && !(at instanceof Date && Number.isFinite(at.getTime())))
-    throw new TypeError('at is a valid Date')
+  if (at !== undefined && !(isDate(at) && Number.isFinite(at.getTime()))) throw new TypeError('at is a valid Date')
   checkNonNegative('bytesPerSecond', bytesPerSecond)
   // Reject file keys passed as `encryption`. Ignoring them would silently leave the restored directory unencrypted.
   if ('encryption' in options && typeof options.encryption === 'object')

@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { Client } from './client.js'
 import { ClusterMap } from './cluster-map.js'
@@ -30,4 +31,9 @@ test('wrong options are refused by name', () => {
     expect(() => checkCallOptions(wrong as object)).toThrow(Object.keys(wrong)[0])
   for (const wrong of [{ poolSize: 0 }, { retryWrites: 'no' }, { password: 1 }, { pendingBytesMax: Number.NaN }])
     expect(() => checkClientOptions(wrong as object)).toThrow(Object.keys(wrong)[0])
+})
+
+test('the bytes of a PEM file may come from another realm', () => {
+  const ca = runInNewContext('Uint8Array.from(pem)', { pem: Buffer.from('-----BEGIN CERTIFICATE-----') })
+  expect(() => checkClientOptions({ tls: { ca } })).not.toThrow()
 })

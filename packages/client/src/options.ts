@@ -1,3 +1,4 @@
+import { isUint8Array } from 'node:util/types'
 import { checkBoolean, checkOptionsObject, checkSignal, kindOf } from '@caskade/engine'
 import type { Session } from './session.js'
 
@@ -180,7 +181,7 @@ function checkTlsOptions(options: TlsOptions): void {
 
 function isPem(given: unknown): boolean {
   if (Array.isArray(given)) return given.length > 0 && given.every(isPem)
-  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given
+  const text = isUint8Array(given) ? new TextDecoder().decode(given) : given
   return typeof text === 'string' && text.includes('-----BEGIN ')
 }
 

@@ -25,10 +25,15 @@ export function checkBoolean(name: string, value: unknown): void {
     throw new TypeError(`${name} is true or false, not ${kindOf(value)}`)
 }
 
+/** Whether `value` has the shape of an `AbortSignal`. */
+export function isSignal(value: unknown): boolean {
+  const signal = value as AbortSignal | undefined
+  return typeof signal?.aborted === 'boolean' && typeof signal.addEventListener === 'function'
+}
+
 /** Throws a `TypeError` unless `signal` is an `AbortSignal` or `undefined`. */
 export function checkSignal(signal: AbortSignal | undefined): void {
-  if (signal !== undefined && (typeof signal?.aborted !== 'boolean' || typeof signal.addEventListener !== 'function'))
-    throw new TypeError(`signal is an AbortSignal, not ${kindOf(signal)}`)
+  if (signal !== undefined && !isSignal(signal)) throw new TypeError(`signal is an AbortSignal, not ${kindOf(signal)}`)
 }
 
 /** Describes the type of a value for an error message, without revealing its content. */

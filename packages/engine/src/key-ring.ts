@@ -1,4 +1,5 @@
 import { createHmac, randomBytes } from 'node:crypto'
+import { isUint8Array } from 'node:util/types'
 import { isOptionsObject } from './argument-types.js'
 
 /**
@@ -55,7 +56,7 @@ export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | und
  */
 function bytesOf(key: unknown): Uint8Array | undefined {
   if (typeof key === 'string') return /^[0-9a-f]{64}$/i.test(key) ? new Uint8Array(Buffer.from(key, 'hex')) : undefined
-  return key instanceof Uint8Array && key.length === keyBytes ? new Uint8Array(key) : undefined
+  return isUint8Array(key) && key.length === keyBytes ? new Uint8Array(key) : undefined
 }
 
 /**

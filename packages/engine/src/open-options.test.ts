@@ -1,8 +1,10 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { openStore } from './open.js'
+import { checkOpenOptions } from './open-options.js'
 
 test.each([
   ['store', 'leveldb', TypeError, /'lsm' or 'bitcask'.*not "leveldb"/],
@@ -42,4 +44,16 @@ test.each([{ sequenceMax: 1 }, { beforeFlush: async () => {} }])('a bitcask stor
   await expect(openStore('never-created', { store: 'bitcask', ...options })).rejects.toThrow(
     /bitcask store has no option/,
   )
+})
+
+test.each([
+  ['encryption', { keys: [runInNewContext('new Uint8Array(32)')] }],
+  ['memoryGroup', runInNewContext('({})')],
+  [
+    'signal',
+    runInNewContext('({ aborted: false, addEventListener() {}, removeEventListener() {}, throwIfAborted() {} })'),
+  ],
+])('the option %s may come from another realm', (name, value) => {
+  expect(() => checkOpenOptions('never-created', { [name]: value })).not.toThrow()
+  for (const wrong of [null, 1]) expect(() => checkOpenOptions('never-created', { [name]: wrong })).toThrow(TypeError)
 })

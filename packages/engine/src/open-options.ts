@@ -1,4 +1,4 @@
-import { checkOptionsObject } from './argument-types.js'
+import { checkOptionsObject, isSignal } from './argument-types.js'
 import { type EncryptionOptions, keyRingOf } from './key-ring.js'
 import { segmentBytesMax } from './log/segment-format.js'
 import type { RecordLogOptions } from './record-log.js'
@@ -40,7 +40,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   mappedBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
-  memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => value instanceof Object },
+  memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => Object(value) === value },
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),
   // A small `blockBytes` is safe, because a block always holds at least one record.
@@ -55,7 +55,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
     error: RangeError,
     allows: (value) => typeof value === 'number' && value >= 0,
   },
-  signal: { expected: 'an AbortSignal', error: TypeError, allows: (value) => value instanceof AbortSignal },
+  signal: { expected: 'an AbortSignal', error: TypeError, allows: isSignal },
   isMember: ofType('boolean'),
   softDeletes: ofType('boolean'),
   sequenceMax: wholeNumber('writes', 0, Number.MAX_SAFE_INTEGER),
