@@ -131,6 +131,7 @@ export interface RecordLog extends AsyncDisposable {
    * their checksums. Every step yields the same reused object, so copy any bytes that you keep.
    *
    * @throws `CASKADE_CORRUPTION` during iteration if a commit is corrupt, unless the `onDamage` option is set.
+   * @throws `CASKADE_CLOSED` during iteration if the log is closed.
    * @example
    * ```ts
    * for (const { place, bytes, start, end } of log.records()) {

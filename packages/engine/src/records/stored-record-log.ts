@@ -304,6 +304,8 @@ export class StoredRecordLog implements RecordLog {
       // Search again by number, because segments may have been added or dropped while the generator was suspended.
       file = this.#files.find((each) => each.number > number)
     }
+    // Closing empties `#files`, which must not look like the end of the records.
+    if (this.#closing !== undefined) throw closedError()
   }
 
   *#recordsOf(file: RecordFile, from: number): Generator<PlacedRecord, undefined> {

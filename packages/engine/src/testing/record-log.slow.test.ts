@@ -33,6 +33,20 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
     await log.close()
   })
 
+  test('throws CASKADE_CLOSED from an iteration that begins or continues after the log is closed', async () => {
+    const log = await openLog(new PowerCutStorage({ mapped }))
+    add(log, 'first')
+    log.rotate()
+    add(log, 'second')
+    log.commit()
+    const running = log.records()[Symbol.iterator]()
+    running.next()
+    await log.close()
+    const closed = expect.objectContaining({ code: 'CASKADE_CLOSED' })
+    expect(() => contentOf(log)).toThrow(closed)
+    expect(() => running.next()).toThrow(closed)
+  })
+
   test('does what an array does, also when it is closed and opened in between', async () => {
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     for (let round = 0; round < rounds(40, 4); round++) {
