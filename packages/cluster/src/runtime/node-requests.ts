@@ -214,12 +214,18 @@ export abstract class NodeRequests {
 
   #queueEarly(command: Command | Transaction): void {
     const memory = command instanceof Command ? command.memory : transactionMemory(command)
-    if (this.#earlyBytes + memory > waitingBytesMax) {
+    if (this.isClosed || this.#earlyBytes + memory > waitingBytesMax) {
       command.asker.answered(command.place, 'unavailable', noBytes, 0)
       return
     }
     this.#earlyCommands.push(command)
     this.#earlyBytes += memory
+  }
+
+  #refuseEarly(): void {
+    this.#earlyBytes = 0
+    for (const { asker, place: replySlot } of this.#earlyCommands.splice(0))
+      asker.answered(replySlot, 'unavailable', noBytes, 0)
   }
 
   #submitEarly(now: Now): void {
@@ -251,14 +257,17 @@ export abstract class NodeRequests {
       if (this.#earlyCommands.length > 0) this.#submitEarly(now)
       return this.#earlyCommands.length > 0 ? now.monotonicMs + earlyCheckMs : Number.POSITIVE_INFINITY
     },
-    stayedStandalone: (): void => {
-      this.#earlyBytes = 0
-      for (const { asker, place: replySlot } of this.#earlyCommands.splice(0))
-        asker.answered(replySlot, 'unavailable', noBytes, 0)
-    },
+    stayedStandalone: (): void => this.#refuseEarly(),
     closed: (): void => {
       this.isClosed = true
       this.#endRequests([])
+      this.#refuseEarly()
+      for (const resolve of this.#changes.values())
+        resolve({
+          status: 'error',
+          code: 'CASKADE_UNCERTAIN',
+          message: 'this node stopped before the change was confirmed',
+        })
     },
   }
 }

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore, slotOfKey } from '@caskade/engine'
 import { afterEach, expect, test, vi } from 'vitest'
+import { CoordinatedNode } from '../node/coordinated-node.js'
 import { incrementBoot, storedIdentity, storeIdentity } from '../node/identity-store.js'
 import { partitionOfSlot } from '../placement/partition.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
@@ -128,6 +129,26 @@ test('commands that wait until a node takes part in the cluster take only so muc
   await vi.waitFor(() => expect(replies).toEqual([2, 1]))
   submit(3, 60_000)
   expect(replies).toEqual([2, 1])
+})
+
+test('closing a node answers its queued commands, and those that are submitted later', async () => {
+  const { node } = await Client.start(directory(), [])
+  const outcomes: string[] = []
+  const asker = { answered: (_: number, outcome: string) => outcomes.push(outcome) }
+  node.submit(asker, 0, 0, bytes('key'), true, timeoutMs)
+  await node.close()
+  node.submit(asker, 1, 0, bytes('key'), true, timeoutMs)
+  expect(outcomes).toEqual(['unavailable', 'unavailable'])
+})
+
+test('closing a node ends its pending topology changes as uncertain', async () => {
+  const { node } = await Client.start(directory(), [])
+  await node.beginCluster()
+  const neverDecided = vi.spyOn(CoordinatedNode.prototype, 'change').mockImplementation(() => {})
+  const result = node.change({ type: 'raiseProtocol', protocol: 1, ready: [] }, timeoutMs)
+  neverDecided.mockRestore()
+  await node.close()
+  expect(await Promise.race([result, 'pending'])).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
 })
 
 test('a node with records of its own cannot join', async () => {
