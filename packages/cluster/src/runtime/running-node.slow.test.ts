@@ -10,6 +10,7 @@ import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replic
 import { StoreError } from '../store/store-error.js'
 import type { CommandStore } from '../strong/journal/command-view.js'
 import { useCoreClock } from '../testing/core-clock.js'
+import { NodeStores } from './node-stores.js'
 import { PeerTransport } from './peer-transport.js'
 import { RunningNode } from './running-node.js'
 
@@ -302,4 +303,19 @@ test('a node knows its cluster, and asks other nodes for what only they know', a
     () => expect(first.node.overview).toMatchObject({ withFewerCopies: partitions, fewestCopies: 1 }),
     10_000,
   )
+})
+
+test('a node whose join fails on its own disk keeps its own cluster id', async () => {
+  const first = await Client.start(directory(), [])
+  const opened = vi.spyOn(PeerTransport, 'open')
+  const { node, events } = await Client.start(directory(), [])
+  const transport: PeerTransport = await opened.mock.results[0]!.value
+  opened.mockRestore()
+  const { clusterId } = transport
+  const openDisk = vi.spyOn(NodeStores.prototype, 'openDisk').mockRejectedValueOnce(new Error('the disk is full'))
+  await node.join([{ host: '127.0.0.1', port: first.node.port }])
+  await expect.poll(() => node.isAlone).toBe(true)
+  openDisk.mockRestore()
+  expect(events.join()).toContain('cluster-not-begun')
+  expect(transport.clusterId).toBe(clusterId)
 })

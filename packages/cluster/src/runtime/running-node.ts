@@ -605,15 +605,20 @@ export class RunningNode extends NodeRequests {
     await this.#leavingStandalone
   }
 
-  #leaveStandalone(): void {
+  /** `joinedId` is the id of the cluster to join. Without it, the node begins a cluster with its own id. */
+  #leaveStandalone(joinedId?: string): void {
     this.#isStandalone = false
+    const ownId = this.#transport.clusterId
+    this.#transport.clusterId = joinedId ?? ownId
     const count = this.#stores.opened.length
     this.#leavingStandalone = this.#beginJournals().catch(async (error: unknown) => {
       // Roll back to standalone. The records are unchanged.
       this.#options.sink.event('cluster-not-begun', { reason: String(error) })
       this.#stores.disk = undefined
       this.#stores.state = undefined
+      this.#transport.clusterId = ownId
       this.#seeds = new Map()
+      this.#replaces = undefined
       this.#earlyFrames = []
       await this.#stores.closeAfter(count)
       this.clusterClock.isGuarded = false
@@ -657,12 +662,11 @@ export class RunningNode extends NodeRequests {
     if (!this.#isStandalone) throw new RangeError('this node is in a cluster already')
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)
     if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsersMessage)
-    this.#transport.clusterId = clusterId
     this.#seeds = seeds
     this.#replaces = replaces
     this.clusterClock.distrust()
     this.records.clock.forgetTime?.()
-    this.#leaveStandalone()
+    this.#leaveStandalone(clusterId)
   }
 
   /**
