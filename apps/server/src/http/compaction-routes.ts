@@ -1,6 +1,7 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { CompactionResponse } from '../admin/compaction/compaction-schema.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
+import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { responseSchemas } from './kv-schema.js'
 
@@ -10,6 +11,12 @@ const NodeQuery = Type.Object(
   { node: Type.Integer({ minimum: 1, description: 'The number of the node. A standalone node has the number 1.' }) },
   { additionalProperties: false },
 )
+
+/** Returns the required parameter `node`. The query validator treats every parameter as optional. */
+function nodeOf({ node }: { node?: number }): number {
+  if (node === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'give the number of a node: ?node=…')
+  return node
+}
 
 /** Registers the routes that `caskade compact` uses. */
 export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>): FastifyPluginAsyncTypebox {
@@ -24,7 +31,7 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>):
           response: responseSchemas(CompactionResponse, [400, 503]),
         },
       },
-      ({ query }) => compaction.request(query.node, true),
+      ({ query }) => compaction.request(nodeOf(query), true),
     )
 
     app.get(
@@ -36,7 +43,7 @@ export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>):
           response: responseSchemas(CompactionResponse, [400, 404, 503]),
         },
       },
-      ({ query }) => compaction.request(query.node, false),
+      ({ query }) => compaction.request(nodeOf(query), false),
     )
   }
 }

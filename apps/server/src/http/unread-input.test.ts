@@ -173,3 +173,8 @@ test('neither the siblings of a request nor an error message grow without a boun
   for (const body of [{ [long]: 1 }, { value: 1, condition: long }, { value: 1, encoding: long }])
     expect((await put('1', JSON.stringify(body))).text.length).toBeLessThan(1000)
 })
+
+test.each(['GET', 'POST'])('%s of a compaction without a node names the missing parameter', async (method) => {
+  const { send } = await withRecord()
+  expect(await send(`${method} /api/v1/cluster/compaction`, [], '')).toMatch(/^400 .*\?node=/)
+})
