@@ -1,10 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openStore } from '@caskade/engine'
+import { openStore, type Store } from '@caskade/engine'
 import { realRuntime, Tasks } from '@caskade/engine/internal'
-import { expect, onTestFinished, test } from 'vitest'
+import { SimulatedRuntime } from '@caskade/engine/testing'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Partitions } from '../../routing/partitions.js'
+import { ReplacedRecords } from './replaced-records.js'
 import { ScrubHandlers } from './scrub-handlers.js'
 
 test('a node whose clock was ahead says up to which time its records may have expired', async () => {
@@ -29,4 +31,16 @@ test('a node whose clock was ahead says up to which time its records may have ex
   const [, reading] = marks!.answer!.readings[0]!
   expect(reading.marks).toEqual([])
   expect(reading.livesUntilMs).toBeGreaterThanOrEqual(expiresAt)
+})
+
+test('the handlers forget the saved records of a scrub after the idle timeout has closed them', async () => {
+  const runtime = new SimulatedRuntime()
+  const close = vi.spyOn(ReplacedRecords.prototype, 'close')
+  onTestFinished(() => close.mockRestore())
+  const handlers = new ScrubHandlers({ directory: 'never-created' } as Store, undefined, new Tasks(runtime))
+  handlers.keep({ beganAt: 1, step: 1, keys: [] })
+  await runtime.advance(600_000)
+  await close.mock.results[0]!.value
+  await handlers.close()
+  expect(close).toHaveBeenCalledTimes(1)
 })

@@ -155,10 +155,12 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
     const name = `scrub-${new Date(beganAt).toISOString().replace(/[-:.]/g, '')}`
     const records = entry?.records ?? new ReplacedRecords(join(store.directory, 'lost', name), this.#encryption)
     entry?.cancelTimer()
-    this.#replacedRecords.set(beganAt, {
-      records,
-      cancelTimer: this.#tasks.runtime.after(idleTimeoutMs, () => void records.close()),
+    const cancelTimer: Cancel = this.#tasks.runtime.after(idleTimeoutMs, async () => {
+      await records.close()
+      // Keep the entry if another request has renewed it while the store was closing.
+      if (this.#replacedRecords.get(beganAt)?.cancelTimer === cancelTimer) this.#replacedRecords.delete(beganAt)
     })
+    this.#replacedRecords.set(beganAt, { records, cancelTimer })
     return records.save(step, keys && (() => keys.flatMap((key) => store.getEntry(Buffer.from(key, 'latin1')) ?? [])))
   }
 
