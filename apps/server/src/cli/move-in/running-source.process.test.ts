@@ -9,6 +9,8 @@ import { follow } from '../../testing/following-import.js'
 import { contentOf, hasRedis, RandomWrites, sourcePrograms, startSource, TestLink } from '../../testing/redis-data.js'
 import { testCertificates } from '../../testing/test-certificates.js'
 import { deployments, temporaryDirectory } from '../../testing/test-node.js'
+import type { LoadRules } from './key-loader.js'
+import { type Master, WriteApplier } from './write-applier.js'
 
 vi.setConfig({ testTimeout: 180_000 })
 
@@ -325,5 +327,30 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
       '"zset": its member "a" is missing or differs',
       'compared 17 keys of the source: 17 differences',
     ])
+  })
+})
+
+describe.for(deployments)('$where', ({ testNode }) => {
+  test('the position key exists after every round trip of a replicated flush', async () => {
+    const { respPort } = await nodeWithCommands(testNode)
+    const [link, observer] = [new TestLink(respPort), new TestLink(respPort)]
+    const send = link.tryPipeline.bind(link)
+    link.tryPipeline = async (commands) => {
+      const replies = await send(commands)
+      expect(await observer.run('SELECT 0', 'EXISTS caskade:import:0')).toContain(1)
+      return replies
+    }
+    const applier = new WriteApplier({ number: 0 } as Master, link, {} as LoadRules)
+    for (const [name, database, sizes] of [
+      ['flushdb', 0, [1, 1]],
+      ['flushdb', 1, [452, 0]],
+      ['flushall', 0, [1, 0]],
+    ] as const) {
+      await observer.run('SELECT 1', 'SET other 1', 'SELECT 0', 'SET caskade:import:0 incomplete', 'RPUSH list a')
+      await observer.run(...Array.from({ length: 450 }, (_, i) => `SET key:${i} 1`))
+      await applier.flush(name, database)
+      const [, first, , second] = await observer.run('SELECT 0', 'DBSIZE', 'SELECT 1', 'DBSIZE')
+      expect([first, second], `${name} ${database}`).toEqual(sizes)
+    }
   })
 })

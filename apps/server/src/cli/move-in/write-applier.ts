@@ -3,8 +3,15 @@ import { defaultLimits } from '../../redis/resp-limits.js'
 import { ConnectionError } from '../exit-code.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
 import { isRefusal, type LoadRules } from './key-loader.js'
+import { scanKeys } from './key-scan.js'
 import type { Replica } from './replica.js'
-import { incompleteMarker, positionKey, positionText, type ReplicationPosition } from './replication-position.js'
+import {
+  incompleteMarker,
+  isPositionKey,
+  positionKey,
+  positionText,
+  type ReplicationPosition,
+} from './replication-position.js'
 import {
   bytesOf,
   type Halves,
@@ -69,12 +76,18 @@ export class WriteApplier {
   }
 
   /**
-   * Runs FLUSHALL or FLUSHDB, which cannot be part of a transaction. The flush may delete the position key, so the key
-   * is set to `incompleteMarker` afterwards.
+   * Applies FLUSHALL or FLUSHDB, which cannot be part of a transaction, so the stored position must be
+   * `incompleteMarker`. A flush that covers database 0 deletes keys individually and spares the position key, without
+   * which an interrupted import could be neither resumed nor finished.
    */
   async flush(name: string, database: number): Promise<void> {
-    await this.#node.pipeline([['SELECT', `${database}`], [name]])
-    await this.#markIncomplete()
+    const node = this.#node
+    if (database !== 0) return void (await node.pipeline([['SELECT', `${database}`], [name]]))
+    for await (const page of scanKeys(node)) {
+      if (name === 'flushdb' && page.database !== 0) break
+      const keys = page.keys.filter((key) => !isPositionKey(page.database, key))
+      if (keys.length > 0) await node.pipeline(keys.map((key) => ['DEL', key]))
+    }
   }
 
   async #applyHalves([first, second]: Halves, end: ReplicationPosition | undefined): Promise<void> {
