@@ -57,6 +57,15 @@ test.each(['auto', 'off'] as const)('every kind of file of an lsm store, mmap %s
   expect(Object.values(text).join('\n')).not.toContain('DAMAGED')
 })
 
+test('a file whose name a repair has numbered is described like the original', async () => {
+  const directory = await store()
+  for (const name of readdirSync(directory).filter((name) => name !== 'LOCK')) {
+    const path = join(directory, name)
+    writeFileSync(`${path}.1`, readFileSync(path))
+    expect([...inspectFile(`${path}.1`)]).toEqual([...inspectFile(path)])
+  }
+})
+
 test('damage is marked, and the rest of the file is described', async () => {
   const directory = await store()
   for (const [pattern, at, still] of [

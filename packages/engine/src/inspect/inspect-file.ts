@@ -26,7 +26,7 @@ export function* inspectFile(
   const absolutePath = resolve(path)
   const storage = storageOfFile(openNodeStorage(options), absolutePath, keyRingOf(options.encryption))
   // Strip the number that a repair may have appended, as in `lost/000012.sst.1`.
-  const name = basename(absolutePath).replace(/^(\d+\.(?:sst|log|data|hint|keydir))\.\d+$/, '$1')
+  const name = basename(absolutePath).replace(/\.\d+$/, '')
   const file = parseFileName(name)
   try {
     if (file?.kind === 'segment' || file?.kind === 'data')
