@@ -481,6 +481,7 @@ export class MemoryBackend implements Store {
     const writable = this.#writableRecords()
     for (const [text, stored] of all) writable.set(text, { ...stored, sequence: this.#sequence })
     this.#sorted = undefined
+    this.#feed.wake()
     return this.#sequence
   }
 

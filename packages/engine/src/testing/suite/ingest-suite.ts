@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { versionMin } from '../../bytes/hybrid-time.js'
 import type { IngestRecord } from '../../store.js'
-import { bytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
+import { bytes, collect, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
 function* records(count: number, value: (i: number) => string, every = 1): Generator<IngestRecord> {
   for (let i = 0; i < count; i += every) yield { key: numbered(i), value: bytes(value(i)) }
@@ -108,6 +108,15 @@ export function ingestSuite(fixture: SuiteStore): void {
           [...expected].sort(([a], [b]) => a - b).map(([i, value]) => `${text(numbered(i))}=${value}`),
         )
       }
+    })
+
+    test('ends a waiting live reader of changes with CASKADE_TOO_OLD', async () => {
+      const ended = collect(fixture.store.changes(0, { live: true })).catch((error: unknown) => error)
+      await new Promise((resolve) => setImmediate(resolve))
+      await fixture.store.ingest(records(10, String))
+      await new Promise((resolve) => setImmediate(resolve))
+      await fixture.store.close()
+      expect(await ended).toMatchObject({ code: 'CASKADE_TOO_OLD' })
     })
 
     test('does not change running scans', async () => {
