@@ -63,10 +63,14 @@ export class ChangeFeed {
   #nextWrite(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve) => {
       const wake = () => {
-        signal?.removeEventListener('abort', wake)
+        signal?.removeEventListener('abort', onAbort)
         resolve()
       }
-      signal?.addEventListener('abort', wake)
+      const onAbort = () => {
+        this.#waiting = this.#waiting.filter((each) => each !== wake)
+        wake()
+      }
+      signal?.addEventListener('abort', onAbort)
       this.#waiting.push(wake)
       this.#source.watch()
     })

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { versionMin, wallMsOf } from '../../bytes/hybrid-time.js'
 import type { Change, KeyRange } from '../../store.js'
 import { bytes, collect, numbered, type SuiteStore, text } from './suite-store.js'
@@ -130,6 +130,18 @@ export function changesSuite(fixture: SuiteStore): void {
       ])
       await expect(following).rejects.toThrow('enough')
       expect(found).toEqual(['1 a=1.', '2 b=2', '3 -a.'])
+    })
+
+    test('with `live` leave no waiter behind when the signal aborts', async () => {
+      const controller = new AbortController()
+      const following = collect(fixture.store.changes(0, { live: true, signal: controller.signal }))
+      await new Promise((resolve) => setImmediate(resolve))
+      controller.abort(new Error('enough'))
+      await expect(following).rejects.toThrow('enough')
+      // Closing wakes all waiters, and each removes its listener.
+      const removeListener = vi.spyOn(controller.signal, 'removeEventListener')
+      await fixture.store.close()
+      expect(removeListener).not.toHaveBeenCalled()
     })
 
     test('with `live` end when the store closes', async () => {
