@@ -1,4 +1,5 @@
-// Bundles the command `caskade`, its workers and its dependencies into dist/bundle. See docs/design.md#the-command-is-a-bundle.
+// Bundles the `caskade` command, its workers and its dependencies into dist/bundle. See
+// docs/design.md#the-command-is-a-bundle.
 import { readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { defineConfig } from 'rolldown'
@@ -10,8 +11,9 @@ const ownModules = { include: /[\\/]dist[\\/].*\.js$/, exclude: /[\\/]node_modul
 const reference = /new URL\('(\.\.?\/[^']+)', import\.meta\.url\)/g
 
 /**
- * Keeps each `new URL('…', import.meta.url)` valid. A module in the same folder, such as a worker, becomes an entry of the
- * bundle. Other files of this package stay where they are.
+ * Keeps each `new URL('…', import.meta.url)` valid after bundling. A module referenced as `./name.js`, such as a
+ * worker, becomes an entry of the bundle. Other files of this package stay in place, and their relative paths are
+ * adjusted.
  *
  * @type {import('rolldown').Plugin}
  */
@@ -31,7 +33,8 @@ const fileUrls = {
       return { code: code.replace(reference, moved), map: null }
     },
   },
-  // Importing a worker would run it on the main thread. The strict signature keeps shared modules out of its chunk.
+  // Fails the build if a worker's chunk exports code, because importing that chunk would run the worker on the main
+  // thread. `preserveSignature: 'strict'` keeps shared modules out of it.
   generateBundle(_, files) {
     for (const { fileName, moduleIds = [], exports = [] } of Object.values(files))
       if (exports.length > 0 && moduleIds.some((id) => id.startsWith(dist) && id.endsWith('-worker.js')))
@@ -40,7 +43,7 @@ const fileUrls = {
 }
 
 /**
- * Reads the source maps of the compiler, so that those of the bundle lead to the TypeScript files.
+ * Loads the compiler's source maps, so that the bundle's source maps point to the TypeScript files.
  *
  * @type {import('rolldown').Plugin}
  */
@@ -55,14 +58,14 @@ const compilerMaps = {
 export default defineConfig({
   input: join(dist, 'cli/main.js'),
   platform: 'node',
-  // The load generator reads files of its own dependencies.
+  // The load generator is not bundled, because it reads files from its own dependencies at run time.
   external: ['@caskade/loadgen'],
   plugins: [compilerMaps, jobWorkerAsText({ minify: false }), fileUrls, asciiOnly, licenceNotices],
   output: {
     dir,
     cleanDir: true,
     comments: false,
-    // The hash keeps a running node from loading a part of another release that was installed over it.
+    // The hash keeps a running node from loading a chunk of another release that was installed over its files.
     chunkFileNames: '[name]-[hash].js',
     sourcemap: true,
     sourcemapExcludeSources: true,

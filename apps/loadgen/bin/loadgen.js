@@ -1,3 +1,3 @@
 #!/usr/bin/env node
-// The command in a workspace, where pnpm links it before `dist` exists. The published package uses `publishConfig.bin`.
+// Workspace entry point, which pnpm can link before `dist` is built. The published package uses `publishConfig.bin`.
 import '../dist/bin/loadgen.js'

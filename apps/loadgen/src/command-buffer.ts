@@ -1,4 +1,7 @@
-/** Requests are encoded here and sent in one write. The buffer is reused; the pipeline of the connection bounds it. */
+/**
+ * A connection's reusable send buffer: requests are encoded into it and sent in one write. The pipeline depth bounds
+ * its size.
+ */
 export class CommandBuffer {
   bytes: Buffer
   length = 0
@@ -16,7 +19,8 @@ export class CommandBuffer {
   }
 
   /**
-   * Call `reserve` first. Copies byte by byte: faster than a native copy for the few dozen bytes of a command's head.
+   * Appends bytes, for which the caller must have called `reserve`. A loop is faster than a native copy for the few
+   * dozen bytes of a command header.
    */
   append(part: Uint8Array): void {
     const bytes = this.bytes
@@ -30,7 +34,7 @@ export class CommandBuffer {
     this.length += this.bytes.write(text, this.length, 'latin1')
   }
 
-  /** Leaves the bytes to a write that still uses them, and continues in new memory. */
+  /** Switches to a new, empty buffer, because a pending socket write still references the old one. */
   release(): void {
     this.bytes = Buffer.allocUnsafeSlow(this.bytes.length)
     this.length = 0

@@ -13,10 +13,10 @@ import { backOffMs, type Pacer, type PhaseTimes } from './schedule.js'
 import type { Verifier } from './verifier.js'
 import { readModifyWriteOperation, readOperation, scanOperation } from './workload.js'
 
-/** An operation that starts more than this after its time counts as late. */
+/** An operation counts as late if it starts more than this many milliseconds after its scheduled time. */
 const lateMs = 1
 
-/** What the connections of a phase share. */
+/** State shared by all connections of a phase. */
 export interface PhaseContext {
   now: () => number
   times: PhaseTimes
@@ -26,7 +26,7 @@ export interface PhaseContext {
   tally: RunTally
   verifier: Verifier | undefined
   keyOf: (record: number) => string
-  /** All sockets read into it: its bytes are parsed before the next read. */
+  /** Receive buffer shared by all sockets. Each read is parsed before the next one overwrites it. */
   readBuffer: Buffer
   onConnection: (up: boolean) => void
   onFinished: () => void
@@ -37,7 +37,7 @@ export interface ConnectionPlan {
   driver: Driver
   stream: OperationStream
   pacer: Pacer
-  /** Operations to measure on this connection. Infinity: until the pacer ends the phase. */
+  /** Number of operations to measure on this connection, or `Infinity` to run until the pacer ends the phase. */
   quota: number
   pipeline: number
   readBatch: number
@@ -45,15 +45,17 @@ export interface ConnectionPlan {
 }
 
 /**
- * One connection: keeps up to `pipeline` operations in flight, matches replies to requests by their order, and
- * reconnects with growing waits. It allocates no promise and no object per operation.
+ * Drives the load on one connection. `PhaseRun` creates one for each connection of a phase. It keeps up to `pipeline`
+ * operations in flight, matches replies to requests by their order, and reconnects with exponential backoff. Requests
+ * in flight on a lost connection count as errors and are not retried. The hot path allocates no promise or object per
+ * operation.
  */
 export class ConnectionRun {
   readonly #context: PhaseContext
   readonly #plan: ConnectionPlan
   readonly #ring: InFlightRing
   readonly #out = new CommandBuffer()
-  /** Read-modify-write operations that have been read and are still to be written. */
+  /** Read-modify-write operations whose read has completed and whose write is not yet sent. */
   readonly #pendingWrites: { record: number; intendedMs: number }[] = []
   readonly #received = new ReceiveBuffer()
   readonly #checker: ReplyChecker | undefined
@@ -65,7 +67,9 @@ export class ConnectionRun {
   #retry: NodeJS.Timeout | undefined
   #sent = 0
   #sentMeasured = 0
-  /** When the latest reply came, or when the oldest waiting request was sent if that was later. */
+  /**
+   * Start of the current timeout: the time of the latest reply, or of the oldest request in flight if that is later.
+   */
   #lastActivityMs = 0
 
   constructor(context: PhaseContext, plan: ConnectionPlan) {
@@ -109,7 +113,7 @@ export class ConnectionRun {
     })
   }
 
-  /** Sends the operations that are due, as far as the pipeline has room. */
+  /** Sends the operations that are due, up to the pipeline depth. */
   pump(): void {
     if (this.#finished) return
     const now = this.#context.now()
@@ -120,7 +124,7 @@ export class ConnectionRun {
     this.#finishIfDone(now)
   }
 
-  /** Call it now and then: closes a connection without replies, and ends a phase in which nothing is received. */
+  /** Periodic check. Closes the connection after a timeout, and lets it finish the phase even if no reply arrives. */
   check(): void {
     const { now, timeoutMs } = this.#context
     const isWaiting = this.#ring.length > 0 || (this.#socket !== undefined && !this.#connected)
@@ -254,7 +258,7 @@ export class ConnectionRun {
     if (out.length === 0) return
     const socket = this.#socket!
     socket.write(out.bytes.subarray(0, out.length))
-    // Usually the kernel has taken all bytes at once.
+    // The kernel usually accepts all bytes immediately, and then the buffer can be reused.
     if (socket.writableLength > 0) out.release()
     else out.length = 0
   }
@@ -273,7 +277,7 @@ export class ConnectionRun {
     this.#finishIfDone(now)
   }
 
-  /** Handles every whole reply in `bytes[0, end)`; returns where the first incomplete one begins. */
+  /** Handles every complete reply in `bytes[0, end)`, and returns the offset of the first incomplete one. */
   #parse(bytes: Buffer, end: number, now: number): number {
     const ring = this.#ring
     const { driver } = this.#plan

@@ -1,20 +1,23 @@
 import type { CommandBuffer } from './command-buffer.js'
 
-/** `absent`: the server says that there is no such record. */
+/** Outcome of a request. `absent` means that the server has no such record. */
 export type ReplyStatus = 'ok' | 'absent' | 'error'
 
-/** The latest reply; one object serves all replies of a connection. */
+/** A connection's most recently parsed reply. The object is reused for every reply. */
 export class Reply {
   status: ReplyStatus = 'ok'
-  /** Groups errors for the report: `-OOM`, `http 503`. */
+  /** Category under which the report counts the error, such as `-OOM` or `http 503`. */
   errorKind = ''
   errorMessage = ''
-  /** Values are `bytes[starts[i], ends[i])`, with start -1 for a missing one. Empty unless `keepValues` is set. */
+  /**
+   * Number of values in the reply, or 0 unless `keepValues` is set. Value `i` is `bytes[starts[i], ends[i])`, and a
+   * missing value has the start -1.
+   */
   count = 0
   bytes: Buffer = Buffer.alloc(0)
   starts: number[] = []
   ends: number[] = []
-  /** The keys in the reply: HTTP names them, RESP does not. */
+  /** The key of each value. HTTP responses include keys, but RESP replies do not. */
   keys: (string | undefined)[] = []
 
   begin(): void {
@@ -40,15 +43,15 @@ export class Reply {
 /** Encodes requests and parses replies of one protocol, for one connection. */
 export interface Driver {
   readonly reply: Reply
-  /** Encodes the authentication of a new connection; returns how many replies it gets. */
+  /** Encodes the authentication request of a new connection, and returns the number of replies to expect. */
   encodeAuth(out: CommandBuffer): number
   read(out: CommandBuffer, records: Float64Array, count: number): void
   write(out: CommandBuffer, record: number, sequence: number): void
   scan(out: CommandBuffer, record: number, length: number): void
   /**
-   * Parses the reply that begins at `at` into `reply`. `kind` and `count` are those of the request: the operation and
-   * how many records it read (0: a write). Returns where the reply ends, or -1 when `bytes[at, end)` does not hold all
-   * of it. Throws ProtocolError when the bytes are no reply.
+   * Parses the reply at offset `at` into `reply`. `kind` is the request's operation, and `count` the number of records
+   * that it reads (0 for a write). Returns the reply's end offset, or -1 if `bytes[at, end)` is incomplete. Throws
+   * `ProtocolError` if the reply is malformed.
    */
   parse(bytes: Buffer, at: number, end: number, kind: number, count: number): number
 }

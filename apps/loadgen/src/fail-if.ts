@@ -3,13 +3,17 @@ import { formatUs } from './report-text.js'
 
 /** A condition that fails a run, such as `p99>10ms`. */
 export interface FailCondition {
+  /** The condition as given to `--fail-if`. */
   text: string
-  /** A sentence with the measured figure when the condition holds, else undefined. */
+  /** Returns a message with the measured value if the condition is met, otherwise `undefined`. */
   failure: (stats: FailStats) => string | undefined
 }
 
 export interface FailStats {
-  /** `operation`: a kind of operation, or `all`. Undefined: none ran. */
+  /**
+   * Returns a latency percentile in microseconds for one operation type or for `all`. Returns `undefined` for a type of
+   * which no operation succeeded.
+   */
   percentileUs: (operation: string, percentile: number) => number | undefined
   maxUs: (operation: string) => number | undefined
   operations: number
@@ -81,7 +85,7 @@ function rateCondition(text: string, holds: Comparison, limit: number, unit: str
   }
 }
 
-/** One sentence per condition that holds. */
+/** Returns one failure message for each condition that is met. */
 export function failures(conditions: readonly FailCondition[], stats: FailStats): string[] {
   return conditions.flatMap(({ text, failure }) => {
     const reason = failure(stats)

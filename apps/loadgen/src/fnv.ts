@@ -10,7 +10,7 @@ export function fnvHash64(value: number, out: Uint32Array): void {
     if (i === 4) octets = Math.floor(value / 2 ** 32) >>> 0
     low = (low ^ (octets & 0xff)) >>> 0
     octets >>>= 8
-    // Times the prime 2^40 + 0x1b3, modulo 2^64.
+    // Multiply by the FNV prime 2^40 + 0x1b3, modulo 2^64.
     const product = low * 0x1b3
     high = (Math.imul(high, 0x1b3) + Math.floor(product / 2 ** 32) + (low << 8)) >>> 0
     low = product >>> 0
@@ -23,7 +23,9 @@ export function fnvHash64(value: number, out: Uint32Array): void {
   out[1] = low
 }
 
-/** The hash modulo `bound` (at most 2^36), exact although the hash has 63 bits. */
+/**
+ * Returns the FNV hash of `value` modulo `bound` (at most 2^36). The result is exact, although the hash has 63 bits.
+ */
 export function fnvHash64Below(value: number, bound: number, out: Uint32Array): number {
   fnvHash64(value, out)
   const low = out[1]!

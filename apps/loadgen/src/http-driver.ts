@@ -16,8 +16,8 @@ interface Item {
 }
 
 /**
- * Caskade's HTTP API, with HTTP/1.1 pipelining. The API lists by prefix, not from a key. So a scan of n records from a
- * key asks for the longest prefix of the key that about n records share.
+ * Driver for Caskade's HTTP API, with HTTP/1.1 pipelining. The API lists keys by prefix rather than from a start key,
+ * so a scan of n records requests the longest prefix of the start key that about n records share.
  */
 export class HttpDriver implements Driver {
   readonly reply = new Reply()
@@ -105,7 +105,10 @@ export class HttpDriver implements Driver {
     return position
   }
 
-  /** `text` is latin1, one character per byte: the values we write are ASCII. */
+  /**
+   * Adds the values in a JSON response body to `reply`. Decoding `text` as latin1 is safe, because all generated values
+   * are ASCII.
+   */
   #parseItems(text: string, isList: boolean): void {
     let items: Item[]
     try {

@@ -9,7 +9,7 @@ export class HttpResponseReader {
   bodyStart = 0
   bodyEnd = 0
 
-  /** Returns the position after the response, or -1 when `bytes[at, end)` does not hold all of it. */
+  /** Parses the response at offset `at`. Returns its end offset, or -1 if `bytes[at, end)` is incomplete. */
   next(bytes: Buffer, at: number, end: number): number {
     const headEnd = bytes.indexOf('\r\n\r\n', at, 'latin1')
     if (headEnd < 0 || headEnd + 4 > end) {

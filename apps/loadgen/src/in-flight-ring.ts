@@ -1,11 +1,13 @@
-/** Kinds beside those in `workload.ts`: an authentication, and the write of a read-modify-write. */
+/**
+ * Entry kinds in addition to the operation types of `workload.ts`: authentication, and the write half of a
+ * read-modify-write.
+ */
 export const authEntry = 100
 export const modifyEntry = 101
 
 /**
- * The requests of one connection that wait for a reply. Replies come in the order of the requests, so this is a ring
- * buffer: one array per field, allocated once. Entry `i` asked for the records `records[i * batch, i * batch +
- * counts[i])`.
+ * A connection's requests in flight. Replies arrive in request order, so a ring buffer suffices, with one preallocated
+ * array per field. Entry `i` reads `counts[i]` records, whose numbers start at `records[i * batch]`.
  */
 export class InFlightRing {
   readonly capacity: number
@@ -13,7 +15,7 @@ export class InFlightRing {
   readonly kinds: Uint8Array
   /** How many records the request reads; 0 for a write. */
   readonly counts: Uint16Array
-  /** When the operation was to start. */
+  /** Scheduled start time of each operation, from which its latency is measured. */
   readonly intendedMs: Float64Array
   readonly sequences: Uint32Array
   readonly records: Float64Array
@@ -39,7 +41,7 @@ export class InFlightRing {
     return this.#length
   }
 
-  /** Returns the number of the new entry. The caller never adds more than `entries`. */
+  /** Appends an entry and returns its index. The caller must keep the length within the constructor's `entries`. */
   push(kind: number, count: number, intendedMs: number): number {
     const entry = (this.#head + this.#length++) & this.#mask
     this.kinds[entry] = kind

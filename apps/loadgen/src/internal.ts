@@ -1,2 +1,2 @@
-/* `@caskade/loadgen/internal`: for the other packages of Caskade. It promises nothing. */
+/* `@caskade/loadgen/internal`: exports for Caskade's other packages, with no compatibility guarantee. */
 export { holdPort, listenOnce, replyToPing } from './ports.js'

@@ -12,7 +12,7 @@ function countsOf(distribution: Distribution, count = records, expectedCount = c
   const counts = new Array<number>(count).fill(0)
   for (let i = 0; i < draws; i++) {
     const index = chooser.next(count)
-    // Calling `expect` for each would take longer than the rest.
+    // Check without `expect`, which would dominate the run time if called for every draw.
     if (!(index >= 0 && index < count)) expect.unreachable(`record ${index} of ${count}`)
     counts[index]!++
   }
@@ -27,7 +27,7 @@ test('uniform: chi-square', () => {
     (sum, count) => sum + (count - draws / records) ** 2 / (draws / records),
     0,
   )
-  // 999 degrees of freedom: mean 999, deviation 44.7.
+  // Chi-square with 999 degrees of freedom has the mean 999 and the standard deviation 44.7.
   expect(Math.abs(chiSquare - 999)).toBeLessThan(4 * 44.7)
 })
 
@@ -36,7 +36,7 @@ test('zipfian: the hottest record is the hash of rank 0, and its neighbours are 
   const out = new Uint32Array(2)
   const hottest = fnvHash64Below(0, records, out)
   expect(counts.indexOf(Math.max(...counts))).toBe(hottest)
-  // Besides rank 0, each of the other ranks lands there with probability 1 / records.
+  // The hottest record gets all draws of rank 0, and each other rank hashes to it with probability 1 / records.
   const share = 1 / 26.46902820178302
   within(counts[hottest]!, draws * (share + (1 - share) / records), 6)
   expect(Math.min(...counts)).toBeGreaterThan(0)

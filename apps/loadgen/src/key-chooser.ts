@@ -6,25 +6,39 @@ export type Distribution = 'uniform' | 'zipfian' | 'latest' | 'hotspot'
 export const distributions: readonly Distribution[] = ['uniform', 'zipfian', 'latest', 'hotspot']
 
 export interface KeyChooser {
-  /** A record number in [0, count). `count` is how many records there are; it never shrinks between calls. */
+  /**
+   * Returns a record number in [0, count). `count` is the current number of records, and must not decrease between
+   * calls.
+   */
   next(count: number): number
 }
 
-/** Shared by all connections, because zeta is expensive: one power per record. */
+/**
+ * Parameters of a key distribution. All connections share one plan, because computing zeta takes one exponentiation per
+ * record.
+ */
 export interface ChooserPlan {
   distribution: Distribution
-  /** Records at the start. */
+  /** Number of records at the start of the phase. */
   count: number
-  /** Records expected by the end, inserts included. */
+  /** Number of records expected by the end of the phase, inserts included. */
   countExpected: number
   hotspot: Hotspot
-  /** zeta(count), only for `latest`. */
+  /** zeta(count) for the `latest` distribution, otherwise 0. */
   zeta: number
 }
 
-/** `operations` of the requests go to the first `records` of the key space; both are fractions. */
+/** Parameters of the `hotspot` distribution. */
 export interface Hotspot {
+  /**
+   * Fraction of the records that are hot, from 0 to 1. The hot records are those with the lowest numbers.
+   * @default 0.2
+   */
   records: number
+  /**
+   * Fraction of the operations that use hot records, from 0 to 1.
+   * @default 0.8
+   */
   operations: number
 }
 
@@ -58,7 +72,10 @@ export function keyChooser(plan: ChooserPlan, random: Random): KeyChooser {
 const scrambledItems = 10_000_000_000
 const scrambledZeta = 26.46902820178302
 
-/** Zipfian, spread over the key space by a hash. As in YCSB, a number beyond the existing records is drawn again. */
+/**
+ * YCSB's scrambled zipfian: a hash spreads the popular records over the key space. A number beyond the existing records
+ * is drawn again.
+ */
 class ScrambledZipfianChooser implements KeyChooser {
   readonly #zipfian: Zipfian
   readonly #items: number
@@ -77,7 +94,7 @@ class ScrambledZipfianChooser implements KeyChooser {
   }
 }
 
-/** Zipfian from the newest record back. */
+/** A zipfian distribution in which the newest record is the most popular. */
 class LatestChooser implements KeyChooser {
   readonly #zipfian: Zipfian
 

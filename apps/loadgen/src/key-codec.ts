@@ -17,7 +17,7 @@ export function writeHex(bytes: Uint8Array, at: number, value: number, digits: n
   }
 }
 
-/** The number that `writeHex` wrote, or -1 when the bytes are no hexadecimal digits. */
+/** Parses the digits written by `writeHex`. Returns -1 if a byte is not a lower-case hexadecimal digit. */
 export function readHex(bytes: Uint8Array, at: number, digits: number): number {
   let value = 0
   for (let i = at; i < at + digits; i++) {
@@ -32,11 +32,14 @@ export function readHex(bytes: Uint8Array, at: number, digits: number): number {
 }
 
 /**
- * Key of a record: the prefix and 16 hexadecimal digits, the FNV hash of its number. So records are not inserted in key
- * order, as with YCSB's `insertorder=hashed`. All digits are equally frequent; scans by prefix rely on that.
+ * Maps record numbers to the load generator's keys. A key is the prefix followed by the FNV hash of the number, as 16
+ * hexadecimal digits. Records are therefore not inserted in key order, as with YCSB's `insertorder=hashed`. Prefix
+ * scans rely on the digits being evenly distributed.
  */
 export class KeyCodec {
+  /** Prefix of every key. */
   readonly prefix: string
+  /** Length of every key in bytes, prefix included. */
   readonly keyBytes: number
   readonly #prefixBytes: Buffer
   readonly #hash = new Uint32Array(2)
@@ -47,6 +50,7 @@ export class KeyCodec {
     this.keyBytes = this.#prefixBytes.length + 16
   }
 
+  /** Writes the key of record number `record` into `bytes`, at offset `at`. */
   write(bytes: Uint8Array, at: number, record: number): void {
     const prefix = this.#prefixBytes
     for (let i = 0; i < prefix.length; i++) bytes[at + i] = prefix[i]!
@@ -55,6 +59,7 @@ export class KeyCodec {
     writeHex(bytes, at + prefix.length + 8, this.#hash[1]!, 8)
   }
 
+  /** Returns the key of record number `record`. */
   keyOf(record: number): string {
     const bytes = Buffer.allocUnsafe(this.keyBytes)
     this.write(bytes, 0, record)

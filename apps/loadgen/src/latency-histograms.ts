@@ -7,7 +7,7 @@ import {
 } from 'hdr-histogram-js'
 import { operationNames } from './workload.js'
 
-/** From 100 ns to an hour with three significant digits; about 220 KiB for each histogram. */
+/** Histogram range: 100 ns to one hour, with three significant digits. Each histogram takes about 220 KiB. */
 const range = {
   bitBucketSize: 64,
   autoResize: false,
@@ -18,7 +18,9 @@ const range = {
 
 let hasWebAssembly: boolean | undefined
 
-/** It fails under `ulimit -v`, for example. */
+/**
+ * Initialises the histogram library's WebAssembly module. Returns false if that fails, for example under `ulimit -v`.
+ */
 function startWebAssembly(): boolean {
   try {
     initWebAssemblySync()
@@ -28,23 +30,30 @@ function startWebAssembly(): boolean {
   }
 }
 
-/** WebAssembly takes about 30 ns per value, a fifth of the JavaScript version. */
+/**
+ * Creates a histogram, preferably in WebAssembly, which records a value in about 30 ns: a fifth of the JavaScript
+ * version's time.
+ */
 function histogram(): Histogram {
   hasWebAssembly ??= startWebAssembly()
   return build({ ...range, useWebAssembly: hasWebAssembly })
 }
 
-/** Latencies since the last `tick`. */
+/** Latencies of the operations that succeeded in one sampling interval. */
 export interface IntervalStats {
+  /** Number of operations that succeeded. */
   count: number
+  /** Median latency, in nanoseconds. */
   p50Ns: number
+  /** 99th percentile latency, in nanoseconds. */
   p99Ns: number
+  /** Highest latency, in nanoseconds. */
   maxNs: number
 }
 
 /**
- * Latencies by kind of operation. Values are added to the histogram of the current interval only; `tick` adds it to the
- * total.
+ * Latency histograms by operation type. `add` records only into the current interval's histograms, and `tick` merges
+ * those into the totals.
  */
 export class LatencyHistograms {
   readonly #interval = operationNames.map(histogram)
@@ -52,7 +61,7 @@ export class LatencyHistograms {
   readonly #warmUp = histogram()
   readonly #scratch = histogram()
 
-  /** `warmUp`: only for the live line, not for the report. */
+  /** Records an operation's latency. A `warmUp` operation appears in the progress line, but not in the report. */
   add(kind: number, latencyMs: number, warmUp: boolean): void {
     const ns = Math.min(range.highestTrackableValue, Math.max(0, Math.round(latencyMs * 1e6)))
     if (warmUp) this.#warmUp.recordValue(ns)
@@ -78,7 +87,10 @@ export class LatencyHistograms {
     }
   }
 
-  /** Up to the last tick and without the warm-up: `all`, and each kind of operation that ran. */
+  /**
+   * Returns the distribution of `all` operations and of each type that ran, up to the last `tick` and excluding the
+   * warm-up.
+   */
   distributions(): Map<string, LatencyDistribution> {
     const all = histogram()
     const byName = new Map<string, LatencyDistribution>([['all', new LatencyDistribution(all)]])
@@ -90,7 +102,9 @@ export class LatencyHistograms {
     return byName
   }
 
-  /** Frees the histograms, which are not garbage-collected. Distributions taken before must not be used afterwards. */
+  /**
+   * Frees the histograms, which are not garbage-collected. Distributions obtained earlier must not be used afterwards.
+   */
   close(): void {
     for (const each of [...this.#interval, ...this.#total, this.#warmUp, this.#scratch]) each.destroy()
   }
@@ -115,14 +129,14 @@ export class LatencyDistribution {
     return this.count === 0 ? 0 : this.#histogram.maxValue / 1000
   }
 
-  /** `percentile`: 0 to 100. */
+  /** Returns the latency in microseconds at `percentile`, from 0 to 100. */
   percentileUs(percentile: number): number {
     return this.count === 0 ? 0 : Math.min(this.maxUs, this.#histogram.getValueAtPercentile(percentile) / 1000)
   }
 
   /**
-   * HdrHistogram's text of the percentile distribution, in milliseconds. Written by the library's JavaScript version:
-   * the WebAssembly one loses zeros after the decimal point (1.005 becomes 1.500).
+   * Returns the percentile distribution in HdrHistogram's text format, in milliseconds. The library's JavaScript
+   * version formats it, because the WebAssembly version drops zeros after the decimal point (1.005 becomes 1.500).
    */
   percentileText(): string {
     const encoded = encodeIntoCompressedBase64(this.#histogram)

@@ -86,10 +86,24 @@ function command(): Command {
     .configureOutput({ writeErr: () => {} })
 }
 
+/**
+ * Parses the load generator's command-line arguments, such as `['--workload', 'b']`, into settings for `runLoadgen`.
+ * @throws `Error` if an option is unknown, invalid or contradicts another, or if a TLS file cannot be read.
+ */
 export const settingsFrom = (argv: readonly string[]): Settings =>
   settingsOf(command().parse(argv, { from: 'user' }).opts<RawOptions>())
 
-/** Runs the program in this process and returns its exit code. */
+/**
+ * Runs the load generator's command line in this process. `argv` holds only the arguments, and aborting `signal` ends
+ * the run early with a partial report. Errors are printed through `output.note`.
+ *
+ * Resolves to the exit code:
+ * - 0: success
+ * - 1: a `--fail-if` condition was met, a reply was wrong, or `--verify-only` could not read every record
+ * - 2: a usage error or an unusable file
+ * - 3: the server was unreachable or refused the initial read
+ * - 130: interrupted
+ */
 export async function loadgenMain(argv: readonly string[], output: Output, signal: AbortSignal): Promise<number> {
   const program = command()
   program.configureOutput({ writeOut: (text) => output.out(text.trimEnd()) })

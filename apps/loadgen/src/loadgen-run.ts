@@ -22,28 +22,42 @@ import type { Verifier } from './verifier.js'
 import { insertOperation, readOperation } from './workload.js'
 
 const exitOk = 0
-/** A --fail-if condition is met, an answer was wrong, or some records could not be read to verify them. */
+/**
+ * Exit code if a `--fail-if` condition was met, a reply was wrong, or some records could not be read for verification.
+ */
 const exitFailed = 1
 export const exitUsage = 2
-/** Nothing answers, or no connection was possible for `reconnectMs`. */
+/** Exit code if the preflight check failed, or no connection was possible for `reconnectMs`. */
 export const exitServerGone = 3
 const exitInterrupted = 130
 
+/** Where the load generator prints. Each call passes one or more lines, without a final line break. */
 export interface Output {
-  /** For results: standard output. */
+  /** Prints results, and progress unless `--json` is set. The command line uses standard output. */
   out: (text: string) => void
-  /** For messages: standard error. */
+  /** Prints error messages, and progress if `--json` is set. The command line uses standard error. */
   note: (text: string) => void
+  /** Functions that colour the text. */
   paint: Paint
 }
 
+/** The result of `runLoadgen`. */
 export interface LoadgenResult {
-  /** Exit code. */
+  /**
+   * Exit code: 0 for success, 1 if a `--fail-if` condition was met or verification failed, 3 if the server became
+   * unreachable, or 130 if the run was interrupted.
+   */
   code: number
+  /** One summary for each phase that ran, in order. */
   summaries: PhaseSummary[]
 }
 
-/** Runs the phases of `settings` and writes the reports. Throws a PreflightError when the server cannot be used. */
+/**
+ * Runs the configured phases against `settings.targets`, prints their reports and writes the report and state files.
+ * Aborting `signal` ends the run early. Failed operations are counted in the result, and do not reject the promise.
+ * @throws `PreflightError` if the first target is unreachable, speaks another protocol, or refuses a read.
+ * @throws `Error` if the state file is unusable or does not match the settings, or if a file cannot be written.
+ */
 export async function runLoadgen(settings: Settings, output: Output, signal: AbortSignal): Promise<LoadgenResult> {
   const verifier = settings.verify ? verifierFor(settings) : undefined
   const run = new LoadgenRun(settings, output, verifier, signal)
@@ -170,7 +184,10 @@ class LoadgenRun {
     }
   }
 
-  /** As in YCSB: room for twice the expected inserts. Without an operation count, for as many as there are records. */
+  /**
+   * Returns the size of the key space, with room for twice the expected inserts, as in YCSB. Without an operation
+   * count, the size is twice the loaded records.
+   */
   #recordsExpected(): number {
     const { workload, records, operations } = this.#settings
     const share = workload.proportions[insertOperation]

@@ -8,7 +8,7 @@ const state = {
   acknowledged: Uint32Array.of(1, 0, 7),
   issued: Uint32Array.of(1, 2, 4_000_000_000),
 }
-/** A file of version 1. If the format changes, it gets a new version. */
+/** A golden state file of version 1. Any change of the format needs a new version. */
 const golden = 'Q1NLTE9BREcBAAAAZAAAAAIAAAADAAAABAAAAHVzZXIBAAAAAAAAAAcAAAABAAAAAgAAAAAoa+6Qu6Xi'
 
 test('writing and reading give the bytes of version 1', () => {

@@ -14,7 +14,7 @@ const headBytes = 28
 
 export interface LoadgenState {
   valueBytes: number
-  /** Records of the load phase. */
+  /** Number of records that the load phase inserted. */
   recordCount: number
   keyPrefix: string
   /** By record number: the smallest sequence a read may return. 0: no write was acknowledged. */
@@ -44,7 +44,7 @@ export function encodeLoadgenState(state: LoadgenState): Buffer {
 
 export const beginsAsLoadgenState = (bytes: Buffer): boolean => bytes.subarray(0, magic.length).equals(magic)
 
-/** Throws an Error that says what is wrong when the bytes are not a whole state file of this version. */
+/** Decodes a state file. Throws an `Error` with the reason if the file is truncated, corrupt or of another version. */
 export function decodeLoadgenState(bytes: Buffer): LoadgenState {
   if (bytes.length < headBytes + 4 || !beginsAsLoadgenState(bytes)) throw new Error('not a load generator state file')
   const found = bytes.readUInt32LE(8)

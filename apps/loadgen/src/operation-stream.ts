@@ -2,7 +2,7 @@ import { type ChooserPlan, type KeyChooser, keyChooser } from './key-chooser.js'
 import { Random } from './random.js'
 import { insertOperation, scanOperation, type Workload } from './workload.js'
 
-/** The operations of one connection. The fields describe the current one; `next` goes to the next. */
+/** A connection's sequence of operations. The fields describe the current operation, and `next` advances them. */
 export interface OperationStream {
   kind: number
   /** The first `count` entries are the record numbers of the operation. */
@@ -18,9 +18,9 @@ export interface ConnectionPosition {
 }
 
 /**
- * Operations of the run phase. They depend only on the seed and the connection, not on the server's speed. Therefore
- * each connection inserts records of its own (number: loaded records + n * connections + index), and of the inserted
- * records it reads only these. "Latest" means the newest of this connection.
+ * Generates a connection's operations for the run phase. The operations depend only on the seed and the connection, not
+ * on the server's speed. Each connection therefore inserts its own record numbers (loaded records + n * connections +
+ * index), and never reads another connection's inserts. "Latest" means the connection's own newest record.
  */
 export class RunStream implements OperationStream {
   kind = 0
@@ -75,7 +75,10 @@ export class RunStream implements OperationStream {
   }
 }
 
-/** Each record once, divided among the connections: inserts in the load phase, reads in the verify phase. */
+/**
+ * Visits each record once, dividing the records among the connections. The load phase inserts them, and the verify
+ * phase reads them.
+ */
 export class SweepStream implements OperationStream {
   readonly kind: number
   readonly records = new Float64Array(1)
@@ -95,7 +98,7 @@ export class SweepStream implements OperationStream {
     this.#record += this.#step
   }
 
-  /** How many of `records` are this connection's. */
+  /** Returns how many of the `records` the connection at `position` visits. */
   static share(records: number, position: ConnectionPosition): number {
     return Math.max(0, Math.ceil((records - position.index) / position.connections))
   }

@@ -11,7 +11,10 @@ import type { Verifier } from './verifier.js'
 const intervalMs = 1000
 const checkMs = 100
 const readBytes = 256 * 1024
-/** Timers may be late by a millisecond or more. When less time is left, the open loop polls instead of sleeping. */
+/**
+ * The open loop polls instead of sleeping if the next operation is due within this time, because timers may fire a
+ * millisecond or more late.
+ */
 const pollMs = 2
 
 export interface PhaseOptions {
@@ -20,10 +23,10 @@ export interface PhaseOptions {
   pipeline: number
   readBatch: number
   seed: number
-  /** Operations per second of all connections together (open loop). Absent: closed loop. */
+  /** Operations per second across all connections (open loop). Without a rate, the phase runs as a closed loop. */
   rate?: number
   warmUpMs: number
-  /** Time after the warm-up. Infinity: the quota ends the phase. */
+  /** Length of the phase after the warm-up, or `Infinity` to run until each connection has reached its quota. */
   durationMs: number
   timeoutMs: number
   /** The phase ends when no connection was possible for this long. */
@@ -38,12 +41,15 @@ export interface PhaseOptions {
   signal: AbortSignal
 }
 
-/** Figures of one second. */
+/** Statistics of one sampling interval, which lasts about a second. */
 export interface Sample extends IntervalStats {
-  /** Time from the start of the phase to the end of this second. */
+  /** Time from the start of the phase to the end of the interval, in milliseconds. */
   atMs: number
+  /** Length of the interval, in milliseconds. */
   durationMs: number
+  /** Number of errors in the interval. */
   errors: number
+  /** Whether most of the interval belongs to the warm-up. */
   warmUp: boolean
 }
 
@@ -52,19 +58,24 @@ export interface PhaseResult {
   latencies: LatencyHistograms
   tally: RunTally
   samples: Sample[]
-  /** From the first measured operation to the last answer. */
+  /** Time from the end of the warm-up to the last measured reply. */
   measuredMs: number
-  /** Open loop: operations that were due and never sent. */
+  /** Number of operations that were due but never sent. Always 0 in a closed loop. */
   unsent: number
-  /** Share of one core that this process used, 0 to 1. */
+  /** CPU time that this process used, as a fraction of one core. */
   clientCpu: number
 }
 
-/** Runs one phase. Failures of the server are part of the result, no rejection. */
+/** Runs one phase. Server failures are reported in the result, and do not reject the promise. */
 export function runPhase(options: PhaseOptions): Promise<PhaseResult> {
   return new Promise((resolve) => new PhaseRun(options, resolve).begin())
 }
 
+/**
+ * One phase of a run, started by `runPhase`. Owns the connections, the histograms and the timers for sampling and
+ * timeouts. In an open loop, it also wakes each connection when an operation is due. The phase ends when every
+ * connection has finished.
+ */
 class PhaseRun {
   readonly #options: PhaseOptions
   readonly #resolve: (result: PhaseResult) => void
@@ -87,7 +98,7 @@ class PhaseRun {
   #outcome: PhaseResult['outcome'] = 'complete'
   #sampledMs = 0
   #sampledErrors = 0
-  /** Open loop: number of the next operation of all connections. */
+  /** In an open loop, the number of the next operation to become due, counted across all connections. */
   #nextDue = 0
 
   constructor(options: PhaseOptions, resolve: (result: PhaseResult) => void) {
@@ -137,7 +148,10 @@ class PhaseRun {
     for (const connection of this.#connections) connection.pump()
   }
 
-  /** The phase starts when every connection is up, or after a second with those that are. */
+  /**
+   * Counts the open connections, and starts the phase once all are up. `#check` starts it after a second if only some
+   * are.
+   */
   #onConnection(up: boolean): void {
     this.#up += up ? 1 : -1
     if (this.#up === 0) this.#downSinceMs = performance.now()
@@ -161,7 +175,7 @@ class PhaseRun {
     for (const connection of this.#connections) connection.pump()
   }
 
-  /** Open loop: calls the connection of each operation that is due. */
+  /** Drives the open loop: wakes the connection of each due operation, then waits until the next operation is due. */
   #dispatch(rate: number): void {
     if (this.#ended) return
     const now = performance.now()
@@ -223,7 +237,7 @@ class PhaseRun {
       const cpu = process.cpuUsage(this.#cpuBefore)
       const sent = this.#connections.reduce((sum, connection) => sum + connection.sent, 0)
       const { rate } = this.#options
-      // A sample of a few milliseconds says nothing; its latencies are still counted.
+      // A very short last interval would give a meaningless sample, so only add its latencies to the totals.
       if (now - startMs - this.#sampledMs > intervalMs / 4) this.#sample()
       else this.#latencies.tick()
       this.#resolve({
@@ -248,7 +262,7 @@ class PhaseRun {
     })
   }
 
-  /** Operations of the whole phase, warm-up included; may be Infinity. */
+  /** Returns the number of operations in the phase, warm-up included. May be `Infinity`. */
   #quota(): number {
     const { connections, quotaFor, rate = 0, warmUpMs } = this.#options
     let quota = (rate * warmUpMs) / 1000

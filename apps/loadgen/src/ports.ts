@@ -1,14 +1,17 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 
-/** Keeps a port until the server is closed. Rejects if it is taken. */
+/** Reserves a port until the returned server is closed. Rejects if the port is in use. */
 export async function holdPort(port: number, host: string): Promise<Server> {
   const server = createServer((socket) => socket.destroy()).listen({ port, host, exclusive: true })
   await once(server, 'listening')
   return server.unref()
 }
 
-/** Rejects if the port is taken. For 0, it returns a free one. */
+/**
+ * Checks that a port is free by listening on it briefly, and returns it. Port 0 picks any free port. Rejects if the
+ * port is in use.
+ */
 export async function listenOnce(port: number, host = '127.0.0.1'): Promise<number> {
   const server = await holdPort(port, host)
   const address = server.address() as AddressInfo
@@ -16,7 +19,9 @@ export async function listenOnce(port: number, host = '127.0.0.1'): Promise<numb
   return address.port
 }
 
-/** The first bytes of the reply, or `undefined` if nothing answers at this port. */
+/**
+ * Sends `PING` and returns the first bytes of the reply, or `undefined` if the connection fails or closes without one.
+ */
 export function replyToPing(port: number, host = '127.0.0.1'): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect(port, host, () => socket.write('PING\r\n'))

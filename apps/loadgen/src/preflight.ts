@@ -3,7 +3,10 @@ import { CommandBuffer } from './command-buffer.js'
 import type { Driver } from './driver.js'
 import { readOperation } from './workload.js'
 
-/** Nothing answers, or not as expected. The message says what to do. */
+/**
+ * Thrown before the load begins if the server is unreachable, speaks another protocol, or refuses a read. The message
+ * gives the address and the cause.
+ */
 export class PreflightError extends Error {}
 
 /** Sends one read on one connection, to find a wrong address, protocol or password before the load begins. */

@@ -1,6 +1,6 @@
 const factors: Record<string, number> = { '': 1, k: 1e3, m: 1e6, g: 1e9 }
 
-/** `100000`, `100K`, `1.5M`: a whole number from `min` to `max`. */
+/** Parses an integer from `min` to `max`, such as `100000`, `100K` or `1.5M`. */
 export function parseCount(name: string, text: string, min: number, max = Number.MAX_SAFE_INTEGER): number {
   const match = /^(\d+(?:\.\d+)?)([kmg]?)$/i.exec(text.trim())
   const count = match === null ? Number.NaN : Number(match[1]) * factors[match[2]!.toLowerCase()]!
@@ -13,14 +13,14 @@ export function parseCount(name: string, text: string, min: number, max = Number
 
 const unitsMs: Record<string, number> = { '': 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
 
-/** `10s` or `10`, `500ms`, `2m`, `1h` in milliseconds. */
+/** Parses a duration such as `500ms`, `10s`, `2m` or `1h` into milliseconds. A bare number means seconds. */
 export function parseDuration(name: string, text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim())
   if (match === null) throw new Error(`${name} takes a time such as 10s, 500ms or 2m, not '${text}'`)
   return Number(match[1]) * unitsMs[match[2] ?? '']!
 }
 
-/** From 0 to 1. */
+/** Parses a number from 0 to 1. */
 export function parseFraction(name: string, text: string): number {
   const fraction = Number(text)
   if (text.trim() === '' || !(fraction >= 0 && fraction <= 1))
@@ -28,7 +28,7 @@ export function parseFraction(name: string, text: string): number {
   return fraction
 }
 
-/** `host:port`, `:port`, `[::1]:port`. */
+/** Parses `host:port`, `[::1]:port` or `:port`. The default host is 127.0.0.1. */
 export function parseTarget(text: string): { host: string; port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d+)$/.exec(text.trim())
   const port = Number(match?.[3])

@@ -19,6 +19,6 @@ test('below() is uniform and less than its bound', () => {
   const counts = new Array<number>(10).fill(0)
   for (let i = 0; i < 100_000; i++) counts[random.below(10)]!++
   const chiSquare = counts.reduce((sum, count) => sum + (count - 10_000) ** 2 / 10_000, 0)
-  // 9 degrees of freedom: above 33.7 once in ten thousand.
+  // With 9 degrees of freedom, chi-square exceeds 33.7 with a probability of 1 in 10,000.
   expect(chiSquare).toBeLessThan(33.7)
 })

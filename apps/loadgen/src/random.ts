@@ -1,6 +1,6 @@
 /**
- * xoshiro128** (Blackman and Vigna), with a stream for each connection. The tests' `SeededRandom` would not do: its 32
- * bits of state are too few for the operations of a long run and for a choice among 10^10 items. Not for secrets.
+ * A seeded pseudo-random number generator: xoshiro128** (Blackman and Vigna). Its 128 bits of state suffice for a long
+ * run and for choosing among 10^10 items, which 32 bits would not. It is not cryptographically secure.
  */
 export class Random {
   #a: number
@@ -8,7 +8,10 @@ export class Random {
   #c: number
   #d: number
 
-  /** `seed`: a non-negative safe integer. `stream`: one seed has many independent streams. */
+  /**
+   * Creates a generator from `seed`, a non-negative safe integer. `stream` selects one of the seed's independent
+   * sequences, for example one per connection, and is 0 by default.
+   */
   constructor(seed: number, stream = 0) {
     let state =
       Math.imul(seed | 0, 0x9e3779b1) ^
@@ -27,6 +30,7 @@ export class Random {
     this.#d = splitmix() | 1
   }
 
+  /** Returns a uniformly distributed integer in [0, 2^32). */
   nextUint32(): number {
     const b = this.#b
     let result = Math.imul(b, 5)
@@ -41,20 +45,22 @@ export class Random {
     return result >>> 0
   }
 
-  /** Uniform in [0, 1), 53 bits. */
+  /** Returns a uniformly distributed number in [0, 1), with 53 random bits. */
   nextFloat(): number {
     return ((this.nextUint32() >>> 5) * 0x4000000 + (this.nextUint32() >>> 6)) / 2 ** 53
   }
 
-  /** Uniform integer in [0, bound). */
+  /** Returns a uniformly distributed integer in [0, bound). */
   below(bound: number): number {
     return Math.floor(this.nextFloat() * bound)
   }
 
+  /** Returns true with the given probability, from 0 to 1. */
   chance(probability: number): boolean {
     return this.nextFloat() < probability
   }
 
+  /** Returns a uniformly chosen element of `choices`, which must not be empty. */
   pick<T>(choices: readonly T[]): T {
     return choices[this.below(choices.length)]!
   }

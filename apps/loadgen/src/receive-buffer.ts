@@ -6,14 +6,14 @@ export class ReceiveBuffer {
   #partial: Buffer = Buffer.alloc(0)
   #partialBytes = 0
 
-  /** For a new connection. */
+  /** Discards the incomplete reply of a closed connection. */
   clear(): void {
     this.#partialBytes = 0
   }
 
   /**
-   * Calls `parse` with the kept bytes and `chunk[0, length)`. It returns where the first incomplete reply begins. The
-   * bytes are valid only during the call.
+   * Calls `parse` with the buffered bytes followed by `chunk[0, length)`. `parse` returns the offset of the first
+   * incomplete reply, and must not retain the bytes.
    */
   receive(chunk: Buffer, length: number, parse: (bytes: Buffer, end: number) => number): void {
     if (this.#partialBytes > 0) {

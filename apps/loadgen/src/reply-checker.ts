@@ -4,7 +4,7 @@ import type { RunTally } from './run-tally.js'
 import type { Verifier } from './verifier.js'
 import { scanOperation } from './workload.js'
 
-/** Checks the replies to reads with the verifier, and counts what is wrong. */
+/** Checks read and scan replies with the `Verifier`, and counts the violations. */
 export class ReplyChecker {
   readonly #verifier: Verifier
   readonly #tally: RunTally
@@ -16,7 +16,7 @@ export class ReplyChecker {
     this.#keyOf = keyOf
   }
 
-  /** `entry`: the request in `ring` that `reply` answers. */
+  /** Checks `reply` against its request, which is at index `entry` of `ring`. */
   check(ring: InFlightRing, entry: number, reply: Reply): void {
     this.#tally.verified += reply.count
     if (ring.kinds[entry] === scanOperation) this.#checkScan(ring, entry, reply)
@@ -47,7 +47,10 @@ export class ReplyChecker {
     }
   }
 
-  /** A range contains the record it was asked for, its keys ascend, and each value belongs to its key. */
+  /**
+   * Checks that a scan's keys ascend and that each value belongs to its key. An empty result is a violation if the
+   * requested record must exist.
+   */
   #checkScan(ring: InFlightRing, entry: number, reply: Reply): void {
     const base = entry * ring.batch
     if (reply.count === 0) {
@@ -67,7 +70,10 @@ export class ReplyChecker {
     }
   }
 
-  /** Position in the reply of record `i` of the request: by key if the reply has keys. -1: it is missing. */
+  /**
+   * Returns the index in the reply of the request's record `i`, or -1 if it is missing. Matches by key if the reply has
+   * keys.
+   */
   #replyIndexOf(reply: Reply, i: number, record: number): number {
     if (i < reply.count && reply.keys[i] === undefined) return i
     const key = this.#keyOf(record)

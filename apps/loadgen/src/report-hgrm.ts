@@ -1,7 +1,8 @@
 import type { LatencyDistribution } from './latency-histograms.js'
 
 /**
- * Files for HdrHistogram's plotter: `run.hgrm` for all operations, and `run-read.hgrm`, … if there are several kinds.
+ * Returns the files for HdrHistogram's plotter, by path: `run.hgrm` for all operations and, if several operation types
+ * ran, one per type, such as `run-read.hgrm`.
  */
 export function hgrmFiles(path: string, latencies: ReadonlyMap<string, LatencyDistribution>): Map<string, string> {
   const files = new Map<string, string>()

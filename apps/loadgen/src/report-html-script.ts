@@ -1,4 +1,4 @@
-/** Draws the plots in the page. Needs uPlot. */
+/** The HTML report's script, which draws the plots with uPlot. */
 export const reportScript = `
 (() => {
   const phases = JSON.parse(document.getElementById('report').textContent)

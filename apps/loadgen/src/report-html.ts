@@ -8,7 +8,7 @@ import { formatCount, formatUs } from './report-text.js'
 const contentPolicy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'"
 const require = createRequire(import.meta.url)
 
-/** A page that loads nothing: its content security policy forbids all requests. */
+/** Returns the report as a self-contained HTML page, whose content security policy forbids all requests. */
 export function htmlReport(phases: readonly PhaseSummary[]): string {
   const last = phases.at(-1)!
   const plotLibrary = readFileSync(require.resolve('uplot/dist/uPlot.iife.min.js'), 'utf8')
@@ -112,7 +112,7 @@ function pairsTable(caption: string, pairs: [string, string][]): string {
   return `<div class="card"><table><caption>${caption}</caption><tbody>${rows.join('')}</tbody></table></div>`
 }
 
-/** Escapes `<`, so that a name in the data cannot end the script element. */
+/** Returns the plot data as JSON, with `<` escaped so that a name in the data cannot close the script element. */
 function embeddedJson(phases: readonly PhaseSummary[]): string {
   return JSON.stringify(phases.map(({ curves, samples }) => ({ curves, samples }))).replaceAll('<', '\\u003c')
 }

@@ -1,6 +1,9 @@
 import type { PhaseSummary } from './report-summary.js'
 
-/** One JSON object for the whole phase, then one with `operation` for each kind of operation, if there are several. */
+/**
+ * Returns one JSON line for the entire phase and, if several operation types ran, one per type with an `operation`
+ * field.
+ */
 export function jsonLines(summary: PhaseSummary): string[] {
   const { bench, subject, phase, latencies } = summary
   const kinds = Object.entries(latencies)

@@ -1,47 +1,79 @@
 import type { LatencyDistribution } from './latency-histograms.js'
 import type { PhaseResult, Sample } from './phase-run.js'
 
+/** Throughput and latency of the operations that succeeded, excluding the warm-up. */
 interface LatencySummary {
+  /** Number of operations. */
   n: number
+  /** Operations per second. */
   opsPerSec: number
+  /** Mean latency, in microseconds. */
   meanUs: number
+  /** Median latency, in microseconds. */
   p50Us: number
+  /** 90th percentile latency, in microseconds. */
   p90Us: number
+  /** 99th percentile latency, in microseconds. */
   p99Us: number
+  /** 99.9th percentile latency, in microseconds. */
   p999Us: number
+  /** 99.99th percentile latency, in microseconds. */
   p9999Us: number
+  /** Highest latency, in microseconds. */
   maxUs: number
 }
 
 interface VerifySummary {
+  /** Number of values that were checked. */
   checked: number
+  /** Number of violations by type: `wrong-key`, `corrupt`, `stale`, `lost` and `foreign`. */
   violations: Record<string, number>
+  /** Total number of violations. */
   violationCount: number
+  /** Descriptions of the first ten violations. */
   examples: string[]
 }
 
-/** The figures of one phase, for all reports. */
+/** The results of one phase of a load generator run, from which all report formats are produced. */
 export interface PhaseSummary {
+  /** Name of the benchmark, such as `ycsb-a`. */
   bench: string
+  /** Name of the measured system, such as `resp://127.0.0.1:7379`. */
   subject: string
+  /** `load` inserts the records, `run` executes the workload, and `verify` reads and checks every record. */
   phase: 'load' | 'run' | 'verify'
+  /** How the phase ended. `server-gone` means that no connection was possible for the `--reconnect` time. */
   outcome: PhaseResult['outcome']
+  /** Start time of the phase, in ISO 8601 format. */
   startedAt: string
+  /** Time from the end of the warm-up to the last measured reply, in milliseconds. */
   measuredMs: number
-  /** `all` first, then each kind of operation that ran. */
+  /** Throughput and latency by operation type. The first entry, `all`, covers all types together. */
   latencies: Record<string, LatencySummary>
+  /** Number of failed operations and connection attempts, including those of the warm-up. */
   errorCount: number
+  /** Number of errors by category, such as `-OOM`, `http 503` or `timeout`. */
   errors: Record<string, number>
+  /** The first error message of each category. */
   errorMessages: Record<string, string>
+  /** Number of reads that found a record missing. */
   absent: number
+  /** Number of established connections that were lost. */
   disconnects: number
-  /** Open loop only. */
+  /**
+   * The requested operations per second, and the numbers of operations that started over 1 ms late or were never sent.
+   * `undefined` unless the phase ran with `--rate`.
+   */
   openLoop: { rate: number; late: number; unsent: number } | undefined
+  /** Verification results. `undefined` without `--verify` or `--verify-only`, and in the load phase. */
   verify: VerifySummary | undefined
+  /** CPU time that the load generator used, as a fraction of one core. */
   clientCpu: number
+  /** The phase's settings as display text, by label. */
   settings: Record<string, string>
+  /** Statistics of each second of the phase, warm-up included. */
   samples: Sample[]
-  /** By kind: points [percentile, microseconds] of the plot. */
+  /** Points of the latency plot by operation type, as `[percentile, microseconds]`. */
   curves: Record<string, [number, number][]>
 }
 
@@ -98,7 +130,10 @@ function summarizeLatency(latency: LatencyDistribution, measuredMs: number): Lat
   }
 }
 
-/** Points at equal steps of log(1 / (1 - p)), up to the highest percentile that so many values can show. */
+/**
+ * Returns points at equal steps of log(1 / (1 - p)), up to the highest percentile that the number of values can
+ * resolve.
+ */
 function percentileCurve(latency: LatencyDistribution): [number, number][] {
   const points: [number, number][] = []
   const stepsPerDecade = 20

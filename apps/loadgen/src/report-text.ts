@@ -1,6 +1,7 @@
 import type { Sample } from './phase-run.js'
 import type { PhaseSummary } from './report-summary.js'
 
+/** Functions that style text for a terminal. For plain output, each returns its argument unchanged. */
 export interface Paint {
   bold: (text: string) => string
   dim: (text: string) => string
@@ -52,7 +53,7 @@ function latencyTable({ latencies }: PhaseSummary): string[] {
   return alignColumns([['', 'count', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max'], ...rows])
 }
 
-/** Reasons to doubt the figures. */
+/** Returns warnings about conditions that make the measurements unreliable. */
 function warnings(summary: PhaseSummary): string[] {
   const { openLoop, absent, clientCpu } = summary
   const lines: string[] = []
@@ -69,7 +70,7 @@ function warnings(summary: PhaseSummary): string[] {
     lines.push(
       `${formatCount(absent)} reads found no record: was the load phase run with the same --records and --key-prefix?`,
     )
-  // The open loop polls, so it always uses much of a core.
+  // Only a closed loop warns about CPU use, because an open loop busy-polls and always uses much of a core.
   if (openLoop === undefined && clientCpu > 0.9) {
     lines.push(
       `the load generator used ${Math.round(clientCpu * 100)} % of a core: it may have been slower than the server`,
@@ -104,7 +105,7 @@ export function formatCount(count: number): string {
   return Math.round(count).toLocaleString('en-US')
 }
 
-/** `12.3 us`, `1.05 ms`, `2.00 s`. */
+/** Formats a duration in microseconds with a suitable unit, such as `12.3 us`, `1.05 ms` or `2.00 s`. */
 export function formatUs(us: number): string {
   if (us < 1000) return `${us < 100 ? us.toFixed(1) : us.toFixed(0)} us`
   const [value, unit] = us < 1e6 ? [us / 1000, 'ms'] : [us / 1e6, 's']

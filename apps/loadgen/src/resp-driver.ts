@@ -17,11 +17,11 @@ export interface DriverOptions {
   values: ValueWriter
   user?: string | undefined
   password: string | undefined
-  /** Whether replies keep their values, to verify them. */
+  /** Whether to record the values in each `Reply`, for verification. */
   keepValues: boolean
 }
 
-/** GET, MGET and SET. The constant parts of each command are encoded once. */
+/** Driver for RESP servers, using GET, MGET and SET. The constant parts of each command are encoded once. */
 export class RespDriver implements Driver {
   readonly reply = new Reply()
   readonly #options: DriverOptions

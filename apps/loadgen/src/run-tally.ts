@@ -1,12 +1,12 @@
 import { type Violation, violations } from './verifier.js'
 
-/** More kinds of errors are counted as `other`, so that memory stays bounded. */
+/** Maximum number of error categories. Further ones are counted as `other`, so that memory stays bounded. */
 const errorKindsMax = 64
 
-/** What a phase counts beside latencies. It includes the warm-up. */
+/** A phase's counters, other than latencies. They include the warm-up. */
 export class RunTally {
   readonly errors = new Map<string, number>()
-  /** The first message of each kind. */
+  /** The first error message of each category. */
   readonly errorMessages = new Map<string, string>()
   readonly violations = new Map<Violation, number>(violations.map((violation) => [violation, 0]))
   readonly violationExamples: string[] = []
@@ -14,12 +14,12 @@ export class RunTally {
   violationCount = 0
   /** Reads that found no record. */
   absent = 0
-  /** Measured operations that started more than a millisecond after their time. */
+  /** Measured operations that started more than a millisecond after their scheduled time. */
   late = 0
   /** Values that the verifier checked. */
   verified = 0
   disconnects = 0
-  /** When the last measured operation was answered. */
+  /** Time of the reply to the last measured operation. */
   lastMeasuredMs = 0
 
   error(kind: string, message: string, count = 1): void {

@@ -13,7 +13,7 @@ test('closed loop: now, from the start to the stop', () => {
 
 test('open loop: due times do not depend on the current time', () => {
   const pacer = openLoop(times, 100, 1, 2)
-  // 100 per second on two connections: this one is due at 1010, 1030, ...
+  // At 100 operations per second on two connections, the second connection's are due at 1010, 1030 and so on.
   expect(pacer.intendedMs(0, 1009)).toBe(never)
   expect(pacer.intendedMs(0, 1010)).toBe(1010)
   expect(pacer.intendedMs(1, 1900)).toBe(1030)

@@ -12,48 +12,174 @@ export type StoreKind = (typeof storeKinds)[number]
 type PhaseChoice = 'both' | 'load' | 'run' | 'verify'
 
 const readBatchMax = 1000
-/** Of all connections together. Bounds the generator's memory. */
+/** Maximum number of keys in flight across all connections. Bounds the generator's memory. */
 const inFlightMax = 1_000_000
 const valueBytesMax = 8 * 1024 * 1024
 const defaultPorts: Record<Protocol, number> = { resp: 7379, http: 7380 }
 const defaultTlsPorts: Record<Protocol, number> = { resp: 9379, http: 9380 }
 
-/** The checked options of a run. */
+/**
+ * The validated settings of a load generator run, as `settingsFrom` returns them. Each default applies if its
+ * command-line flag is absent.
+ */
 export interface Settings {
+  /**
+   * The operation mix, key distribution and record size (`--workload`).
+   * @default YCSB workload `a`
+   */
   workload: Workload
+  /**
+   * The phases to run (`--phase`). `load` inserts the records, `run` executes the workload, and `both` does one after
+   * the other. `verify` (`--verify-only`) reads every record and checks it against the state file.
+   * @default 'both'
+   */
   phase: PhaseChoice
+  /**
+   * Whether to use the Redis protocol or Caskade's HTTP API (`--protocol`).
+   * @default 'resp'
+   */
   protocol: Protocol
+  /**
+   * The servers, to which connections are assigned round-robin (`--target`).
+   * @default 127.0.0.1, at port 7379 for RESP or 7380 for HTTP (9379 or 9380 with TLS)
+   */
   targets: Target[]
-  /** For each, a node with this backend is started, one after the other. Empty: use `targets`. */
+  /**
+   * Storage backends to compare (`--store`). `loadgenMain` starts a temporary node with each in turn, instead of using
+   * `targets`. `runLoadgen` ignores this setting.
+   * @default []
+   */
   stores: StoreKind[]
+  /**
+   * User name to log in with (`--user`).
+   * @default the environment variable `CASKADE_USER`, else the server's default user
+   */
   user?: string | undefined
+  /**
+   * Password to log in with (`--password`).
+   * @default the environment variable `CASKADE_PASSWORD`, else none
+   */
   password: string | undefined
+  /**
+   * Number of records that the load phase inserts and the run phase expects (`--records`).
+   * @default 100_000
+   */
   records: number
+  /**
+   * Number of measured operations after which the run phase ends (`--operations`), or `Infinity` if `durationMs` ends
+   * it.
+   * @default Infinity
+   */
   operations: number
+  /**
+   * Length of the run phase after the warm-up, in milliseconds (`--duration`), or `Infinity` if `operations` ends it.
+   * @default 10_000
+   */
   durationMs: number
+  /**
+   * Initial part of the run phase that the report excludes, in milliseconds (`--warmup`).
+   * @default 1000
+   */
   warmUpMs: number
+  /**
+   * Operations per second to schedule across all connections in the run phase (`--rate`). This makes the run an open
+   * loop, whose latencies are measured from the scheduled times.
+   * @default undefined (closed loop: each connection keeps `pipeline` operations in flight)
+   */
   rate: number | undefined
+  /**
+   * Number of connections across all targets (`--connections`).
+   * @default 50
+   */
   connections: number
+  /**
+   * Maximum number of operations in flight on each connection (`--pipeline`).
+   * @default 1
+   */
   pipeline: number
+  /**
+   * Number of keys that each read operation of the run phase requests, up to 1000 (`--read-batch`).
+   * @default 1
+   */
   readBatch: number
+  /**
+   * Size of each value in bytes, up to 8 MiB (`--value-bytes`).
+   * @default the workload's field count times its field size: 1000, or 100 for `mix-70-30`
+   */
   valueBytes: number
+  /**
+   * Parameters of the `hotspot` distribution (`--hotspot-records`, `--hotspot-operations`).
+   * @default 80 % of the operations use 20 % of the records
+   */
   hotspot: Hotspot
+  /**
+   * Prefix of every key (`--key-prefix`).
+   * @default 'user'
+   */
   keyPrefix: string
+  /**
+   * Random seed (`--seed`). With the same seed and settings, each connection sends the same operations.
+   * @default 1
+   */
   seed: number
+  /**
+   * Whether to check every value read for corruption, staleness and loss (`--verify` or `--verify-only`).
+   * @default false
+   */
   verify: boolean
+  /**
+   * File that carries the acknowledged writes from one verified run to the next (`--state`).
+   * @default undefined
+   */
   stateFile: string | undefined
+  /**
+   * Time without a reply after which a connection is closed and reopened, in milliseconds (`--timeout`).
+   * @default 10_000
+   */
   timeoutMs: number
+  /**
+   * Time without any open connection after which the run ends, in milliseconds (`--reconnect`).
+   * @default 30_000
+   */
   reconnectMs: number
+  /**
+   * Name of the benchmark in reports (`--bench`).
+   * @default the workload's name, such as 'ycsb-a'
+   */
   bench: string
+  /**
+   * Name of the measured system in reports (`--subject`).
+   * @default the protocol and targets, such as 'resp://127.0.0.1:7379'
+   */
   subject: string
+  /**
+   * Conditions such as `p99>10ms`, any of which gives exit code 1 if the last phase meets it (`--fail-if`).
+   * @default []
+   */
   failIf: FailCondition[]
+  /**
+   * Whether to print results as JSON lines instead of text (`--json`).
+   * @default false
+   */
   json: boolean
+  /**
+   * Whether to omit the progress line that is printed every second (`--quiet`).
+   * @default false
+   */
   quiet: boolean
+  /**
+   * File to which the last phase's latency percentiles are written, for HdrHistogram's plotter (`--hgrm`).
+   * @default undefined
+   */
   hgrmFile: string | undefined
+  /**
+   * File to which a self-contained HTML report is written (`--html`).
+   * @default undefined
+   */
   htmlFile: string | undefined
 }
 
-/** The options as typed. */
+/** The command-line options before validation. */
 export interface RawOptions {
   workload: string
   phase: string
@@ -249,7 +375,7 @@ function choice<T extends string>(name: string, text: string, choices: readonly 
   return found
 }
 
-/** The settings of one phase, for the reports. */
+/** Returns a phase's settings as display text for the reports. */
 export function describeSettings(settings: Settings, phase: 'load' | 'run' | 'verify'): Record<string, string> {
   return {
     ...(phase === 'run' ? describeRun(settings) : {}),

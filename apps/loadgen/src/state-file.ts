@@ -8,7 +8,7 @@ import {
 import type { Settings } from './settings.js'
 import { Verifier } from './verifier.js'
 
-/** `undefined`: there is no such file. */
+/** Reads a state file. Returns `undefined` if it does not exist. */
 function readStateFile(path: string): LoadgenState | undefined {
   let file: number
   try {
@@ -18,7 +18,7 @@ function readStateFile(path: string): LoadgenState | undefined {
     throw error
   }
   try {
-    // Another file may be large, and is refused by its first bytes.
+    // Check the magic first, so that a large unrelated file is rejected without being read in full.
     const head = Buffer.alloc(64)
     readSync(file, head, 0, head.length, 0)
     return decodeLoadgenState(beginsAsLoadgenState(head) ? readFileSync(file) : head)
@@ -29,7 +29,7 @@ function readStateFile(path: string): LoadgenState | undefined {
   }
 }
 
-/** A verifier that knows what the state file says, if there is one. */
+/** Creates a verifier, initialised from the state file if one exists. */
 export function verifierFor(settings: Settings): Verifier {
   const { stateFile, records, keyPrefix, phase } = settings
   const state = stateFile === undefined ? undefined : readStateFile(stateFile)
@@ -48,7 +48,7 @@ export function verifierFor(settings: Settings): Verifier {
   return new Verifier(state.issued.length, state.acknowledged, state.issued)
 }
 
-/** Replaces the file in one step, so that an interruption leaves the old one. */
+/** Replaces the state file with an atomic rename, so that an interruption leaves the old file. */
 export function writeStateFile(path: string, { valueBytes, records, keyPrefix }: Settings, verifier: Verifier): void {
   const state = { valueBytes, recordCount: records, keyPrefix, ...verifier.sequences() }
   const newPath = `${path}.new`

@@ -10,7 +10,7 @@ import type { StoreKind } from './settings.js'
 const readyMs = 30_000
 const outputCharsMax = 4000
 
-/** The program or script in `CASKADE_BIN`, else `caskade` from the path. */
+/** Returns the command that starts a node: the program or script in `CASKADE_BIN`, else `caskade` on the `PATH`. */
 function nodeCommand(): { command: string; leadingArgs: string[] } {
   const command = process.env.CASKADE_BIN ?? 'caskade'
   return /\.[cm]?js$/.test(command)
@@ -18,7 +18,10 @@ function nodeCommand(): { command: string; leadingArgs: string[] } {
     : { command, leadingArgs: [] }
 }
 
-/** A node in its own process and temporary directory. Disposing of it ends the one and deletes the other. */
+/**
+ * A Caskade node in a child process, with a temporary data directory. Disposal stops the process and deletes the
+ * directory.
+ */
 export class StoreNode implements AsyncDisposable {
   readonly resp: Target
   readonly http: Target
@@ -35,7 +38,7 @@ export class StoreNode implements AsyncDisposable {
     const options = ['--data-dir', this.#directory, '--resp-port', `${respPort}`, '--http-port', `${httpPort}`]
     this.#child = spawn(command, [...leadingArgs, 'server', '--store', store, ...options, '--log-level', 'warn'], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      // It is no setting of the node, which would refuse it.
+      // The node rejects `CASKADE_*` variables that are not its settings.
       env: { ...process.env, CASKADE_BIN: undefined },
     })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
@@ -48,7 +51,7 @@ export class StoreNode implements AsyncDisposable {
     })
   }
 
-  /** Resolves when the node answers. If it does not, the error contains what it printed. */
+  /** Starts a node and resolves once it responds. If the node exits instead, the error contains its output. */
   static async start(store: StoreKind, triesLeft = 3): Promise<StoreNode> {
     const node = new StoreNode(store, await listenOnce(0), await listenOnce(0))
     let exitReason: string | undefined
@@ -56,14 +59,14 @@ export class StoreNode implements AsyncDisposable {
       exitReason = reason
     })
     const deadline = performance.now() + readyMs
-    // Any reply counts: a node with a password answers with an error.
+    // Any reply shows that the node is up, including the error from a node that requires a password.
     while ((await replyToPing(node.resp.port)) === undefined) {
       if (exitReason === undefined && performance.now() < deadline) {
         await delay(20)
         continue
       }
       await node[Symbol.asyncDispose]()
-      // Another process was faster than the node.
+      // Retry with new ports if another process bound one of them before the node did.
       if (triesLeft > 0 && exitReason?.includes('is taken by another process'))
         return StoreNode.start(store, triesLeft - 1)
       const { command } = nodeCommand()

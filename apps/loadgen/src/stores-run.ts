@@ -10,7 +10,7 @@ interface StoreRatio {
   bestPeer: string
   /** Operations per second of `subject` divided by those of `bestPeer`. */
   ratio: number
-  /** The same for the 99th percentile of the latency. */
+  /** 99th percentile latency of `subject` divided by that of `bestPeer`. */
   p99Ratio: number
 }
 

@@ -12,14 +12,20 @@ import { Random } from './random.js'
 const recordAt = 9
 const sequenceAt = 23
 const bytesAt = 32
-/** Length without filler. */
+/** Minimum size of a verifiable value: the header without any filler. */
 export const verifiableBytesMin = 41
 
-/** Longer than the window of LZ4 and zlib, so that the filler of one value does not help to compress the next. */
+/**
+ * Size of the filler pool. It exceeds the LZ4 and zlib windows, so that one value's filler does not help to compress
+ * the next.
+ */
 const poolBytes = 1 << 20
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 
-/** LZ4 compresses it to about half: 32 random characters, then one character 32 times, and so on. */
+/**
+ * Generates filler that LZ4 compresses to about half: runs of 32 random characters alternate with runs of one repeated
+ * character.
+ */
 function fillerPool(random: Random): Buffer {
   const pool = Buffer.alloc(poolBytes)
   for (let at = 0; at < poolBytes; at += 64) {
@@ -45,7 +51,7 @@ export class ValueWriter {
     this.#pool = fillerPool(this.#random)
   }
 
-  /** Writes to `bytes[at, at + valueBytes)`. Without `verifiable`, only filler. */
+  /** Writes a value to `bytes[at, at + valueBytes)`. Unless the writer is `verifiable`, the value is only filler. */
   write(bytes: Buffer, at: number, record: number, sequence: number): void {
     if (!this.#verifiable) {
       this.#fill(bytes, at, this.valueBytes)
@@ -73,13 +79,16 @@ export class ValueWriter {
   }
 }
 
-/** The write that a value comes from. */
+/** Identifies the write that produced a value. */
 export interface ValueOrigin {
   record: number
   sequence: number
 }
 
-/** Reads where the value `bytes[start, end)` comes from into `origin`. False: it is damaged. */
+/**
+ * Reads the record number and sequence of the value `bytes[start, end)` into `origin`. Returns false if the value is
+ * corrupt.
+ */
 export function readValueOrigin(bytes: Uint8Array, start: number, end: number, origin: ValueOrigin): boolean {
   if (end - start < verifiableBytesMin) return false
   if (readHex(bytes, start, 8) !== crc32(bytes.subarray(start + 8, end))) return false

@@ -1,12 +1,12 @@
 import { readValueOrigin, type ValueOrigin } from './value-codec.js'
 
 /**
- * What can be wrong with an answer.
- * - `wrong-key`: the value of another record.
- * - `corrupt`: checksum or length do not match.
- * - `stale`: older than a write that was acknowledged before the read began.
- * - `lost`: no value, although a write was acknowledged before the read began.
- * - `foreign`: a sequence that this generator never wrote.
+ * The ways in which a reply can fail verification.
+ * - `wrong-key`: the value belongs to another record.
+ * - `corrupt`: the checksum or length does not match.
+ * - `stale`: the value is older than a write that was acknowledged before the read began.
+ * - `lost`: the value is missing, although a write was acknowledged before the read began.
+ * - `foreign`: this generator never wrote the value's sequence.
  */
 export type Violation = 'wrong-key' | 'corrupt' | 'stale' | 'lost' | 'foreign'
 export const violations: readonly Violation[] = ['wrong-key', 'corrupt', 'stale', 'lost', 'foreign']
@@ -18,12 +18,13 @@ interface PendingWrite {
 }
 
 /**
- * Checks answers. Each write to a record carries the next sequence of that record.
+ * Tracks the writes of a verified run, and checks the values that reads return. All connections share one verifier, and
+ * each write carries its record's next sequence number.
  *
- * The floor of a record is the smallest sequence that a read may return. When a write is acknowledged, the floor does
- * not rise to its sequence: another write, in flight at the same time with a smaller sequence, may have been applied
- * later. It rises to the smallest sequence that was in flight when the acknowledged write was sent. A write that was
- * refused or cut off may still be applied at any time, so it counts as in flight for ever.
+ * A record's floor is the smallest sequence that a read may return. An acknowledged write does not raise the floor to
+ * its own sequence, because a concurrent write with a smaller sequence may have been applied later. It raises the floor
+ * to the smallest sequence that was in flight when it was sent. A write that was refused or lost its connection may
+ * still be applied at any time, so it counts as in flight forever.
  *
  * Memory: 8 bytes per record, an object per write in flight, and a map entry per record with a write of unknown
  * outcome.
@@ -64,18 +65,18 @@ export class Verifier {
     if (write !== undefined && write.floor > this.#acknowledged[record]!) this.#acknowledged[record] = write.floor
   }
 
-  /** The outcome of the write is unknown: from now on its value and the earlier one are both correct. */
+  /** Marks a write's outcome as unknown. From then on, reads may return either its value or the previous one. */
   abandon(record: number, sequence: number): void {
     if (this.#takePending(record, sequence) === undefined) return
     this.#uncertain.set(record, Math.min(sequence, this.#uncertain.get(record) ?? sequence))
   }
 
-  /** The smallest sequence that a read may return if it begins now. 0: the record may be missing. */
+  /** Returns the smallest sequence that a read starting now may return, or 0 if the record may be missing. */
   floor(record: number): number {
     return record < this.#records ? this.#acknowledged[record]! : 0
   }
 
-  /** `floor`: the record's floor when the read began. */
+  /** Checks a read that found no value. `floor` is the record's floor when the read began. */
   checkAbsent(floor: number): Violation | undefined {
     return floor > 0 ? 'lost' : undefined
   }
@@ -88,7 +89,7 @@ export class Verifier {
     return this.#wasIssued(origin) ? undefined : 'foreign'
   }
 
-  /** For a value that a scan returned under `key`. */
+  /** Checks a value that a scan returned under `key`. Staleness is not checked. */
   checkScanned(
     key: string,
     keyOf: (record: number) => string,
@@ -102,7 +103,10 @@ export class Verifier {
     return this.#wasIssued(origin) ? undefined : 'foreign'
   }
 
-  /** By record number, for the state file. Valid until the next write. */
+  /**
+   * Returns the floors and the highest issued sequences by record number, for the state file. The arrays are valid
+   * until the next write.
+   */
   sequences(): { acknowledged: Uint32Array; issued: Uint32Array } {
     return {
       acknowledged: this.#acknowledged.subarray(0, this.#records),

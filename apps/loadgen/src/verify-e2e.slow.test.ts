@@ -49,7 +49,9 @@ describe.each(protocols)('over %s', (protocol, startServer) => {
     expect(code).toBe(0)
   })
 
-  /** Wrong answers. The server gives one now and then, and otherwise correct ones. */
+  /**
+   * One kind of wrong value for each violation. The server returns it for some reads, and the correct value otherwise.
+   */
   const lies: [violation: string, lie: (store: Map<string, Buffer>) => Lie][] = [
     ['corrupt', () => (_key, truth) => (truth === undefined ? undefined : Buffer.from(truth).fill('x', 60, 61))],
     ['lost', () => () => undefined],

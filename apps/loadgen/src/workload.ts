@@ -1,21 +1,40 @@
 import type { Distribution } from './key-chooser.js'
 
-/** Kinds of operations. Elsewhere a kind is its index in this array. */
+/** The operation types. Elsewhere, an operation's `kind` is an index into this array. */
 export const operationNames = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const
 export const readOperation = 0
 export const insertOperation = 2
 export const scanOperation = 3
 export const readModifyWriteOperation = 4
 
+/** A YCSB-style workload: the operation mix, key distribution and record size. */
 export interface Workload {
+  /** The value of `--workload` that selects the workload: `a` to `f`, or `mix-70-30`. */
   name: string
+  /** Short description for reports, such as "update heavy". */
   title: string
-  /** Share of each kind of operation; the sum is 1. */
+  /** Fraction of the operations that are of each type. The fractions add up to 1. */
   proportions: readonly [read: number, update: number, insert: number, scan: number, readModifyWrite: number]
+  /**
+   * How operations choose their records (`--distribution`).
+   * @default 'zipfian', but 'latest' for workload `d` and 'uniform' for `mix-70-30`
+   */
   distribution: Distribution
+  /**
+   * Number of fields in a record, which are stored together as one value (`--field-count`).
+   * @default 10, or 1 for `mix-70-30`
+   */
   fieldCount: number
+  /**
+   * Size of each field in bytes (`--field-bytes`).
+   * @default 100
+   */
   fieldBytes: number
-  /** A scan asks for 1 to so many records, each number equally often. */
+  /**
+   * Maximum number of records in a scan (`--scan-length-max`). Lengths are uniformly distributed from 1 to this
+   * maximum.
+   * @default 100
+   */
   scanLengthMax: number
 }
 
@@ -39,13 +58,13 @@ export const workloads: readonly Workload[] = [
   },
 ]
 
-/** Takes `a`, `A`, `ycsb-a`, `mix-70-30`. */
+/** Looks up a workload by a name such as `a`, `A`, `ycsb-a` or `mix-70-30`. */
 export function workloadNamed(name: string): Workload | undefined {
   const normalized = name.toLowerCase().replace(/^(ycsb|workload)-?/, '')
   return workloads.find((workload) => workload.name === normalized)
 }
 
-/** The name in results: `ycsb-a`, `mix-70-30`. */
+/** Returns a workload's name in results, such as `ycsb-a` or `mix-70-30`. */
 export function benchName(workload: Workload): string {
   return workload.name.length === 1 ? `ycsb-${workload.name}` : workload.name
 }

@@ -13,7 +13,7 @@ function countRanks(zipfian: Zipfian, ranks: number): number[] {
 test('the constants of YCSB have its zeta', () => {
   expect(zeta(1, 0.99)).toBe(1)
   expect(zeta(1000, 0.99, 400, zeta(400, 0.99))).toBeCloseTo(zeta(1000, 0.99), 10)
-  // YCSB: 26.469 for 10^10 items; the sum grows like the integral of x^-theta.
+  // YCSB's zeta for 10^10 items is 26.469. Approximate the tail of the sum by the integral of x^-theta.
   const tail = (10_000_000_000 ** 0.01 - 1_000_000 ** 0.01) / 0.01
   expect(zeta(1_000_000, 0.99) + tail).toBeCloseTo(26.46902820178302, 4)
 })
@@ -27,7 +27,8 @@ test('ranks are as frequent as they should be', () => {
     const expected = draws * probability(rank)
     expect(Math.abs(counts[rank]! - expected)).toBeLessThan(4 * Math.sqrt(expected))
   }
-  // Beyond the first two ranks it approximates: ranks 2 and 3 are 14 % too frequent, later ones up to 4 % too rare.
+  // Beyond the first two ranks, the method is approximate: ranks 2 and 3 are 14 % too frequent, and later ones up to 4
+  // % too rare.
   for (let from = 2; from < ranks; from *= 2) {
     const to = Math.min(ranks, from * 2)
     const seen = counts.slice(from, to).reduce((sum, count) => sum + count, 0)

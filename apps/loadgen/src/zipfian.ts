@@ -3,7 +3,10 @@ import type { Random } from './random.js'
 /** The skew that YCSB uses. */
 export const zipfianTheta = 0.99
 
-/** Sum of 1 / rank^theta over the first `to` ranks. `sum` is the known part, for the first `from` ranks. */
+/**
+ * Returns the sum of 1 / rank^theta over the first `to` ranks. To extend an earlier result, pass it as `sum`, with its
+ * number of ranks as `from`.
+ */
 export function zeta(to: number, theta: number, from = 0, sum = 0): number {
   let total = sum
   for (let rank = from + 1; rank <= to; rank++) total += 1 / rank ** theta
@@ -43,7 +46,7 @@ export class Zipfian {
     return Math.min(this.#count - 1, Math.floor(this.#count * (this.#eta * u - this.#eta + 1) ** this.#alpha))
   }
 
-  /** Adds ranks. Takes O(added ranks). */
+  /** Extends the distribution to `count` ranks, in time proportional to the number added. */
   grow(count: number): void {
     if (count <= this.#count) return
     this.#zeta = zeta(count, this.#theta, this.#count, this.#zeta)

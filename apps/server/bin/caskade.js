@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// The command in a workspace, where pnpm links it before `dist` exists. The published package uses `publishConfig.bin`.
+// Workspace entry point, which pnpm can link before `dist` is built. The published package uses `publishConfig.bin`.
 import { fileURLToPath } from 'node:url'
 
-// A node restarts itself with V8 flags only if it is the main program.
+// Make the real entry point the main program, since only then does a node restart itself with V8 flags.
 process.argv[1] = fileURLToPath(new URL('../dist/bin/caskade.js', import.meta.url))
 await import('../dist/bin/caskade.js')

@@ -1,4 +1,5 @@
-// Requests to the node. Keys are percent-encoded here, since they can be any bytes.
+// The admin page's requests to the node. The page holds keys as percent-encoded strings, because a key can contain any
+// bytes.
 
 import type { HistoryStatus } from '@caskade/engine'
 import type { MemberPage } from '@caskade/engine/internal'
@@ -19,15 +20,18 @@ export interface Sibling extends Value {
 
 export interface StoredRecord extends Sibling {
   version: number
-  /** Only in a multi-master bucket. */
+  /** Causal context to pass to the next write. Present only in a multi-master bucket. */
   context?: string
-  /** Only if there are several. */
+  /** The key's concurrent values. Present only if there are several. */
   siblings?: Sibling[]
-  /** In place of a value. */
+  /** Type and member count, if the key holds a collection instead of a value. */
   collection?: { type: string; size: number }
 }
 
-/** Without the password that the address of the page may have, which `fetch` refuses. */
+/**
+ * Returns the absolute URL of `path`, without any password from the page's own URL, because `fetch` rejects credentials
+ * in URLs.
+ */
 export const urlOf = (path: string): string => location.origin + location.pathname + path
 
 async function request(method: string, path: string, body?: string, signal?: AbortSignal): Promise<Response> {
@@ -48,13 +52,13 @@ async function request(method: string, path: string, body?: string, signal?: Abo
 class ConflictError extends Error {}
 class NotFoundError extends Error {}
 
-/** One character for each byte. */
+/** Decodes a percent-encoded key into a string with one character per byte. */
 const latin1Of = (key: string) =>
   key.replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
 
 export const bytesOf = (key: string): Uint8Array => Uint8Array.from(latin1Of(key), (byte) => byte.charCodeAt(0))
 
-/** Keys go into bodies, since a path cannot have very long ones, nor `..`. */
+/** Encodes a key for a request body. Keys are not sent in the URL path, which cannot carry very long keys or `..`. */
 const keyJson = (key: string) => JSON.stringify({ base64: btoa(latin1Of(key)) })
 
 const keyOf = (json: string | { base64: string }) =>
@@ -77,7 +81,7 @@ export async function listKeys(
   return { keys: items.map(({ key }: { key: string }) => keyOf(key)), cursor }
 }
 
-/** `null`: there is none. */
+/** Reads a record, or returns `null` if the key does not exist. */
 export async function readRecord(key: string): Promise<StoredRecord | null> {
   const responseText = await (await request('POST', 'api/v1/kv/batch', `{"keys":[${keyJson(key)}]}`)).text()
   const item = splitJson(memberJson(responseText, 'items'))[0]!
@@ -92,7 +96,7 @@ export async function readRecord(key: string): Promise<StoredRecord | null> {
   }
 }
 
-/** `null`: the key holds no collection. */
+/** Reads one page of a collection's members, or returns `null` if the key holds no collection. */
 export async function readMembers(key: string, cursor?: string): Promise<MemberPage | null> {
   const query = cursor === undefined ? '' : `?cursor=${cursor}`
   try {
@@ -118,16 +122,19 @@ export async function isMultiMaster(name: string): Promise<boolean> {
   return buckets.some(({ prefix, kind }: BucketResponse) => kind === 'multi-master' && name.startsWith(prefix))
 }
 
-/** What the user has seen, and wants to replace. The version 0 stands for no record. */
+/** The record version that the user saw and intends to replace. Version 0 means that no record existed. */
 type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 
-/** A strong bucket refuses the write if the record has changed. A multi-master bucket follows its rule. */
+/**
+ * Returns a write's precondition. A strong bucket rejects the write if the version has changed. A multi-master bucket
+ * gets the causal context, and applies its conflict resolution rule.
+ */
 const preconditionOf = ({ version, context }: ExpectedVersion) =>
   context === undefined ? { condition: { ifVersion: version } } : { context }
 
 export const keyExistsMessage = 'Nothing was changed: this key exists already.'
 
-/** `members`: more JSON text of the operation. */
+/** Sends a single write operation. `members` is JSON text that is inserted verbatim into the operation's object. */
 const write = (key: string, fields: object, members = '') =>
   request(
     'POST',
@@ -141,16 +148,17 @@ function base64Of(bytes: Uint8Array): string {
   return btoa(latin1)
 }
 
-/** The members of an operation for a value, as JSON. */
+/** Returns the JSON members that carry a value in a write operation, with a trailing comma. */
 function valueMembers({ type, text }: Value): string {
   if (type === 'base64') return `"value":${JSON.stringify(text.replace(/\s/g, ''))},"encoding":"base64",`
   if (type === 'json') {
-    // Also keeps the text from adding members to the request.
+    // Validate the JSON, which also keeps the text from injecting members into the request.
     JSON.parse(text)
     return `"value":${text},`
   }
   const json = JSON.stringify(text)
-  // With their escapes, the control characters of a long value may not fit into a request.
+  // Fall back to base64 if escaping control characters inflates the text so much that it might exceed the request size
+  // limit.
   if (json.length - text.length < 512 * 1024) return `"value":${json},`
   return `"value":"${base64Of(new TextEncoder().encode(text))}","encoding":"base64-text",`
 }
@@ -190,7 +198,7 @@ export interface Index {
 
 export const listIndexes = async (): Promise<Index[]> => (await (await request('GET', 'api/v1/indexes')).json()).indexes
 
-/** The values in `query` are JSON. */
+/** Fetches one page of an index query. The values and bounds in `query` are JSON text. */
 export async function queryIndex(
   name: string,
   query: Record<string, string>,
@@ -214,7 +222,10 @@ export interface Change {
   type: string
   cursor: string
   key: string | undefined
-  /** Its beginning, as JSON. */
+  /**
+   * The first 100 characters of the written value as JSON, or a collection's type. `undefined` unless the change is a
+   * put.
+   */
   value: string | undefined
 }
 
@@ -230,7 +241,10 @@ function changeOf(line: string): Change {
   }
 }
 
-/** Passes on changes until the signal. After `countMax` in a second it leaves the rest of that second out, to spare the node. */
+/**
+ * Streams changes to `onChanges` until `signal` aborts. After `countMax` changes in one second, it disconnects for a
+ * second and skips the changes made meanwhile, to limit the node's load.
+ */
 export async function followChanges(
   prefix: string,
   countMax: number,

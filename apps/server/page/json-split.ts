@@ -1,6 +1,6 @@
-// Parts of JSON text as they are stored. Parsed and written again, they would lose digits of long numbers.
+// Extracts parts of JSON text verbatim. Parsing and serialising them again would lose digits of long numbers.
 
-/** The items of an array, or the names and values of an object in turn. */
+/** Splits a JSON array into its items, or a JSON object into alternating names and values. */
 export function splitJson(json: string): string[] {
   const parts: string[] = []
   for (let at = 1, start = 1, depth = 0, isInString = false; at < json.length; at++) {
@@ -17,6 +17,6 @@ export function splitJson(json: string): string[] {
   return parts
 }
 
-/** For an object without blanks between its members. */
+/** Returns the JSON text of an object's member. The object must have no whitespace between its members. */
 export const memberJson = (json: string, name: string): string =>
   splitJson(json).find((_, i, parts) => i % 2 === 1 && parts[i - 1] === `"${name}"`)!

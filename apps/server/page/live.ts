@@ -4,23 +4,26 @@ import { urlOf } from './api.js'
 
 export interface LiveState extends Update {
   ring: Ring
-  /** The oldest first. */
+  /** Operation rates and latencies of the last two minutes, oldest first. */
   history: Pick<Update, 'at' | 'byKind'>[]
 }
 
 const historyMs = 120_000
-/** After so long without an update, the page connects again. */
+/** The page reconnects if no update arrives within this time. */
 const idleTimeoutMs = 6000
 
 function withUpdate(before: LiveState | undefined, update: Update): LiveState {
   const { at, byKind, ring = before!.ring } = update
-  // Nodes begin to measure with the first update.
+  // The first update is left out of the history, because it only makes the nodes start measuring.
   const history =
     before === undefined ? [] : [...before.history.filter((each) => each.at > at - historyMs), { at, byKind }]
   return { ...update, ring, history }
 }
 
-/** The latest update. A page that is hidden disconnects, so that it causes no load. */
+/**
+ * Subscribes to the node's live updates, and returns the latest state. A hidden page disconnects, so that it causes no
+ * load.
+ */
 export function useLive(): { live: LiveState | undefined; isDisconnected: boolean } {
   const [live, setLive] = useState<LiveState>()
   const [isDisconnected, setDisconnected] = useState(false)

@@ -29,7 +29,7 @@ const views = [
 
 function Page() {
   const { live, isDisconnected } = useLive()
-  // Rights may change while the page is open.
+  // Reload the login every ten seconds, because permissions may change while the page is open.
   const { value: login } = useRequest(readLogin, [Math.floor((live?.at ?? 0) / 10_000), isDisconnected])
   const route = useRoute()
   const view = views.find(({ name }) => name === route.view) ?? views[0]!

@@ -5,10 +5,13 @@ type Addresses = Pick<LiveNode, 'resp' | 'http' | 'tls'>
 
 const isTls = location.protocol === 'https:'
 
-/** The addresses of a node that are of the same kind as that of this page. */
+/** Returns a node's TLS addresses if this page was loaded over HTTPS, and otherwise its plaintext addresses. */
 export const portsOf = (node: Addresses) => portsFor(node, isTls)
 
-/** `undefined`: it has no page that this browser can open as it has opened this one. */
+/**
+ * Returns the URL of a node's admin page, or `undefined` if the node has no port for this page's scheme (HTTP or
+ * HTTPS).
+ */
 export function pageOf(node: Addresses): string | undefined {
   const http = portsOf(node)?.http
   return http && `${location.protocol}//${http}/`

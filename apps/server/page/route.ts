@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 
-/** The address names the view and the chosen key, percent-encoded: `#/keys/user%3A1`. */
+/** Returns the link to a view and, optionally, a percent-encoded key: `#/keys/user%3A1`. */
 export const linkTo = (view: string, key?: string): string => `#/${view}${key === undefined ? '' : `/${key}`}`
 
 export function useRoute(): { view?: string; key?: string } {

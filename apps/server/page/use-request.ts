@@ -5,7 +5,7 @@ export interface RequestState<T> {
   error?: string
 }
 
-/** Asks again whenever an input changes. The last answer stays until a newer one comes. */
+/** Runs `request` again whenever one of `inputs` changes. The last result is kept until a newer one arrives. */
 export function useRequest<T>(request: () => Promise<T>, inputs: unknown[]): RequestState<T> {
   const [state, setState] = useState<RequestState<T>>({})
   const { current: sequence } = useRef({ started: 0, shown: 0 })

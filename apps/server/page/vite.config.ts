@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { defineConfig, type Plugin } from 'vite'
 
-/** So that a node need not compress anything. */
+/** Writes a gzipped copy of each file at build time, so that nodes need not compress anything. */
 const compressed: Plugin = {
   name: 'compressed',
   writeBundle({ dir }, files) {
@@ -12,7 +12,7 @@ const compressed: Plugin = {
   },
 }
 
-// `src/http/page-routes.ts` serves the files by these names.
+// The output file names are fixed, because `src/http/page-routes.ts` serves the files by name.
 export default defineConfig({
   base: './',
   logLevel: 'warn',
@@ -24,7 +24,7 @@ export default defineConfig({
     modulePreload: false,
     license: { fileName: 'licenses.md' },
     rolldownOptions: {
-      // It would warn on a busy machine.
+      // Disable the timing check, which would warn on a busy machine.
       checks: { bundlerTimings: false },
       output: { entryFileNames: 'page/[name].js', assetFileNames: 'page/[name][extname]' },
     },

@@ -5,12 +5,12 @@ import { loadgenMain } from '../loadgen-cli.js'
 const interrupt = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.on(signal, () => {
-    // The second signal ends at once, without waiting for replies.
+    // A second signal exits immediately, without waiting for replies.
     if (interrupt.signal.aborted) process.exit(130)
     interrupt.abort()
   })
 }
-// picocolors by itself also colors files and pipes on Windows, and wherever `CI` is set.
+// Left to itself, picocolors would also colour files and pipes on Windows, and wherever `CI` is set.
 const paint = pc.createColors(
   pc.isColorSupported && (process.stdout.isTTY === true || Boolean(process.env.FORCE_COLOR)),
 )

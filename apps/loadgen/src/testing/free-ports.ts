@@ -2,15 +2,19 @@ import { randomInt } from 'node:crypto'
 import { listenOnce } from '../ports.js'
 
 /**
- * The system hands out no port below 32768 by itself. A node also listens 10000 above its Redis port, and test
- * clusters begin at 28000. Test files that run at the same time get different ranges.
+ * Number of ports for each concurrent test worker. The ranges start at 10000, well below the ephemeral ports (32768 and
+ * up). They also leave room for a node's peer port, 10000 above its Redis port, below the test clusters' ports at
+ * 28000.
  */
 const rangeLength = 1000
 const rangeStart = 10_000 + (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * rangeLength
 
 let next = randomInt(rangeLength)
 
-/** Consecutive free loopback ports. They stay free while a server starts, or starts again. */
+/**
+ * Returns consecutive free loopback ports. They lie outside the ephemeral range, so they stay free while a server
+ * starts or restarts.
+ */
 export async function freePorts(count: number): Promise<number[]> {
   if (next + count > rangeLength) next = 0
   const ports = Array.from({ length: count }, () => rangeStart + next++)

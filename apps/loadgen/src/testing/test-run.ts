@@ -11,12 +11,12 @@ export interface TestRun {
   results: Record<string, any>[]
 }
 
-/** Runs the program in this process with `--json --quiet`. */
+/** Runs the load generator in this process, with `--json --quiet` and no warm-up. */
 export function runForTest(port: number, argv: readonly (string | number)[], signal?: AbortSignal): Promise<TestRun> {
   return runWithArgs(port, ['--json', '--quiet', '--warmup', '0', ...argv], signal)
 }
 
-/** Runs the program in this process. */
+/** Runs the load generator in this process against a loopback port, and captures its output. */
 export async function runWithArgs(
   port: number,
   argv: readonly (string | number)[],

@@ -2,20 +2,20 @@ import { createServer as createHttpServer, type IncomingMessage, type ServerResp
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { RespReader } from '@caskade/client/internal'
 
-/** Gives a wrong answer instead of the stored value `truth`. */
+/** Fault injection: returns the value that a read gets instead of the stored value, `truth`. */
 export type Lie = (key: string, truth: Buffer | undefined) => Buffer | undefined
 
 export interface TestServer extends AsyncDisposable {
   port: number
   store: Map<string, Buffer>
   lie: Lie | undefined
-  /** An error that answers all writes; nothing is written. */
+  /** If set, every write fails with this error and stores nothing. */
   refusal: string | undefined
-  /** Lists are empty. */
+  /** If true, HTTP listings return no keys. */
   hidden: boolean
-  /** Answers wait until this resolves. */
+  /** If set, replies are delayed until this promise resolves. */
   stall: Promise<void> | undefined
-  /** Closes all connections, so that another server can use the port. */
+  /** Closes the listener and all connections, so that another server can use the port. */
   close: () => Promise<void>
 }
 
@@ -35,7 +35,7 @@ function trackConnections(server: Server, sockets: Set<Socket>): () => Promise<v
   }
 }
 
-/** GET, MGET, SET and AUTH from a Map. It can answer wrongly or late. */
+/** Starts a stub server that serves GET, MGET, SET and AUTH from a `Map`, and can send wrong or late replies. */
 export async function respTestServer(port = 0, store = new Map<string, Buffer>()): Promise<TestServer> {
   const server = createServer({ noDelay: true }, (socket) => {
     let received: Buffer = Buffer.alloc(0)
@@ -103,7 +103,7 @@ function parseCommand(bytes: Buffer): { parts: Buffer[]; end: number } | undefin
   return { parts, end: at }
 }
 
-/** The parts of the HTTP API that the load generator uses, from a Map. */
+/** Starts a stub server that serves the load generator's part of the HTTP API from a `Map`. */
 export async function httpTestServer(): Promise<TestServer> {
   const store = new Map<string, Buffer>()
   const valueFor = (key: string) => {

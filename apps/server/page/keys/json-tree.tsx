@@ -4,10 +4,10 @@ import { countOf, countText } from '../../src/number-text.js'
 const membersPerPage = 100
 const shownCharsMax = 20_000
 
-/** A number with all the digits that were stored. */
+/** A JSON number kept as its source text, so that no digits are lost. */
 class RawNumber extends String {}
 
-/** `undefined`: the text is no JSON object or array. */
+/** Parses a JSON object or array for display. Returns `undefined` for any other text. */
 function treeOf(text: string): unknown {
   try {
     if (!/^\s*[[{]/.test(text)) return undefined
@@ -67,7 +67,10 @@ function Member({ name, value, openLevels }: { name?: string; value: unknown; op
   )
 }
 
-/** JSON as a tree, also if a Redis client has stored it as text. Anything else as it is. */
+/**
+ * Shows a JSON object or array as a tree, even if a Redis client stored it as text. Any other value is shown as plain
+ * text.
+ */
 export function JsonTree({ text }: { text: string }) {
   return useMemo(() => {
     const tree = treeOf(text)

@@ -6,9 +6,9 @@ import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
 import { findKeys, type SearchPosition } from './key-search.js'
 
-/** `changes`: the list is read again when it grows. */
+/** A searchable, paginated list of keys. It reloads whenever the counter `changes` increases. */
 export function KeyList({ chosen, changes }: { chosen: string | undefined; changes: number }) {
-  // With the start of each page after the first, up to the one that is shown.
+  // `pageStarts` holds the start position of each page from the second to the current one.
   const [{ text, pageStarts }, setSearch] = useState({ text: '', pageStarts: [] as SearchPosition[] })
   const { value: page, error } = useRequest(() => findKeys(text, pageStarts.at(-1)), [text, pageStarts, changes])
   return (

@@ -1,7 +1,7 @@
 import { Glob } from '../../src/redis/glob.js'
 import { bytesOf, listKeys } from '../api.js'
 
-/** Where a page of results begins: in the listing after `cursor`, behind `skip` keys. */
+/** Start of a result page: list the keys after `cursor`, then skip the first `skip` of them. */
 export interface SearchPosition {
   cursor?: string
   skip: number
@@ -10,18 +10,18 @@ export interface SearchPosition {
 export interface KeySearchResult {
   keys: string[]
   next?: SearchPosition
-  /** The search has stopped before the page was full. */
+  /** Whether the search stopped before the page was full. */
   isTruncated?: boolean
 }
 
 const keysPerPage = 50
 const keysPerRequest = 1000
-/** For one page of results, so that a rare pattern does not keep the node busy. */
+/** Maximum number of requests for one result page, so that a pattern with few matches does not keep the node busy. */
 const requestsMax = 50
 
 let latestSearch = 0
 
-/** The keys that begin with the text, or match it as a pattern of Redis. */
+/** Returns one page of the keys that begin with `text`, or that match it as a Redis glob pattern. */
 export async function findKeys(text: string, from: SearchPosition = { skip: 0 }): Promise<KeySearchResult> {
   const search = ++latestSearch
   const wildcardAt = text.search(/[*?[\\]/)

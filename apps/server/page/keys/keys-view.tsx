@@ -20,7 +20,7 @@ export function KeysView({ live }: { live: LiveState }) {
     location.hash = linkTo('keys', affectedKey)
     setLastAction({ count: lastAction.count + 1, key: affectedKey, message })
   }
-  // The focus takes the keyboard to the record, and on a phone also the view.
+  // Focus the record, so that keyboard input goes there and a phone scrolls it into view.
   useLayoutEffect(() => {
     setAdding(false)
     if (key !== undefined || lastAction.count > 0) detail.current!.focus()

@@ -28,7 +28,7 @@ const fieldsCell: Cell = ({ fields = [], hasMoreFields }) => (
   </>
 )
 
-/** For each type, its columns by title. */
+/** The table columns of each collection type, by title. */
 const columns: Record<MemberPage['type'], Record<string, Cell>> = {
   hash: { Field: ({ field }) => <MemberText bytes={field!} />, Value: valueCell },
   list: { Index: (_, rank) => rank, Element: valueCell },
@@ -75,22 +75,22 @@ function Rows({ page }: { page: MemberPage }) {
 
 interface MemberTableProps {
   recordKey: string
-  /** Shown if the members cannot be read. */
+  /** Number of members, which is shown if they cannot be read. */
   size: number
-  /** The node has answered a request for another page. */
+  /** Called after the node has returned another page of members. */
   onPageChange: () => void
 }
 
 /** The members of a collection, one page at a time. */
 export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps) {
-  // An object, so that the same cursor can be requested again.
+  // The cursor is wrapped in an object, so that setting the same cursor again repeats the request.
   const [pageRequest, setPageRequest] = useState<{ cursor?: string }>({})
   const { value: page, error } = useRequest(() => readMembers(recordKey, pageRequest.cursor), [recordKey, pageRequest])
   const goToPage = (cursor: string | undefined) => setPageRequest({ cursor })
   useEffect(() => {
     if (page !== undefined && pageRequest.cursor !== undefined) onPageChange()
   }, [page])
-  // The card renders with each live update, once a second.
+  // Memoise the rows, because the card renders with every live update, once a second.
   const rows = useMemo(() => page && page.size > 0 && <Rows page={page} />, [page])
   if (error !== undefined)
     return (

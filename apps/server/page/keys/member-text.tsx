@@ -1,7 +1,7 @@
 import type { BytesPreview } from '@caskade/engine/internal'
 import { countOf } from '../../src/number-text.js'
 
-/** Runs of characters that are invisible or reorder the text, and spaces at either end. */
+/** Matches runs of characters that are invisible or reorder the text, and spaces at either end. */
 const hiddenInText = /(^ +| +$|(?:(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}])+)/u
 const hiddenInBytes = /(^ +| +$|[^ -~]+)/
 
@@ -13,7 +13,10 @@ function escapeOf(character: string, isText: boolean): string {
   return shortEscapes[character] ?? (isText && code > 127 ? `\\u{${hex}}` : `\\x${hex}`)
 }
 
-/** Any bytes as visible text. Escapes are highlighted, so they differ from a backslash in the data. */
+/**
+ * Shows arbitrary bytes as visible text. Escape sequences are highlighted, to distinguish them from backslashes in the
+ * data.
+ */
 export function MemberText({ bytes }: { bytes: BytesPreview }) {
   const isText = 'text' in bytes
   const text = isText ? bytes.text : atob(bytes.base64)

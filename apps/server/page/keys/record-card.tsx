@@ -15,9 +15,11 @@ import { Siblings } from './siblings.js'
 
 interface RecordCardProps {
   recordKey: string
-  /** By the clock of the node. */
+  /** Current time on the node's clock, in milliseconds since the epoch. */
   now: number
-  /** The user has finished something. The card is then made anew. */
+  /**
+   * Called with a status message after the user saves, deletes, cancels or reloads. The parent then recreates the card.
+   */
   onDone: (message: string) => void
 }
 
@@ -29,7 +31,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   // The record is read again after each page of members, since the key may have changed or expired.
   const [pageChanges, setPageChanges] = useState(0)
   const { value: record, error } = useRequest(() => readRecord(key), [key, pageChanges])
-  // A user without the right to GET may still have the right to read the members.
+  // If reading the record fails, try its members: a user without permission for GET may still be allowed to read them.
   const { value: firstPage } = useRequest(async () => (error === undefined ? null : readMembers(key)), [key, error])
   const collection = error === undefined ? record?.collection : firstPage
   const { value: explanation } = useRequest(() => explainKey(key), [key, now])

@@ -7,7 +7,7 @@ import { ConfirmButton } from '../parts/confirm-button.js'
 export const typeNames = { text: 'Text', json: 'JSON', base64: 'Bytes in base64' }
 
 interface RecordFormProps {
-  /** Absent: the form makes a new record. */
+  /** The record to edit. Without one, the form creates a new record. */
   existing?: StoredRecord & { key: string }
   onSaved: (key: string) => void
   onCancel: () => void

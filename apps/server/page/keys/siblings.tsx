@@ -5,13 +5,13 @@ import { JsonTree } from './json-tree.js'
 
 interface SiblingsProps {
   siblings: Sibling[]
-  /** By the clock of the node. */
+  /** Current time on the node's clock, in milliseconds since the epoch. */
   now: number
-  /** Replaces all by this one. Absent: they are only shown. */
+  /** Replaces all siblings with the given one. Without this callback, the siblings are read-only. */
   keep?: (sibling: Sibling) => Promise<unknown>
 }
 
-/** The values of a key that were written concurrently. */
+/** Shows a key's siblings: the values that were written concurrently. */
 export function Siblings({ siblings, now, keep }: SiblingsProps) {
   return (
     <>

@@ -18,7 +18,7 @@ const secondsMin = 20
 const font = '11px Inter, system-ui, sans-serif'
 const css = (name: string) => getComputedStyle(document.body).getPropertyValue(name)
 
-/** Kinds have the colors after those of the first nodes. */
+/** Returns the colour number of an operation kind. Colours 1 to 3 are left to the first three nodes. */
 export const kindColor = (kind: number): number => 4 + kind
 
 function optionsOf(text: ChartProps['text'], onHover: (index: number | null) => void): uPlot.Options {
@@ -59,7 +59,7 @@ function optionsOf(text: ChartProps['text'], onHover: (index: number | null) => 
   }
 }
 
-/** A line for each kind of operation that has occurred. */
+/** Plots a metric over time, with one line for each operation kind that has occurred. */
 export function Chart({ history, metric, text }: ChartProps) {
   const element = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(null)

@@ -3,13 +3,18 @@ import { readRecord, writeRecord } from '../api.js'
 
 const users = 40
 const pauseMs = 15
-/** Outside of the component, so that the requests go on in other views. */
+/**
+ * Controller of the running example requests. It is kept outside the component, so that they continue in other views.
+ */
 let running: AbortController | undefined
 let sent = 0
 
 const userKey = (id: number) => encodeURIComponent(`example:user:${id}`)
 
-/** Writes each user once, so that the visitor can edit them. Then reads them, some far more often, and counts visits. */
+/**
+ * Sends example request `number`. The first requests write each user once, so that a visitor's edits are not
+ * overwritten. Later ones read users with a skewed distribution, or update a visit counter.
+ */
 function request(number: number): Promise<unknown> {
   const user = { id: number, settings: { theme: 'dark', languages: ['en', 'de'] } }
   if (number <= users) return writeRecord(userKey(number), { type: 'json', text: JSON.stringify(user) }, {})
@@ -19,13 +24,13 @@ function request(number: number): Promise<unknown> {
 
 async function send(signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    // Failures show up in the figures of the page.
+    // Ignore failures, which the page's statistics already show.
     await request(++sent).catch(() => {})
     await new Promise((resolve) => setTimeout(resolve, pauseMs))
   }
 }
 
-/** For the demo, which has no clients of its own. */
+/** A button that starts and stops example traffic in the demo, which has no other clients. */
 export function ExampleRequests() {
   const [isRunning, setRunning] = useState(running !== undefined)
   const toggle = () => {

@@ -3,7 +3,7 @@ import { Card } from '../parts/card.js'
 import { linkTo } from '../route.js'
 import { ExampleRequests } from './example-requests.js'
 
-/** What to try in the demo, or with a node that was never written to. */
+/** Suggests first steps in the demo, or on a single node that has never been written to. */
 export function FirstSteps({ live: { isDemo, nodes } }: { live: LiveState }) {
   if (isDemo)
     return (

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact'
 
 interface CardProps {
   title: string
-  /** Explains the card to somebody who is new. */
+  /** A short explanation of the card for new users. */
   hint?: string
   actions?: ComponentChildren
   children?: ComponentChildren
@@ -37,7 +37,7 @@ export function Tiles({ tiles }: { tiles: [name: string, value: string, hint: st
   )
 }
 
-/** Those without a value are left out. */
+/** Lists named properties, omitting those without a value. */
 export function PropertyList({ properties }: { properties: Record<string, ComponentChildren> }) {
   return (
     <dl class="facts">
@@ -54,7 +54,7 @@ export function PropertyList({ properties }: { properties: Record<string, Compon
   )
 }
 
-/** Only illustrates a figure that stands beside it. */
+/** A purely decorative bar, which illustrates a number shown next to it. */
 export const Bar = ({ part, of, color }: { part: number; of: number; color?: string }) => (
   <span class="bar">
     <span style={{ width: `${Math.min(100, (100 * part) / (of || 1))}%`, background: color }} />

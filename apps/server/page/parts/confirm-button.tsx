@@ -9,7 +9,7 @@ interface ConfirmProps {
   action: () => Promise<unknown>
 }
 
-/** A button for a destructive action, which asks first. */
+/** A button that asks for confirmation before it runs a destructive action. */
 export function ConfirmButton({ label, variant = 'danger', question, consequence, action }: ConfirmProps) {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()

@@ -4,7 +4,10 @@ import { pageOf } from '../node-ports.js'
 
 const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wait' }
 
-/** How the cluster is, in words. Screen readers announce the title and each change, but not the seconds that pass. */
+/**
+ * Summarises the cluster's health in words. Screen readers announce the title and each cluster event, but not the
+ * details, whose times change every second.
+ */
 export function HealthLine({ live, isDisconnected }: { live: LiveState | undefined; isDisconnected: boolean }) {
   const level = isDisconnected ? 'bad' : live?.health.level
   const others = live?.nodes.filter((each) => each.node !== live.self && each.state === 'alive' && pageOf(each)) ?? []

@@ -6,7 +6,7 @@ function roleOf({ state, leads, complete }: Explanation['copies'][number]): stri
   return leads ? 'leads' : complete ? 'has a copy' : 'is getting a copy'
 }
 
-/** The way from a key to its owners, and the version that each has. */
+/** Shows how a key maps to its slot, partition and replicas, and which record version each replica holds. */
 export function KeyReplicas({
   explanation: { slot, partition, leader, copies, bucket },
 }: {

@@ -1,4 +1,4 @@
-/** For nodes by their numbers, and for lines of charts. The first is 1. */
+/** Returns the CSS variable with the colour of a node or chart line. Numbers start at 1. */
 export const colorName = (number: number): string => `--color-${((number - 1) % 10) + 1}`
 export const colorOf = (number: number): string => `var(${colorName(number)})`
 

@@ -1,7 +1,7 @@
 const { dataset } = document.documentElement
 dataset.theme = localStorage.getItem('theme') ?? ''
 
-/** The theme is that of the system until the user chooses the other one. */
+/** Toggles between the system's colour theme and the opposite one. */
 function switchTheme(): void {
   const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark'
   dataset.theme = dataset.theme === other ? '' : other

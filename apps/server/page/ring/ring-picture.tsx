@@ -7,10 +7,10 @@ import { dotsPath, nodeTransform, partitionPoint, ticksPath } from './ring-shape
 
 interface RingProps {
   live: LiveState
-  /** The node whose partitions stand out. */
+  /** The node whose partitions are highlighted. */
   chosen?: number
   onChoose?: (node: number) => void
-  /** That of a key. It is marked, and its owners say so. */
+  /** The partition of the selected key. Its dot is marked, and each node's caption shows its role for that key. */
   partition?: number
 }
 

@@ -1,8 +1,9 @@
-// The picture has its center at 0, 0. A place is a part of a full turn, clockwise from the top.
+// Geometry of the ring picture, whose centre is at (0, 0). An angle is a fraction of a full turn, clockwise from the
+// top.
 
 type Point = [x: number, y: number]
 
-/** Partitions follow each other clockwise, in rows of so many. */
+/** Number of concentric tracks. Partitions are laid out clockwise, in radial rows of this many dots. */
 const tracks = 8
 const trackWidth = 9.2
 const outerRadius = 228
@@ -18,14 +19,14 @@ export function partitionPoint(partition: number, partitions: number): Point {
   return pointAt((partition - track) / partitions, outerRadius - track * trackWidth)
 }
 
-/** A dot for each partition whose owners pass the test. */
+/** Returns an SVG path with a dot for each partition whose replica list passes `test`. */
 export const dotsPath = (replicas: number[][], test: (replicas: number[]) => boolean): string =>
   replicas.map((each, partition) => (test(each) ? `M${partitionPoint(partition, replicas.length)}h0` : '')).join('')
 
 export const ticksPath = (fractions: number[] = []): string =>
   fractions.map((fraction) => `M${pointAt(fraction, outerRadius + 12)}L${pointAt(fraction, outerRadius + 18)}`).join('')
 
-/** Puts a circle with the radius 40 inside the ring. */
+/** Returns the SVG transform that places and scales a node's circle, of radius 40, inside the ring. */
 export function nodeTransform(index: number, count: number): string {
   if (count === 1) return 'scale(1.7)'
   const radius = nodesRadius + Math.min(32, 4 * Math.max(0, count - 4))

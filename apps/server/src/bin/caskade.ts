@@ -4,7 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { endOnStopSignals } from '../cli/stop-signals.js'
 import { restartWithNodeFlags } from '../node-flags.js'
 
-// Before the other modules, which take a while to load. Flags without a command are those of a node.
+// If this process will run a node, restart it with the V8 flags before loading the other modules, which takes a while.
+// Flags without a subcommand also start a node.
 if (/^(?:server$|--(?!help|version|url))/.test(process.argv[2] ?? 'server'))
   restartWithNodeFlags(fileURLToPath(import.meta.url))
 if (process.pid === 1) endOnStopSignals((signal) => 128 + constants.signals[signal])
@@ -12,9 +13,9 @@ const { main, withCommand } = await import('#command')
 const args = withCommand(process.argv.slice(2))
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  // A node goes on if its output is not read any more.
+  // A node keeps running if its standard output is closed.
   if (args[0] === 'server') return
-  // In `caskade scan | head` the reader closes the pipe early. That is no failure.
+  // A reader that closes the pipe early, as in `caskade scan | head`, is not a failure.
   if (error.code === 'EPIPE') process.exit(0)
   throw error
 })

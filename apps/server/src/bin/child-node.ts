@@ -1,4 +1,4 @@
-// The program of a `ChildNode`. It ends with its parent, also after `kill -9`.
+// Entry point of a `ChildNode` process. The process exits when its parent does, even after `kill -9`.
 import { once } from 'node:events'
 import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -7,20 +7,21 @@ import type { ChildMessage } from '../cli/child-node.js'
 import type { Parent } from '../cli/command-context.js'
 
 const isDemo = process.argv[2] === 'demo'
-// Without a callback it would be an error if the parent has ended.
+// The empty callback discards the error that `process.send` would emit if the parent has exited.
 const send = (message: ChildMessage) => void process.send!(message, () => {})
 let isReady = false
 
 function removeData(directory: string): void {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
-  // The last node removes the directory of the demo.
+  // Removing the demo's shared directory succeeds only for the last node, once the directory is empty.
   rmdirSync(dirname(directory))
 }
 
 async function disconnected(): Promise<void> {
   if (process.connected) await once(process, 'disconnect')
   if (isReady && !isDemo) return
-  // A node that waits to join has no requests to finish, and may wait for ever.
+  // Exit immediately. A demo's data is disposable, and a node that is still waiting to join has no requests to drain
+  // and might wait forever.
   try {
     if (isDemo) removeData(process.env.CASKADE_DATA_DIR!)
   } finally {

@@ -4,13 +4,27 @@ import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
 import { isHashPrefixedWord, readSecretFile } from './secret-file.js'
 
-/** What the nodes of a cluster prove to each other, in place of the password of the clients. */
+/** The shared secret with which the nodes of a cluster authenticate each other, instead of the client password. */
 export interface ClusterSecret {
-  /** One, or two during a change. A node accepts both, and tries the first one first. */
+  /**
+   * The secret, or the new and the old secret during a rotation. A node accepts both, and tries them in order when it
+   * connects. Use at least 32 random characters.
+   */
   readonly secrets: readonly string[]
-  /** Comments of the file that releases up to protocol 6 take for secrets. */
+  /**
+   * Comment lines of the secret file, which releases up to protocol 6 treat as secrets. They are accepted only from
+   * nodes of those releases, during a rolling upgrade.
+   * @default []
+   */
   readonly formerSecrets?: readonly string[]
-  /** `optional`, while a cluster changes over: also plain connections, with a secret or the password. Default `required`. */
+  /**
+   * Whether connections between nodes use TLS, with a key derived from the secret.
+   * - `'required'`: always.
+   * - `'optional'`: if the peer supports it. Plaintext peers with the secret or the client password are also admitted,
+   *   so use this only to migrate a running cluster.
+   * - `'off'`: never. Nodes still authenticate with the secret.
+   * @default 'required'
+   */
   readonly tls?: 'required' | 'optional' | 'off'
 }
 
@@ -20,7 +34,7 @@ interface Secrets {
   readonly clusterSecret?: ClusterSecret | undefined
 }
 
-/** Whoever sees a handshake can try out secrets against it, without any limit. */
+/** Minimum length of a secret. An eavesdropper on a handshake can test guesses offline, without any rate limit. */
 const secretLengthMin = 32
 
 export async function clusterSecretFrom(config: Config): Promise<ClusterSecret | undefined> {
@@ -43,12 +57,16 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
     throw new ConfigError(
       `a cluster secret is a text of at least ${secretLengthMin} characters, and one in ${path} is not: make one with "openssl rand -hex 32"`,
     )
-  // Those releases start with two lines at most.
+  // Releases up to protocol 6 start only if the file has at most two lines, so no more comments can be in use as
+  // secrets.
   const formerSecrets = comments.filter(({ length }) => length >= secretLengthMin).slice(0, 2)
   return { secrets, formerSecrets, tls }
 }
 
-/** @throws ConfigError if the secret would not keep clients out */
+/**
+ * Throws a `ConfigError` if the cluster secret is empty or equals the client password, since clients could then join as
+ * nodes.
+ */
 export function checkClusterSecret({ password, clusterSecret }: Secrets): void {
   if (clusterSecret === undefined) return
   if (clusterSecret.secrets.length === 0 || clusterSecret.secrets.includes(''))
@@ -57,7 +75,7 @@ export function checkClusterSecret({ password, clusterSecret }: Secrets): void {
     throw new ConfigError('the cluster secret is the password of the clients: choose another one')
 }
 
-/** About lines of the file that may be meant otherwise than they are read. */
+/** Returns warnings about lines of the cluster secret file that may be a comment read as a secret, or the reverse. */
 export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): string[] {
   const warnings: string[] = []
   if (clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret)))
@@ -71,7 +89,10 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
   return warnings
 }
 
-/** Whether the password of the clients is not enough to connect to this node as another node. */
+/**
+ * Whether peers must authenticate with a cluster secret, so that the client password is not enough to connect as a
+ * node.
+ */
 export const hasOwnClusterSecret = ({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): boolean =>
   clusterSecret !== undefined && clusterSecret.tls !== 'optional'
 

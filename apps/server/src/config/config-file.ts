@@ -15,7 +15,10 @@ import { ConfigError } from './config-error.js'
 import { type Environment, expandVariables, isVerbatim } from './setting-text.js'
 import { type Setting, settingNamed } from './settings.js'
 
-/** The library's own messages quote the file, which may have a password there. */
+/**
+ * Explanations of YAML errors, by code. The library's own messages are not used, because they quote the file, which may
+ * contain a password.
+ */
 const causes: Partial<Record<YAMLError['code'], string>> = {
   BAD_DQ_ESCAPE: 'in double quotes a backslash begins an escape: use single quotes',
   BAD_INDENT: 'the line is not indented as the others, or a bracket is not closed',
@@ -26,7 +29,7 @@ const causes: Partial<Record<YAMLError['code'], string>> = {
 }
 const otherCause = 'write each setting as "name: value", and put a value with special characters in single quotes'
 
-/** Marks of other formats, which YAML takes for text until something else goes wrong. */
+/** Syntax from other formats, with advice. YAML reads it as plain text, and reports an error only somewhere else. */
 const foreignSyntax: [RegExp, string][] = [
   [/^```/m, 'remove the lines with ```, which belong to Markdown'],
   [/\/[/*](?<=^[ \t]*..)/m, 'a comment begins with #'],
@@ -36,7 +39,7 @@ const foreignSyntax: [RegExp, string][] = [
 function explainError({ pos, code }: YAMLError, document: Document, text: string): { offset: number; cause: string } {
   for (const [pattern, cause] of foreignSyntax) if (pattern.test(text)) return { offset: text.search(pattern), cause }
   let result = { offset: pos[0], cause: causes[code] ?? otherCause }
-  // The library names the place where it has given up looking for the closing quote.
+  // For an unclosed quote, report the opening quote. The library reports the offset at which it gave up searching.
   visit(document, {
     Scalar(_, { type, range }) {
       if (
@@ -51,7 +54,10 @@ function explainError({ pos, code }: YAMLError, document: Document, text: string
   return result
 }
 
-/** All settings together need about a tenth. The parser is far too slow for a file of data. */
+/**
+ * Maximum size of a config file, without comments. All settings together need about a tenth of this, and the parser
+ * would be far too slow for a data file given by mistake.
+ */
 const charactersMax = 50_000
 
 function checkLength(path: string, text: string): void {
@@ -66,8 +72,8 @@ function checkLength(path: string, text: string): void {
 }
 
 /**
- * The settings in the text of a YAML or JSON file, by name. YAML guesses the type of a value from its looks, but here the
- * setting decides: text stays as it was written.
+ * Parses a YAML or JSON config file into settings by name. Each setting's type overrides YAML's type inference, so a
+ * text setting keeps its value as written.
  */
 export function parseConfigFile(path: string, text: string, environment: Environment): unknown {
   checkLength(path, text)
@@ -82,11 +88,11 @@ export function parseConfigFile(path: string, text: string, environment: Environ
     throw new ConfigError(`${path} is neither YAML nor JSON: ${location(offset)}: ${cause}`)
   }
   const { contents } = document
-  // `resolveConfig` refuses all but an object.
+  // Return `null` for an empty file, and otherwise an array, which `resolveConfig` rejects because it is not an object.
   if (!isMap(contents)) return contents === null || (isScalar(contents) && contents.value === null) ? null : []
 
   const members = contents.items.map(({ key, value }) => {
-    // In `{password:secret}` all of it is the name.
+    // YAML reads all of `password:secret` in `{password:secret}` as a name, so hide the value from error messages.
     const name = isScalar(key) ? String(key.value).replace(/([:=]).*/s, '$1…') : '…'
     const setting = settingNamed.get(name)
     try {
@@ -99,7 +105,7 @@ export function parseConfigFile(path: string, text: string, environment: Environ
   return Object.fromEntries(members)
 }
 
-/** The message of an error follows the name of the setting. */
+/** Returns a setting's value from its YAML node. The caller prefixes error messages with the setting's name. */
 function settingValue(
   setting: Setting,
   node: ParsedNode | null,
@@ -122,7 +128,7 @@ function settingValue(
   return isVerbatim(setting) ? node.value : textOf(node, env)
 }
 
-/** A setting without a value is unset, unless that looks like an accident. */
+/** Treats a setting without a value as unset. Throws if the omission looks accidental, as with an empty password. */
 function emptyValue(setting: Setting, written: string, hasHash: boolean, isJson: boolean): undefined {
   if (written === '' && (setting.secret === true || hasHash))
     throw new ConfigError('is empty; put a value that begins with # in quotes')
@@ -134,7 +140,7 @@ function emptyValue(setting: Setting, written: string, hasHash: boolean, isJson:
 function textOf({ value, type }: Scalar.Parsed, environment: Environment): string {
   const text = String(value)
   if (text.includes('\uFFFD')) throw new ConfigError('has bytes that are not UTF-8: save the file as UTF-8')
-  // As in "C:\temp".
+  // A control character usually comes from an unintended escape, such as `\t` in "C:\temp".
   if (type === 'QUOTE_DOUBLE' && /\p{Cc}/u.test(text.replace(/\r?\n$/, '')))
     throw new ConfigError('has a control character: in double quotes, write a backslash as \\\\')
   return type === 'QUOTE_SINGLE' ? text : expandVariables(text, environment)

@@ -12,7 +12,10 @@ const outputBytesMax = 64 << 10
 export const hasEncryption = (config: Config): boolean =>
   config.has('encryption-key-file') || config.has('encryption-key-command')
 
-/** The keys for the files of a node. No message has a key, or anything that may be one. */
+/**
+ * Loads the keys for encryption at rest from a file or a command. Error messages never include a key, or text that
+ * might be one.
+ */
 export async function encryptionFrom(config: Config): Promise<EncryptionOptions | undefined> {
   const path = config.optionalText('encryption-key-file')
   const command = config.optionalText('encryption-key-command')
@@ -20,12 +23,12 @@ export async function encryptionFrom(config: Config): Promise<EncryptionOptions 
     throw new ConfigError('both encryption-key-file and encryption-key-command are set: give one of them')
   if (path !== undefined) return { keys: keysIn(readSecretFile(path, 'the encryption key file'), path) }
   if (command === undefined) return undefined
-  // A variable that a template has left empty must not make a node write plain files.
+  // Reject an empty command, so that an unset template variable cannot silently disable encryption.
   if (command.trim() === '') throw new ConfigError('encryption-key-command is empty: leave it out, or give one')
   return { keys: keysIn(secretLinesOf(await outputOf(command)), 'the output of encryption-key-command') }
 }
 
-/** One on each line, the newest first. */
+/** Extracts and validates the keys, which are listed one per line, newest first. */
 function keysIn(file: SecretLines, source: string): string[] {
   const lines = keyLinesOf(file)
   const wrong = lines.find(({ text }) => !/^[0-9a-f]{64}$/i.test(text))

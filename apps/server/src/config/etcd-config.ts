@@ -7,10 +7,10 @@ import type { Config } from './resolve-config.js'
 
 const prefixBytesMax = 200
 
-/** From the settings that begin with `etcd`. */
+/** Builds the etcd options from the `etcd` and `etcd-*` settings. Returns `undefined` if etcd is not configured. */
 export async function etcdFrom(config: Config): Promise<EtcdOptions | undefined> {
   if (!config.has('etcd')) {
-    // A cluster that begins without etcd cannot get it later.
+    // Reject stray `etcd-*` settings, because a cluster that is bootstrapped without etcd cannot switch to it later.
     for (const [name, { from }] of config.resolved)
       if (name.startsWith('etcd-') && from !== undefined) throw new ConfigError(`--${name} needs --etcd with its URLs`)
     return undefined
@@ -39,7 +39,7 @@ export async function etcdFrom(config: Config): Promise<EtcdOptions | undefined>
   }
 }
 
-/** As with etcdctl, the scheme may be left out. */
+/** Normalises an etcd endpoint into a URL. As with etcdctl, the scheme is optional. */
 function endpointFrom(text: string, hasCertificates: boolean): string {
   if (text.includes('@')) throw new ConfigError('--etcd takes no user in a URL: use --etcd-user')
   const parts = /^(?:(https?):\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/.exec(text) ?? []

@@ -1,22 +1,62 @@
+/** Timeouts and size limits of a node's HTTP ports. */
 export interface HttpLimits {
+  /**
+   * Maximum time to receive a request's headers, in milliseconds.
+   * @default 10_000
+   */
   headersTimeoutMs: number
-  /** For a whole request with its body. */
+  /**
+   * Maximum time to receive an entire request, including its body, in milliseconds.
+   * @default 30_000
+   */
   requestTimeoutMs: number
-  /** How often the two timeouts above are checked. */
+  /**
+   * Interval at which `headersTimeoutMs` and `requestTimeoutMs` are checked, in milliseconds.
+   * @default 1000
+   */
   checkIntervalMs: number
-  /** A connection on which no byte is sent or received for this long is closed. */
+  /**
+   * Time without any traffic after which a connection is closed, in milliseconds.
+   * @default 60_000
+   */
   idleTimeoutMs: number
+  /**
+   * Maximum number of connections per HTTP port.
+   * @default the node's `maxClients`
+   */
   connectionsMax: number
-  /** Limit for request bodies of all connections in memory, and again for answers; at least twice the longest body. */
+  /**
+   * Maximum bytes of request bodies in memory, across all connections. Responses have a separate budget of the same
+   * size. The limit is raised to at least twice the largest allowed body.
+   * @default 256 MiB, or less under a memory limit below 2 GiB
+   */
   bytesInFlightMax: number
-  /** After a refusal, input is discarded for so long at most, while the client is silent for less than `lingerIdleMs`. */
+  /**
+   * Maximum duration of a lingering close, in milliseconds. After rejecting a request, the node discards further input
+   * before it closes the connection, so that the client still receives the response.
+   * @default 30_000
+   */
   lingerMs: number
+  /**
+   * Time without input after which the node closes the connection of a rejected request, in milliseconds.
+   * @default 5000
+   */
   lingerIdleMs: number
-  /** Maximum number of bytes that are discarded after a refusal. */
+  /**
+   * Maximum bytes of input to discard after rejecting a request, before the connection is closed.
+   * @default 256 MiB, or twice the largest allowed body if that is more
+   */
   lingerBytes: number
-  /** False: Fastify answers all requests. Tests compare the paths. */
+  /**
+   * Whether common requests bypass Fastify. Tests set it to false, to compare the fast paths with Fastify's responses.
+   * @default true
+   */
   hasDirectRoute?: boolean
-  /** False: node:http has the sockets, as under Bun and Deno. */
+  /**
+   * Whether common requests are served directly from the socket. If false, `node:http` handles all connections, as it
+   * always does under Bun and Deno.
+   * @default true
+   */
   hasSocketPath?: boolean
 }
 

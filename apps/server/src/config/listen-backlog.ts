@@ -1,5 +1,5 @@
 /**
- * Maximum number of clients that wait to be accepted on a port; the kernel lowers it to `somaxconn`. Node accepts one connection
- * in each turn of the event loop, so with its default of 511 a burst at a busy node ends in ECONNRESET.
+ * Listen backlog of the client ports, which the kernel caps at `somaxconn`. Node accepts one connection per event loop
+ * turn, so with its default of 511, a burst of connections to a busy node would cause ECONNRESET errors.
  */
 export const listenBacklog: number = 65_535

@@ -26,11 +26,16 @@ export type PasswordName = (typeof passwordNames)[number] | 'from-password'
 
 interface GivenPassword {
   readonly password: string | undefined
-  /** The first line of its file, if that is a comment. Releases up to protocol 6 take it for the password. */
+  /**
+   * The password file's first line, if that is a comment. Releases up to protocol 6 treat the comment as the password.
+   */
   readonly formerPassword?: string | undefined
 }
 
-/** The first line that is no comment. Notes may follow it, so one word on the first line counts also with a `#`. */
+/**
+ * Reads the password: the first line that is not a comment. A single word on the first line is the password even if it
+ * begins with `#`, because later lines may be unmarked notes.
+ */
 export function readPasswordFile(path: string, name = 'password'): GivenPassword {
   const { secrets, comments } = readSecretFile(path, 'the password file')
   const first = [secrets[0], comments[0]].find((line) => line?.number === 1)?.text
@@ -44,7 +49,7 @@ export function readPasswordFile(path: string, name = 'password'): GivenPassword
 export const passwordFrom = async (config: Config, name?: PasswordName): Promise<string | undefined> =>
   givenPassword(config, name).password
 
-/** From the setting itself, or from the one with `-file` after its name. */
+/** Returns the password from the setting `name`, or from the file that the setting `name` + `-file` specifies. */
 export function givenPassword(config: Config, name: PasswordName = 'password'): GivenPassword {
   const given = config.optionalText(name)
   const path = config.optionalText(`${name}-file`)
@@ -59,12 +64,15 @@ export function givenPassword(config: Config, name: PasswordName = 'password'): 
 function checkPassword(password: string, subject: string): void {
   if (password.includes('\uFFFD'))
     throw new ConfigError(`${subject} has bytes that are not UTF-8: save it as UTF-8, or write random bytes as base64`)
-  // No HTTP header can have them.
+  // Reject control characters, because an HTTP header cannot carry them.
   if (/(?!\t)\p{Cc}/u.test(password))
     throw new ConfigError(`${subject} has a line end or another control character: choose one without`)
 }
 
-/** About passwords that a node accepts, although they may be accidents. */
+/**
+ * Returns warnings about passwords that are valid but look like mistakes, and about secret files that every user can
+ * access.
+ */
 export async function passwordWarnings(
   config: Config,
   passwords: Partial<Record<(typeof passwordNames)[number], string | undefined>>,
@@ -83,8 +91,8 @@ export async function passwordWarnings(
 }
 
 /**
- * The password files to which all users of the machine have access. That is no error: Kubernetes, Docker and systemd
- * choose the mode of a secret, on a mount that cannot be changed.
+ * Returns the password, secret and key files that every user of the machine can read or write. Such a mode is not an
+ * error, because Kubernetes, Docker and systemd choose it, on a mount that cannot be changed.
  */
 export async function worldAccessibleSecretFiles(config: Config): Promise<string[]> {
   if (process.platform === 'win32') return []

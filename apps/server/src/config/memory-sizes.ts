@@ -3,7 +3,7 @@ import { areAddressesScarce } from '@caskade/engine/internal'
 import { hasEncryption } from './encryption-config.js'
 import type { Config } from './resolve-config.js'
 
-/** The settings whose defaults follow the memory. */
+/** The settings whose defaults depend on the memory limit. */
 export const sizedSettings = [
   'memtable-bytes',
   'memtable-bytes-max',
@@ -13,15 +13,17 @@ export const sizedSettings = [
   'collection-cache-bytes',
 ] as const
 
-/** The memory of the nodes that a command starts, together. */
+/** Returns the memory limit in bytes, which all nodes started by one command share. */
 export const memoryFrom = (config: Config): number => config.optionalNumber('memory-limit-bytes') ?? memoryLimitBytes()
 
-/** A node reserves this much for its heap, memtables and journal. */
+/** Memory that a node reserves for its heap, memtables and journal. */
 const reservedBytes = 700 * 2 ** 20
-/** It also reserves this share of its memory, for block indexes and the outputs of a running compaction. */
+/**
+ * Fraction of its memory that a node additionally reserves for block indexes and the outputs of a running compaction.
+ */
 const reservedShare = 1 / 32
 
-/** The memory with which a node maps and warms up so many bytes of tables. */
+/** Returns the memory that a node needs to map and warm up `tableBytes` of tables. */
 export const memoryForTables = (tableBytes: number): number =>
   Math.ceil((tableBytes + reservedBytes) / (1 - reservedShare))
 
@@ -29,15 +31,21 @@ export const memoryForTables = (tableBytes: number): number =>
 const tableBytesFor = (memoryBytes: number): number =>
   Math.floor(Math.max(memoryBytes / 2, memoryBytes * (1 - reservedShare) - reservedBytes))
 
-/** Under `ulimit -v`, the heap and the threads need the addresses. */
+/**
+ * Returns the default of `mapped-bytes`, at least 1 GiB. Under `ulimit -v` it is half the memory, to leave address
+ * space for the heap and threads.
+ */
 export const mappedBytesFor = (memoryBytes: number): number =>
   Math.max(2 ** 30, areAddressesScarce() ? Math.floor(memoryBytes / 2) : tableBytesFor(memoryBytes))
 
-/** A store that is only a little too large still warms up its mapped tables. Under `ulimit -v`, no further thread is started. */
+/**
+ * Returns the default of `warmup-bytes`. The extra sixteenth lets a slightly oversized store still warm up its mapped
+ * tables. Under `ulimit -v`, the warm-up is disabled to avoid starting another thread.
+ */
 export const warmupBytesFor = (memoryBytes: number): number =>
   areAddressesScarce() ? 0 : Math.floor(1.0625 * tableBytesFor(memoryBytes))
 
-/** A size that is given holds. Its default follows the memory. */
+/** Returns a size setting's explicit value, or else its default for the memory limit. */
 export function sizeFrom(config: Config, name: (typeof sizedSettings)[number]): number {
   const isGiven = (setting: typeof name) => config.resolved.get(setting)?.from !== undefined
   if (isGiven(name)) return config.number(name)

@@ -17,7 +17,7 @@ function distance(a: string, b: string): number {
   return last[b.length]!
 }
 
-/** The known name with the smallest distance, or `undefined` if none is within `editsMax`. */
+/** Returns the known name with the smallest edit distance from `name`, or `undefined` if none is within `editsMax`. */
 export function nearestName(
   name: string,
   known: Iterable<string>,

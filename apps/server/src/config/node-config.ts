@@ -26,109 +26,363 @@ import type { SentinelPortConfig } from './sentinel-ports.js'
 import { type SettingName, settingNamed } from './settings.js'
 import { admitsOnlyCertificates, type TlsConfig, tlsConfigFrom } from './tls-config.js'
 
+/** The configuration of a server node. `startNode` accepts any subset of these options, and fills in the defaults. */
 export interface NodeConfig extends SentinelPortConfig {
+  /**
+   * The node's data directory, which is created if it does not exist.
+   * @default './data'
+   */
   dataDir: string
-  /** Default: beside `dataDir`, with `-backups` after its name. */
+  /**
+   * Directory in which the node creates backups. On the same file system as `dataDir`, backups use hard links.
+   * @default `dataDir` with the suffix `-backups`
+   */
   backupDir: string | undefined
+  /**
+   * The storage backend. A node with `'bitcask'` cannot be part of a cluster or use `encryption`.
+   * @default 'lsm'
+   */
   store: StoreKind
+  /**
+   * Which failures an acknowledged write survives on this node.
+   * - `'os'`: a process crash.
+   * - `'interval'`: also a power loss, except for writes in the last `syncIntervalMs`.
+   * - `'sync'`: also a power loss. Writes wait for an fsync.
+   * @default 'os'
+   */
   durability: Durability
+  /**
+   * Interval between fsyncs, in milliseconds. It applies only with `durability: 'interval'`.
+   * @default 1000
+   */
   syncIntervalMs: number
-  /** What the defaults of caches and buffers are sized for. */
+  /**
+   * Memory in bytes from which the default sizes of caches and buffers are derived. It is not enforced as a limit.
+   * @default the memory limit of the container or service, else the machine's memory
+   */
   memoryLimitBytes: number
+  /**
+   * Size of a memtable and its write-ahead log segment, in bytes.
+   * @default 64 MiB, or less if `memoryLimitBytes` is below 2 GiB
+   */
   memtableBytes: number
+  /**
+   * Size in bytes to which the memtable may grow in a large store.
+   * @default `memtableBytes` if that is given, otherwise the smaller of 256 MiB and 1/32 of `memoryLimitBytes`
+   */
   memtableBytesMax: number
+  /**
+   * Maximum bytes of tables to memory-map. The remaining tables are read through the block cache.
+   * @default 31/32 of `memoryLimitBytes` minus 700 MiB, but at least 1 GiB
+   */
   mappedBytes: number
+  /**
+   * While all tables fit in this many bytes, a background thread preloads and verifies the mapped ones. 0 disables the
+   * warm-up.
+   * @default 17/16 of the memory that `memoryLimitBytes` leaves for tables, or 0 under a `ulimit -v` below 1 TiB
+   */
   warmupBytes: number
+  /**
+   * Size in bytes of the block cache, which serves the tables that are not memory-mapped.
+   * @default 64 MiB, or 256 MiB with `encryption`. Both shrink if `memoryLimitBytes` is below 2 GiB.
+   */
   cacheBytes: number
+  /**
+   * Size in bytes of the page cache for hashes, lists, sets, sorted sets and streams.
+   * @default 64 MiB, or less if `memoryLimitBytes` is below 2 GiB
+   */
   collectionCacheBytes?: number
+  /**
+   * Whether to memory-map the store's files where possible (`'auto'`), or never (`'off'`).
+   * @default 'auto'
+   */
   mmap: 'auto' | 'off'
-  /** The keys of the node's files. Absent: these are plain. */
+  /**
+   * Keys for encrypting the node's files at rest.
+   * @default undefined (files are not encrypted)
+   */
   encryption?: EncryptionOptions | undefined
+  /**
+   * Maximum size of a value that clients may write, in bytes.
+   * @default 8 MiB
+   */
   valueBytesMax: number
+  /**
+   * Listen address of the Redis, cluster client and Sentinel ports. An address other than loopback requires `password`,
+   * mandatory client certificates without plaintext ports, or `insecure`.
+   * @default '127.0.0.1'
+   */
   respHost: string
-  /** 0 for any free port. */
+  /**
+   * Port for Redis clients and `caskade://` URLs. 0 picks any free port.
+   * @default 7379
+   */
   respPort: number
-  /** On `respHost`. `undefined`: it follows from `respPort`. */
+  /**
+   * Port on `respHost` for Redis clients in cluster mode. 0 picks any free port.
+   * @default `respPort` + 500, or any free port if that one is in use or `respPort` is 0
+   */
   clusterClientPort?: number | undefined
+  /**
+   * Listen address of the HTTP API and the admin page. An address other than loopback requires `password`, mandatory
+   * client certificates without plaintext ports, or `insecure`.
+   * @default '127.0.0.1'
+   */
   httpHost: string
+  /**
+   * Port of the HTTP API and the admin page. 0 picks any free port.
+   * @default 7380
+   */
   httpPort: number
-  /** Absent: there are no TLS ports. */
+  /**
+   * The certificate and ports for client connections over TLS.
+   * @default undefined (no TLS ports)
+   */
   tls?: TlsConfig | undefined
+  /**
+   * Listen address for connections from other nodes. An address other than loopback requires `password`,
+   * `clusterSecret` or `insecure`.
+   * @default '127.0.0.1'
+   */
   peerHost: string
-  /** `undefined`: no other node can join this one. */
+  /**
+   * Port for connections from other nodes, which every cluster member needs. 0 picks any free port. `caskade server`
+   * uses 7381.
+   * @default undefined (the node is standalone, and no other node can join it)
+   */
   peerPort: number | undefined
-  /** `HOST` or `HOST:PORT` at which other nodes reach this one, if it is another address. */
+  /**
+   * Address at which other nodes reach this node, as `HOST` or `HOST:PORT`.
+   * @default `peerHost` and `peerPort`, with a wildcard host replaced by the machine's first external address
+   */
   advertise: string | undefined
-  /** The same for clients. */
+  /**
+   * Address at which Redis clients reach this node, as `HOST` or `HOST:PORT`.
+   * @default `respHost` and `respPort`
+   */
   advertiseResp?: string | undefined
+  /**
+   * Address at which HTTP clients reach this node, as `HOST` or `HOST:PORT`.
+   * @default `httpHost` and `httpPort`
+   */
   advertiseHttp?: string | undefined
+  /**
+   * Address at which Redis clients in cluster mode reach this node, as `HOST` or `HOST:PORT`.
+   * @default `advertiseResp` if that is given, otherwise `respHost` and `clusterClientPort`
+   */
   advertiseClusterClient?: string | undefined
-  /** The same of the nodes of its cluster. New nodes that all have the same list, which names each of them, found one. */
+  /**
+   * Peer addresses of the cluster's nodes, each as `HOST:PORT`, or as `HOST` for port 7381. Joining requires
+   * `peerPort`. New nodes bootstrap a cluster if they all have the same list, and it names each of them.
+   * @default [] (a new node is standalone until another node joins it)
+   */
   join: readonly string[]
-  /** Absent: the nodes prove `password` to each other, and use no TLS. */
+  /**
+   * The shared secret with which nodes authenticate each other and encrypt their connections.
+   * @default undefined (nodes authenticate with `password`, without TLS)
+   */
   clusterSecret?: ClusterSecret | undefined
+  /**
+   * Whether to enable the `default` user with full access on this node, to recover from an administrator lockout.
+   * @default false
+   */
   unlockDefaultUser?: boolean
-  /** Keeps the topology of the cluster. Absent: the nodes do. */
+  /**
+   * The etcd cluster in which to store the topology.
+   * @default undefined (the nodes store the topology themselves)
+   */
   etcd?: EtcdOptions | undefined
-  /** Names of the machine and of its place: copies of a record are kept apart. */
+  /**
+   * Name of the node's machine. The replicas of a partition are placed on different machines where possible.
+   * @default os.hostname()
+   */
   machine: string
+  /**
+   * The node's failure domain, such as a data centre. The replicas of a partition are placed in different zones where
+   * possible.
+   * @default ''
+   */
   zone: string
-  /** Commands wait so long for a leader. */
+  /**
+   * Maximum time that a client's command waits for other nodes, such as a new leader, in milliseconds.
+   * @default 5000
+   */
   requestTimeoutMs: number
-  /** How often the owners of multi-master keys compare their records. */
+  /**
+   * Interval between anti-entropy passes, in which the replicas of multi-master buckets compare their records, in
+   * seconds.
+   * @default 600
+   */
   repairIntervalSeconds: number
-  /** How often all checksums are verified, and the copies of strong partitions compared. 0: never. */
+  /**
+   * Interval between scrubs, in seconds. A scrub verifies all checksums and compares the replicas of strong partitions.
+   * 0 disables periodic scrubs.
+   * @default 604_800 (one week)
+   */
   scrubIntervalSeconds: number
-  /** Infinity: no limit. */
+  /**
+   * Rate limit for rebalancing, in bytes per second. Automatic re-replication may use up to four times this rate.
+   * @default Infinity (only `moveLatencyMs` limits the rate)
+   */
   moveBytesPerSecond: number
+  /**
+   * Latency that rebalancing may add to the mean round trip between nodes, in milliseconds. Higher values rebalance
+   * faster. The allowance shrinks under heavy load.
+   * @default 20
+   */
   moveLatencyMs?: number | undefined
-  /** Maximum disk space for the writes that absent nodes have missed. */
+  /**
+   * Maximum disk space for the writes that absent nodes have missed, in bytes. Beyond it, those nodes need full
+   * snapshots to catch up.
+   * @default 16 GiB
+   */
   backlogBytesMax?: number | undefined
+  /**
+   * Time after which an absent node is removed from a cluster with multi-master buckets, so that tombstones can be
+   * collected, in seconds. 0 means never.
+   * @default 604_800 (one week)
+   */
   awayMaxSeconds: number
+  /**
+   * Delay before the partitions of a dead node are re-replicated to other nodes, in seconds. 0 means never.
+   * @default 600
+   */
   recopyAfterSeconds: number
+  /**
+   * Disk usage limit for re-replication, in percent. Partitions are not re-replicated if that would exceed the limit.
+   * @default 85
+   */
   recopyDiskPercent: number
+  /**
+   * Time limit of a Lua script, in milliseconds. A script that exceeds it is rolled back.
+   * @default 3000
+   */
   scriptTimeoutMs: number
+  /**
+   * Maximum number of client connections per port.
+   * @default 10_000
+   */
   maxClients: number
+  /**
+   * Password of the `default` user, for Redis and HTTP clients. Without `clusterSecret`, nodes also authenticate each
+   * other with it.
+   * @default undefined (no password)
+   */
   password: string | undefined
-  /** What members with a release up to protocol 6 take for the password. Clients cannot log in with it. */
+  /**
+   * A second password that is accepted only from nodes of releases up to protocol 6, which treat a comment on the
+   * password file's first line as the password. Clients cannot log in with it.
+   * @default undefined
+   */
   formerPassword?: string | undefined
+  /**
+   * Whether the node may listen on addresses other than loopback without a password. Anyone who can reach it can then
+   * read and delete all data.
+   * @default false
+   */
   insecure: boolean
-  /** The letters of Redis's `notify-keyspace-events`. */
+  /**
+   * The keyspace notifications to publish, as the letters of Redis's `notify-keyspace-events`, such as `'Ex'`. Use the
+   * same value on all nodes.
+   * @default '' (no notifications)
+   */
   keyspaceEvents: string
-  /** These two are stored for the whole cluster when they are new. Absent: what is stored stays. */
+  /**
+   * Total size of keys and values above which keys are evicted according to `maxmemoryPolicy`, in bytes. 0 means no
+   * limit. The value is stored for the entire cluster, so restarting with an unchanged limit does not undo a later
+   * `CONFIG SET`.
+   * @default undefined (the stored setting is kept)
+   */
   maxmemory?: number | undefined
+  /**
+   * Which keys to evict when `maxmemory` is exceeded, as in Redis's `maxmemory-policy`. The policy is stored for the
+   * entire cluster.
+   * @default undefined (the stored setting is kept)
+   */
   maxmemoryPolicy?: EvictionPolicy | undefined
-  /** Clients of Redis Sentinel ask for a master of this name. */
+  /**
+   * The master name that Redis Sentinel clients ask for. Use the same name on all nodes.
+   * @default 'mymaster'
+   */
   sentinelName: string
+  /**
+   * Shutdown timeout in milliseconds. It applies first to the leadership transfer, and then again to running requests.
+   * @default 10_000
+   */
   drainMs: number
+  /**
+   * Minimum severity to log: `'trace'`, `'debug'`, `'info'`, `'warn'`, `'error'` or `'silent'`.
+   * @default 'silent'
+   */
   logLevel: string
+  /**
+   * File to which the log is appended, as JSON lines.
+   * @default undefined (standard error)
+   */
   logFile: string | undefined
-  /** Ends the waits of `startNode`, which then rejects with its reason. It has no effect on a node that has started. */
+  /**
+   * Aborts `startNode` while it is waiting, for example for its cluster. `startNode` then rejects with the signal's
+   * reason. The signal has no effect on a node that has started.
+   * @default undefined
+   */
   signal?: AbortSignal | undefined
-  /** Only in `caskade demo`, whose admin page can kill nodes. */
+  /**
+   * Kills the node with the given number. Only `caskade demo` sets this callback, so that its admin page can kill
+   * nodes.
+   * @default undefined
+   */
   killDemoNode?: (node: number) => void
-  /** For tests. */
+  /**
+   * Overrides for the timeouts and size limits of the HTTP ports. Meant for tests.
+   * @default {}
+   */
   httpLimits: Partial<HttpLimits>
-  /** Only in `createTestCluster`. */
+  /**
+   * Hooks through which `createTestCluster` controls the node. Do not set them yourself.
+   * @default undefined
+   */
   testCluster?: Pick<RunningNodeOptions, 'connect' | 'isFounder' | 'newId' | 'ignoresCrashes'> & {
+    /** Returns the wall clock time of every node in the test cluster, in milliseconds since the epoch. */
     allWallsMs?: () => number[]
   }
-  /** Of the cluster: a power of two. All its nodes need the same number, for good. */
+  /**
+   * Number of partitions in the cluster, a power of two. It must be the same on all nodes, and cannot change after the
+   * cluster is created.
+   * @default 1024
+   */
   partitions: number
-  /** The replication factor of a cluster that this node founds: 1, 3 or 5. Absent: 3, and no warning if the cluster has another. */
+  /**
+   * Replication factor of a new cluster that this node bootstraps: 1, 3 or 5. An existing cluster keeps its own factor,
+   * and the node logs a warning if this option is set and differs.
+   * @default 3
+   */
   replicas?: number | undefined
-  /** Keeps nodes with protocol 5 out: they take 1024 partitions for granted. */
+  /**
+   * Whether to reject nodes that support only protocol 5. Such nodes assume 1,024 partitions, so set this option if
+   * `partitions` has another value.
+   * @default false
+   */
   needsHighestProtocol?: boolean
-  /** Milliseconds since the epoch. */
+  /**
+   * Returns the node's wall clock time, in milliseconds since the epoch.
+   * @default the system clock
+   */
   clock: () => number
-  /** For Caskade's own tests: all timers and chance of the node, but for those of sockets. Any release may change it. */
+  /**
+   * The source of the node's timers and randomness, except for socket timers. It exists for Caskade's own tests, and
+   * may change in any release.
+   * @default real timers and randomness
+   */
   runtime: Runtime
 }
 
 const number = (name: string) => settingNamed.get(name)?.default as number
 const text = (name: string) => settingNamed.get(name)?.default as string
 
-/** Adds defaults: those of the settings, but without a log, since `startNode` is for programs that embed a node. */
+/**
+ * Fills in the defaults of `caskade server`, but with logging off and no peer port, because `startNode` is for programs
+ * that embed a node.
+ */
 export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
   const memory = given.memoryLimitBytes ?? memoryLimitBytes()
   return {
@@ -184,7 +438,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
   }
 }
 
-/** The configuration of `caskade server`. `logLevel` applies if the setting is unset. */
+/** Builds the node configuration of `caskade server` from its settings. `logLevel` applies if `log-level` is unset. */
 export async function nodeConfigFrom(config: Config, logLevel: string): Promise<NodeConfig> {
   return resolveNodeConfig({
     dataDir: config.text('data-dir'),
@@ -247,11 +501,14 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
   })
 }
 
-/** A limit on the buffers of clients, which is `bytes` where memory is ample. Some of the longest values always fit. */
+/**
+ * Scales a client buffer limit of `bytes` down for a node with little memory. The result still holds four values of the
+ * maximum size, unless `bytes` itself is smaller.
+ */
 export const clientBufferBytes = (bytes: number, { memoryLimitBytes, valueBytesMax }: NodeConfig): number =>
   Math.min(bytes, Math.max(sizeForMemory(bytes, memoryLimitBytes), 4 * valueBytesMax))
 
-/** Where another node is reached: HOST:PORT, or HOST with this port. */
+/** Parses `HOST:PORT`, or `HOST` with the default `port`. `setting` names the flag in error messages. */
 export function peerAddress(text: string, setting: string, port = number('peer-port')): Address {
   const address = addressFrom(text) ?? addressFrom(`${text}:${port}`)
   if (address === undefined || address.port > 65_535)
@@ -260,9 +517,10 @@ export function peerAddress(text: string, setting: string, port = number('peer-p
 }
 
 /**
- * Why the node must not listen on its configured addresses, or `undefined`. Without a password everyone who can reach a
- * port can read and delete all data, so addresses that other machines can reach need a password or `--insecure`.
- * Certificates of clients, and a cluster secret, stand in for the password at their ports.
+ * Returns the reason why the node must not listen on its configured addresses, or `undefined` if it may. Without a
+ * password, anyone who can reach a port can read and delete all data, so an address other than loopback requires a
+ * password or `--insecure`. Mandatory client certificates replace the password on the client ports, and a cluster
+ * secret replaces it on the peer port.
  */
 export function bindRefusal(config: {
   respHost: string
@@ -288,10 +546,13 @@ export function bindRefusal(config: {
   return undefined
 }
 
-/** A listener with such a host takes connections to all addresses of its machine. Nobody can connect to the host itself. */
+/** Whether `host` is a wildcard address, which listens on all interfaces but cannot be used as a destination. */
 export const isAnyHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
-/** Templates also write blanks, line ends, and a comma at the end. */
+/**
+ * Splits the `join` setting into addresses. It tolerates the spaces, line breaks and trailing commas that templates
+ * produce.
+ */
 export const joinList = (text: string): string[] => text.split(/[\s,]+/).filter((each) => each !== '')
 
 const isConnectable = ({ host, port }: Address) => !isAnyHost(host) && port !== 0 && /^[\w.:%-]{1,240}$/.test(host)
@@ -308,7 +569,7 @@ function joinFrom(config: Config): string[] {
   const text = config.optionalText('join')
   if (text === undefined) return []
   const list = joinList(text)
-  // A variable that a template has left empty must not make a member serve alone.
+  // Reject an empty list, so that an unset template variable cannot make a cluster node start as a standalone node.
   if (list.length === 0) throw new ConfigError('--join is empty: name the nodes of the cluster, or leave it out')
   const wrong = list.find((each) => /[$(){}<>"']/.test(peerAddress(each, 'join').host))
   if (wrong !== undefined) throw new ConfigError(`--join takes HOST or HOST:PORT, not ${wrong}`)
@@ -343,7 +604,10 @@ function evictionFrom(config: Config): Pick<NodeConfig, 'maxmemory' | 'maxmemory
   return { maxmemory, maxmemoryPolicy }
 }
 
-/** Messages of a Sentinel separate their fields by blanks. */
+/**
+ * Returns the Sentinel master name. It must be a single word, because Sentinel messages separate their fields with
+ * spaces.
+ */
 function sentinelNameFrom(config: Config): string {
   const name = config.text('sentinel-name')
   if (!/^[!-~]+$/.test(name)) throw new ConfigError(`--sentinel-name takes one word of ASCII, not "${name}"`)

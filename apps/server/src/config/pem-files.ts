@@ -9,7 +9,7 @@ export interface PemPaths {
   readonly caFile?: string | undefined
 }
 
-/** The texts of the files, as `node:tls` takes them. */
+/** The contents of the PEM files, as options for `node:tls`. */
 export interface Pems {
   readonly cert?: string | undefined
   readonly key?: string | undefined
@@ -20,8 +20,8 @@ export const readPem = (path: string | undefined, flag: string): string | undefi
   path === undefined ? undefined : readTextFile(path, flag, 'PEM')
 
 /**
- * `flag`: how the flags of the files begin.
- * @throws ConfigError if a file is missing, or the files are of no use together
+ * Reads the PEM files, and checks that they can be used for TLS. `flag` is the prefix of their flags, for error
+ * messages. Throws a `ConfigError` if a file is missing or invalid, or the key does not match the certificate.
  */
 export function readPems(paths: PemPaths, flag = '--tls'): Pems {
   const pems = readMatchingPems(paths, flag)
@@ -30,7 +30,10 @@ export function readPems(paths: PemPaths, flag = '--tls'): Pems {
   return pems
 }
 
-/** Also for an authority, whose key may only sign certificates: Bun refuses such a key for TLS. */
+/**
+ * Reads the PEM files, and checks only that they parse and that the key matches the certificate. It therefore also
+ * accepts a CA's key, which may only sign certificates, and which Bun rejects for TLS.
+ */
 export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'): Pems {
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new ConfigError(`give both ${flag}-cert-file and ${flag}-key-file, or none of them`)
@@ -39,7 +42,7 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
     key: readPem(keyFile, `${flag}-key-file`),
     ca: readPem(caFile, `${flag}-ca-file`),
   }
-  // For an empty text, Node would trust the public authorities.
+  // Require a certificate in each file. Given an empty CA file, Node would silently trust the public CAs.
   for (const [path, text] of [
     [certFile, pems.cert],
     [caFile, pems.ca],
@@ -55,7 +58,7 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
   return pems
 }
 
-/** For each certificate of the text: why it is not valid now, or `undefined`. */
+/** Returns one entry for each certificate in `pem`: the reason why it is not valid at `nowMs`, or `undefined`. */
 function timeProblems(pem: string | undefined, nowMs: number): (string | undefined)[] {
   return (pem?.match(/-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]+-----END [^-]+-----/g) ?? []).map((text) => {
     const { validFrom, validTo } = new X509Certificate(text)
@@ -64,12 +67,16 @@ function timeProblems(pem: string | undefined, nowMs: number): (string | undefin
   })
 }
 
-/** @throws ConfigError if the times of `next` would make connections fail now, so that `current` should stay */
+/**
+ * Throws a `ConfigError` if the certificates in `next` are expired or not yet valid, so that the caller keeps using
+ * `current`.
+ */
 export function checkRenewal(current: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
   const [leafProblem, ...issuers] = next.cert === current.cert ? [] : timeProblems(next.cert, nowMs)
   if (leafProblem !== undefined) throw new ConfigError(`the certificate in ${certFile} ${leafProblem}`)
   const issuerProblem = issuers.find(Boolean)
-  // A chain may have a certificate that nobody needs. That must not keep one in use that is no better.
+  // A chain may include an unneeded certificate, so reject an invalid issuer only if the current chain is entirely
+  // valid.
   if (issuerProblem !== undefined && !timeProblems(current.cert, nowMs).some(Boolean))
     throw new ConfigError(`an authority in ${certFile} ${issuerProblem}`)
   const trusted = next.ca === current.ca ? [] : timeProblems(next.ca, nowMs)

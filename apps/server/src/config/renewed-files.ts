@@ -3,14 +3,19 @@ import { type PasswordName, readPasswordFile } from './load-config.js'
 import { checkRenewal, type PemPaths, type Pems, readPems } from './pem-files.js'
 import type { Config } from './resolve-config.js'
 
-/* A command may run longer than its certificate and its password are valid. */
+/*
+ * Reloads credentials from their files, because a command may run for longer than its certificate or password is valid.
+ */
 
 export interface Credentials {
   readonly password: string | undefined
   readonly tls: Pems | undefined
 }
 
-/** Returns a function that gives what the files have now. `first`: what was read from them at the start. */
+/**
+ * Returns a function that yields the current credentials, rereading any files that have changed. `first` holds the
+ * credentials that were read at startup.
+ */
 export function renewedCredentials(
   first: Credentials,
   config: Config,
@@ -34,11 +39,11 @@ function renewed<T>(first: T, paths: readonly (string | undefined)[], read: (cur
     try {
       const files = paths.flatMap((path) => (path === undefined ? [] : statSync(path)))
       const stamp = files.map(({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`).join()
-      // A pipe can be read only once.
+      // Reread only regular files, because a pipe can be read only once.
       if (stamp !== currentStamp && files.every((file) => file.isFile())) current = read(current)
       currentStamp = stamp
     } catch {
-      // The files are being replaced, or are not valid yet. The next call looks again.
+      // The files are being replaced, or are not valid yet. Keep the current value, and retry on the next call.
     }
     return current
   }

@@ -2,7 +2,7 @@ import { defaultSettings } from '@caskade/cluster'
 import { replicationFactorRefusal } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 
-/** The given replication factor, or the default. Throws a `ConfigError` if it is not supported. */
+/** Returns the given replication factor or the default. Throws a `ConfigError` if the factor is not supported. */
 export function replicationFactorOf(replicas: number = defaultSettings.replicas): number {
   const refusal = replicationFactorRefusal(replicas)
   if (refusal !== undefined) throw new ConfigError(refusal)

@@ -9,20 +9,20 @@ export type SettingSource = 'flag' | 'environment' | 'file' | 'default' | 'unset
 export interface ResolvedSetting {
   value: SettingValue | undefined
   source: SettingSource
-  /** The flag, variable or file with this value. */
+  /** The flag, environment variable or file that supplied the value, or `undefined` if none did. */
   from: string | undefined
 }
 
 export type ResolvedConfig = ReadonlyMap<SettingName, ResolvedSetting>
 
 export interface ConfigInputs {
-  /** Values as given, by the name of the setting. */
+  /** Unparsed command-line values, by setting name. */
   flags: Readonly<Record<string, unknown>>
   environment: Readonly<Record<string, string | undefined>>
   file: { path: string; content: unknown } | undefined
 }
 
-/** In a config file they may be lists. */
+/** The settings that a config file may give as a list. */
 const lists: readonly SettingName[] = ['join', 'etcd']
 
 const suggestion = (name: string, known: Iterable<string>) => {
@@ -40,7 +40,10 @@ function fileMembers(file: ConfigInputs['file']): Record<string, unknown> {
   return file.content as Record<string, unknown>
 }
 
-/** For each service NAME nearby, Kubernetes and Docker's links set NAME_PORT=tcp://ADDRESS:PORT. */
+/**
+ * Removes the `NAME_PORT=tcp://ADDRESS:PORT` variables that Kubernetes and Docker links set for each service, which
+ * could be mistaken for settings.
+ */
 const withoutServices = (environment: ConfigInputs['environment']): ConfigInputs['environment'] =>
   Object.fromEntries(
     Object.entries(environment).filter(
@@ -48,7 +51,10 @@ const withoutServices = (environment: ConfigInputs['environment']): ConfigInputs
     ),
   )
 
-/** Refuses misspelt variables. Others that start with `CASKADE_` may belong to another program. */
+/**
+ * Rejects environment variables that look like misspelt settings. Other `CASKADE_*` variables are ignored, since they
+ * may belong to another program.
+ */
 function checkVariables(environment: ConfigInputs['environment']): void {
   const known = settings.map(({ name }) => name)
   const knownVariables = new Set(['CASKADE_CONFIG', ...known.map(variableOf)])
@@ -63,7 +69,9 @@ function checkVariables(environment: ConfigInputs['environment']): void {
 const rangeText = (min: number | undefined, max: number | undefined): string =>
   max === undefined ? `at least ${min}` : min === undefined ? `at most ${max}` : `from ${min} to ${max}`
 
-/** Flags have precedence over variables, these over the config file, and this over defaults. */
+/**
+ * Resolves and validates every setting. The order of precedence is flag, environment variable, config file, default.
+ */
 export function resolveConfig(inputs: ConfigInputs): ResolvedConfig {
   const { flags } = inputs
   const environment = withoutServices(inputs.environment)
@@ -102,6 +110,10 @@ export function resolveConfig(inputs: ConfigInputs): ResolvedConfig {
   return resolved
 }
 
+/**
+ * Typed access to the resolved settings of one command, as returned by `loadConfig`. `text` and `number` throw a
+ * `ConfigError` if the setting is unset.
+ */
 export class Config {
   readonly resolved: ResolvedConfig
 

@@ -1,27 +1,30 @@
 import { readTextFile } from './text-file.js'
 
-/* The one grammar of files with passwords, cluster secrets and keys: docs/operations/security.md#secret-files */
+/* Parses the syntax shared by password, cluster secret and key files. See docs/operations/security.md#secret-files. */
 
 interface Line {
-  /** From 1. */
+  /** Line number, starting at 1. */
   readonly number: number
-  /** Without blanks at its ends: `echo secret > file` writes one in cmd.exe. */
+  /** The line without surrounding whitespace. In cmd.exe, `echo secret > file` writes a trailing space. */
   readonly text: string
 }
 
-/** The lines that are not empty. */
+/** The non-empty lines of a secret file, divided into secrets and comments. */
 export interface SecretLines {
   readonly secrets: readonly Line[]
   readonly comments: readonly Line[]
 }
 
-/** A mark with a blank after it, or a ruler. */
+/** Whether a line is unambiguously a comment: a comment marker followed by whitespace, or a divider such as `#####`. */
 const isSurelyComment = (text: string): boolean => /^(?:#+|;+|\/\/+|--)\s|^#[#=*_-]*$/.test(text)
 
-/** Such as `#x7Gq`: a generated secret, or one that was commented out. */
+/** Whether a line is a single word such as `#x7Gq`, which may be either a generated secret or a commented-out one. */
 export const isHashPrefixedWord = (text: string): boolean => /^#\S+$/.test(text) && !isSurelyComment(text)
 
-/** A secret may begin with `#`. Such a line counts only if no other line looks more like a secret. */
+/**
+ * Divides a file's lines into secrets and comments. A line that begins with `#` counts as a secret only if no other
+ * line looks more like one.
+ */
 export function secretLinesOf(content: string): SecretLines {
   const lines = content
     .split('\n')
@@ -37,6 +40,6 @@ export function secretLinesOf(content: string): SecretLines {
 
 export const readSecretFile = (path: string, what: string): SecretLines => secretLinesOf(readTextFile(path, what))
 
-/** No key has a `#`, so a comment may also follow it on its line. */
+/** Returns the lines of a key file without trailing comments, which are unambiguous because keys never contain `#`. */
 export const keyLinesOf = ({ secrets }: SecretLines): Line[] =>
   secrets.map(({ number, text }) => ({ number, text: text.split('#')[0]!.trim() })).filter(({ text }) => text !== '')

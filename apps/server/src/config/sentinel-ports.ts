@@ -1,11 +1,22 @@
 import { ConfigError } from './config-error.js'
 import type { TlsConfig } from './tls-config.js'
 
+/** Options for the Sentinel port, which answers only Redis Sentinel commands and serves no data. */
 export interface SentinelPortConfig {
-  /** On `respHost`; 0 for any free port. It answers only as a Redis Sentinel. Absent: it is closed. */
+  /**
+   * Port on `respHost` that answers only Redis Sentinel commands. 0 picks any free port.
+   * @default undefined (the port is not opened)
+   */
   sentinelPort?: number | undefined
-  /** Of the Sentinel ports alone. Absent: they need no login. */
+  /**
+   * Password for the Sentinel ports only. It requires `sentinelPort` or `tls.sentinelPort`.
+   * @default undefined (the Sentinel ports need no login)
+   */
   sentinelPassword?: string | undefined
+  /**
+   * Address at which clients reach `sentinelPort`, as `HOST` or `HOST:PORT`.
+   * @default the advertised host of the Redis port, with `sentinelPort`
+   */
   advertiseSentinel?: string | undefined
 }
 

@@ -1,4 +1,5 @@
-// What shells, templates and editors leave in the text of a setting, and what its writer meant.
+// Cleans up text settings: expands variables and `~`, and detects what shells, templates and editors leave behind by
+// mistake.
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -7,11 +8,17 @@ import { type Setting, settingNamed } from './settings.js'
 
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** Keys, and a command for a shell: any text may be meant. */
+/**
+ * Whether a setting's value is used without cleanup or expansion. Keys, causal contexts and the `chaos` shell command
+ * may contain any text.
+ */
 export const isVerbatim = ({ name }: Setting): boolean =>
   ['prefix', 'key', 'key-prefix', 'context', 'chaos'].includes(name)
 
-/** Replaces `${NAME}` and `${NAME:-default}`; `$${` stands for `${`. The message of an error follows the name of the setting. */
+/**
+ * Expands `${NAME}` and `${NAME:-default}`, and turns `$${` into a literal `${`. The caller prefixes error messages
+ * with the setting's name.
+ */
 export function expandVariables(text: string, environment: Environment): string {
   const orLiteral = 'if it is meant as it stands, put it in single quotes'
   if (/^(?:\$[A-Z_][A-Z\d_]*|\$\(\w+\)|\$env:\w+|%\w+%)(?:$|[\\/])/.test(text))
@@ -27,16 +34,23 @@ export function expandVariables(text: string, environment: Environment): string 
   })
 }
 
-/** A shell leaves `~` alone in `--data-dir=~/data`, in quotes and in files. */
+/**
+ * Expands a leading `~` to the home directory. A shell does not do that in `--data-dir=~/data`, in quotes or in files.
+ */
 export function expandHome(path: string): string {
-  // Earlier releases made a directory named `~`. Its data must not seem lost.
+  // Keep the literal path if it exists: earlier releases created a directory named `~`, whose data must not appear
+  // lost.
   return /^~(?:$|[\\/])/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path
 }
 
-/** The value of a setting of the type text or path. `where` names it in errors, which never show the value. */
+/**
+ * Cleans up and checks the value of a text or path setting. `where` names the setting in error messages, which never
+ * show the value.
+ */
 export function normalizeText(setting: Setting, given: string, source: string, where: string): string {
   if (isVerbatim(setting)) return given
-  // From `echo secret | base64`, a file of variables with CRLF, or a block of YAML.
+  // Strip a byte order mark, and the trailing line breaks left by `echo secret | base64`, CRLF environment files and
+  // YAML blocks.
   const text = given.replace(/^\uFEFF|[\r\n]+$/g, '')
   if (source === 'flag' && text.startsWith('--') && settingNamed.has(text.slice(2).split('=')[0]!))
     throw new ConfigError(`${where} has no value: the next flag follows it. Is a variable of the shell empty?`)

@@ -36,8 +36,8 @@ export function describeType(type: SettingType, min = 0): string {
 }
 
 /**
- * Returns `undefined` if the input is no value of this type. A config file can have numbers and booleans, not only
- * text.
+ * Parses a setting's value, or returns `undefined` if the input is not valid for the type. Input from a config file may
+ * already be a number or boolean.
  */
 export function parseSetting(type: SettingType, input: unknown): SettingValue | undefined {
   if (typeof input !== 'string' && typeof input !== 'number' && typeof input !== 'boolean') return undefined

@@ -1,19 +1,24 @@
 import type { SettingType, SettingValue } from './setting-type.js'
 
-/** Flags, environment variables, config-file keys and the documentation are all made from `settings`. */
+/**
+ * The definition of one setting. Flags, environment variables, config file keys and the documentation are all generated
+ * from the `settings` table.
+ */
 export interface Setting {
-  /** In kebab-case. `http-port` is also `--http-port` and `CASKADE_HTTP_PORT`. */
+  /**
+   * The setting's name in kebab-case. `http-port` yields the flag `--http-port` and the variable `CASKADE_HTTP_PORT`.
+   */
   name: string
-  /** A flag of one letter. */
+  /** Single-letter alias of the flag. */
   short?: string
   type: SettingType
   min?: number
   max?: number
   default?: SettingValue
-  /** Shown as the default of a setting that has no fixed one. */
+  /** Description of the default, for a setting that has no fixed default value. */
   unset?: string
   help: string
-  /** Its value is never shown. */
+  /** Whether the value must be hidden in output and error messages. */
   secret?: boolean
   /** The subcommands that have this setting. */
   commands: readonly string[]
@@ -52,7 +57,7 @@ const clients = [
   'upgrade status',
   'upgrade finish',
 ] as const
-/** What needs the address and the password of a node. */
+/** The subcommands that connect to a node, and therefore need its address and credentials. */
 const connectingCommands = [
   ...clients,
   'bucket list',
@@ -81,7 +86,7 @@ const dataFileCommands = [
 ] as const
 const serverAndClients = [...server, ...connectingCommands] as const
 
-/** On one machine. */
+/** Maximum number of nodes that `--nodes` can run on one machine. */
 export const nodesMax = 128
 
 export const settings = [
@@ -646,7 +651,7 @@ export const settings = [
     help: 'append JSON log lines to this file',
     commands: server,
   },
-  // Commands of the command line
+  // Settings of the other subcommands
   {
     name: 'url',
     type: 'text',

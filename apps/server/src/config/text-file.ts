@@ -3,23 +3,23 @@ import { bytesText } from '../number-text.js'
 import { ConfigError } from './config-error.js'
 
 /**
- * Text in UTF-8 or, as Windows PowerShell writes it, in UTF-16. Without its byte order mark, and with `\n` for each line
- * end. Bytes that are no text become U+FFFD.
+ * Decodes UTF-8 text, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes byte order marks,
+ * converts line endings to `\n`, and replaces invalid bytes with U+FFFD.
  */
 export function decodeText(bytes: Buffer): string {
   const bom = bytes.toString('hex', 0, 2)
   const encoding = bom === 'fffe' ? 'utf-16le' : bom === 'feff' ? 'utf-16be' : 'utf-8'
-  // Files that were joined have a mark each.
+  // Remove a byte order mark at the start of any line, because concatenated files each bring their own.
   return new TextDecoder(encoding)
     .decode(bytes)
     .replace(/\r\n?/g, '\n')
     .replace(/^\uFEFF/gm, '')
 }
 
-/** All public authorities together have about 250 KiB. */
+/** Maximum file size by kind. A PEM bundle of all public CAs has about 250 KiB. */
 const bytesMaxOf = { 'UTF-8': 1 << 20, PEM: 4 << 20 }
 
-/** Also of a pipe or a device, which have no size. */
+/** Reads up to `count` bytes from the start of a file. It also works on pipes and devices, which have no size. */
 function firstBytes(path: string, count: number): Buffer {
   const file = openSync(path, 'r')
   try {
@@ -34,7 +34,10 @@ function firstBytes(path: string, count: number): Buffer {
   }
 }
 
-/** `what`: its name in an error. `form`: how it should have been saved. */
+/**
+ * Reads a small text file, or throws a `ConfigError`. `what` names the file in error messages, and `form` is its
+ * expected format, which determines the size limit.
+ */
 export function readTextFile(path: string, what: string, form: keyof typeof bytesMaxOf = 'UTF-8'): string {
   const bytesMax = bytesMaxOf[form]
   let bytes: Buffer

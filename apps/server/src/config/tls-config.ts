@@ -2,27 +2,74 @@ import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
 import { type SettingName, settingNamed } from './settings.js'
 
-/** The TLS ports for clients. They are on the hosts of the plain ports. */
+/**
+ * The certificate and ports for client connections over TLS. The TLS ports listen on the same hosts as the plaintext
+ * ports.
+ */
 export interface TlsConfig {
-  /** PEM files. The first may have intermediate certificates after that of the node. */
+  /**
+   * Path of the node's PEM certificate, which may be followed by intermediate certificates. The node reloads the PEM
+   * files within a minute after they change.
+   */
   readonly certFile: string
+  /** Path of the certificate's PEM private key, which must not have a passphrase. */
   readonly keyFile: string
-  /** The authorities whose certificates clients may show. */
+  /**
+   * Path of a PEM file with the CAs that may issue client certificates. It is required unless `clients` is `'off'`.
+   * @default undefined
+   */
   readonly caFile?: string | undefined
-  /** Whether clients show a certificate. Default `off`. */
+  /**
+   * Whether clients must present a certificate trusted by `caFile`. With `'optional'`, a client may present none, but
+   * an untrusted one is rejected. A certificate identifies no user, so passwords still apply.
+   * @default 'off'
+   */
   readonly clients?: 'off' | 'optional' | 'required'
-  /** 0 for any free port. The defaults are those of the settings, or 0 if the plain port is 0. */
+  /**
+   * TLS port for Redis clients and `caskades://` URLs. 0 picks any free port.
+   * @default 9379, or 0 if the plaintext `respPort` is 0
+   */
   readonly respPort?: number | undefined
+  /**
+   * HTTPS port of the HTTP API and the admin page. 0 picks any free port.
+   * @default 9380, or 0 if the plaintext `httpPort` is 0
+   */
   readonly httpPort?: number | undefined
+  /**
+   * TLS port for Redis clients in cluster mode. 0 picks any free port.
+   * @default the TLS `respPort` + 500, or any free port if that one is in use or the TLS `respPort` is 0
+   */
   readonly clusterClientPort?: number | undefined
-  /** Absent: it is closed. */
+  /**
+   * TLS port that answers only Redis Sentinel commands. 0 picks any free port.
+   * @default undefined (the port is not opened)
+   */
   readonly sentinelPort?: number | undefined
-  /** `HOST` or `HOST:PORT`. Default: the host that is advertised for the plain port. */
+  /**
+   * Address at which Redis clients reach this node over TLS, as `HOST` or `HOST:PORT`.
+   * @default the advertised host of the plaintext Redis port, with the TLS `respPort`
+   */
   readonly advertiseResp?: string | undefined
+  /**
+   * Address at which HTTPS clients reach this node, as `HOST` or `HOST:PORT`.
+   * @default the advertised host of the plaintext HTTP port, with the TLS `httpPort`
+   */
   readonly advertiseHttp?: string | undefined
+  /**
+   * Address at which Redis clients in cluster mode reach this node over TLS, as `HOST` or `HOST:PORT`.
+   * @default the TLS `advertiseResp` if that is given, otherwise the advertised host of the plaintext cluster client
+   * port, with the TLS `clusterClientPort`
+   */
   readonly advertiseClusterClient?: string | undefined
+  /**
+   * Address at which clients reach the TLS `sentinelPort`, as `HOST` or `HOST:PORT`.
+   * @default the advertised host of the TLS Redis port, with the TLS `sentinelPort`
+   */
   readonly advertiseSentinel?: string | undefined
-  /** Only the TLS ports are opened. */
+  /**
+   * Whether to open only the TLS ports for clients, and no plaintext ports.
+   * @default false
+   */
   readonly closesPlainPorts?: boolean
 }
 
@@ -40,7 +87,10 @@ const needCertificate: readonly SettingName[] = [
   'advertise-sentinel-tls',
 ]
 
-/** `advertised` reads and checks a setting with an address. */
+/**
+ * Builds the TLS configuration from the settings, or returns `undefined` if no certificate is set. `advertised` reads
+ * and validates an address setting.
+ */
 export function tlsConfigFrom(
   config: Config,
   advertised: (setting: SettingName) => string | undefined,
@@ -71,11 +121,11 @@ export function tlsConfigFrom(
 export interface PortNumbers {
   readonly respPort: number
   readonly httpPort: number
-  /** `undefined`: it follows from `respPort`. */
+  /** Port for Redis clients in cluster mode, or `undefined` to derive it from `respPort`. */
   readonly clusterClientPort?: number | undefined
 }
 
-/** The ports that a node opens for clients: the plain ones, those with TLS, or both. */
+/** Returns the client ports that a node opens: plaintext, TLS, or both. */
 export function portsToOpen(config: PortNumbers & { readonly tls?: TlsConfig | undefined }): {
   plain: PortNumbers | undefined
   tls: PortNumbers | undefined
@@ -92,6 +142,8 @@ export function portsToOpen(config: PortNumbers & { readonly tls?: TlsConfig | u
   }
 }
 
-/** No client is served without a certificate from one of the authorities. */
+/**
+ * Whether every client must present a trusted certificate, because TLS requires one and the plaintext ports are closed.
+ */
 export const admitsOnlyCertificates = (tls: TlsConfig | undefined): boolean =>
   tls?.clients === 'required' && tls.closesPlainPorts === true

@@ -2,7 +2,10 @@ import type { Library, Lua } from './lua.js'
 
 const scratch = new DataView(new ArrayBuffer(8))
 
-/** The argument, rounded to 32 bits: after this addition they are the lowest ones of the number. */
+/**
+ * Converts an argument to a 32-bit integer, as Lua BitOp does. Adding 2^52 + 2^51 rounds the number and leaves the
+ * integer in the low 32 bits of the double.
+ */
 function bits(lua: Lua, index: number): number {
   scratch.setFloat64(0, lua.numberArgument(index) + (2 ** 52 + 2 ** 51))
   return scratch.getInt32(4)

@@ -1,9 +1,9 @@
-/* Numbers as C converts them on x86-64, because scripts in Redis see that. */
+/* Number conversions that behave like C on x86-64, so that scripts get the same results as in Redis. */
 
-/** `(long long) value` */
+/** Emulates the C cast `(long long) value`. */
 export const toInt64 = (value: number): bigint => (Math.abs(value) < 2 ** 63 ? BigInt(Math.trunc(value)) : -(2n ** 63n))
 
-/** `(unsigned long long) value` */
+/** Emulates the C cast `(unsigned long long) value`. */
 export function toUint64(value: number): bigint {
   if (value >= 2 ** 64) return 0n
   return value >= 0 ? BigInt(Math.trunc(value)) : BigInt.asUintN(64, toInt64(value))
@@ -11,7 +11,7 @@ export function toUint64(value: number): bigint {
 
 const powersOfTen = Array.from({ length: 18 }, (_, power) => Number(`1e${power}`))
 
-/** The number of 1 to 15 decimal digits. -1 for other text. */
+/** Parses 1 to 15 decimal digits. Returns -1 for any other text. */
 export function readDigits(bytes: Uint8Array, start: number, end: number): number {
   if (end === start || end - start > 15) return -1
   let value = 0
@@ -23,7 +23,7 @@ export function readDigits(bytes: Uint8Array, start: number, end: number): numbe
   return value
 }
 
-/** `printf("%.*g", digits, value)` */
+/** Formats a number like C's `printf("%.*g", digits, value)`. */
 export function numberText(value: number, digits: number): string {
   if (value > 0 && Number.isSafeInteger(value) && value < powersOfTen[digits]!) return String(value)
   if (Number.isNaN(value)) return 'nan'
@@ -31,12 +31,12 @@ export function numberText(value: number, digits: number): string {
   if (value === Number.POSITIVE_INFINITY) return 'inf'
   if (value === 0) return '0'
   if (digits >= 14 && value >= 0.001 && value < 1e13) {
-    // Such a number has at most 14 digits.
+    // A multiple of 1/256 below 10^6 has at most 14 significant digits, so it needs no rounding.
     if (value < 1e6 && Number.isInteger(256 * value)) return String(value)
-    // This one has too many to lie exactly between two results.
+    // A number that is not a multiple of 2^-24 has too many digits for a rounding tie, so `toPrecision` agrees with C.
     if (!Number.isInteger(2 ** 24 * value)) return value.toPrecision(digits).replace(/\.?0*$/, '')
   }
-  // Exactly between two results, C takes the even one, and JavaScript the larger one.
+  // In a rounding tie, C rounds to the even digit, whereas JavaScript rounds up.
   const exact = value.toExponential(100).replace('.', '')
   const roundsDown = /^[02468]50*e/.test(exact.slice(digits - 1))
   const [all, power] = (roundsDown ? exact : value.toExponential(digits - 1).replace('.', '')).split('e')
@@ -48,7 +48,7 @@ export function numberText(value: number, digits: number): string {
   return exponent < 0 ? withPoint('0'.repeat(-exponent) + shown, 1) : withPoint(shown, exponent + 1)
 }
 
-/** The most significant byte is the first. Only the last 8 count. */
+/** Decodes a big-endian integer. Only the last 8 bytes are significant. */
 export function integerOf(bytes: Buffer, isSigned: boolean): number {
   const value = BigInt(`0x0${bytes.subarray(-8).toString('hex')}`)
   return Number(isSigned ? BigInt.asIntN(8 * Math.min(bytes.length, 8), value) : value)

@@ -3,7 +3,7 @@ import { JsonReader } from './json-reader.js'
 import { type Library, type Lua, luaType } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
-/** Each script begins with these. */
+/** The `cjson` settings, which a script may change. Every script starts with these defaults. */
 export class JsonSettings {
   convertsSparse: boolean | 'null' = false
   sparseRatio = 2
@@ -11,17 +11,17 @@ export class JsonSettings {
   encodedDepthMax = 1000
   decodedDepthMax = 1000
   digits = 14
-  /** Has no effect. */
+  /** The value of `encode_keep_buffer`. It can be set and read, but has no effect. */
   keepsBuffer: boolean | 'null' = true
   encodesInvalid: boolean | 'null' = false
   decodesInvalid: boolean | 'null' = true
 }
 
-/** An argument of a function that changes settings: a number in a range, or a switch. */
+/** Describes one argument of a `cjson` settings function: an integer in a range or, without `min`, an on/off switch. */
 type Option = readonly [name: keyof JsonSettings, min?: number, max?: number]
 
 const typeNames = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', 'function', 'userdata', 'thread']
-/** By byte. */
+/** The JSON escape sequence of each byte value, or `undefined` if the byte needs none. */
 const escapes = Array.from({ length: 256 }, (_, byte) => {
   if (byte === 0x2f) return '\\/'
   if (byte === 0x7f) return '\\u007f'
@@ -29,7 +29,7 @@ const escapes = Array.from({ length: 256 }, (_, byte) => {
   return text.length > 1 ? text : undefined
 })
 
-/** The functions of Lua CJSON. `current` gives the settings of the script that runs. */
+/** Returns the functions of Lua CJSON. `current` returns the running script's settings. */
 export function cjsonLibrary(current: () => JsonSettings): Library {
   const setting =
     (...options: Option[]) =>

@@ -1,15 +1,18 @@
 import { type Library, type Lua, luaType, type ValueSource } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
-/** First bytes of MessagePack. The same kind with twice as many bytes follows each one that has a size in its name. */
+/**
+ * MessagePack type markers. If a name includes a size, each following marker is the same type with twice the size:
+ * `uint8 + 1` is uint16.
+ */
 const marker = {
   ...{ shortMap: 0x80, shortArray: 0x90, shortString: 0xa0, nil: 0xc0, false: 0xc2, true: 0xc3, float32: 0xca },
   ...{ uint8: 0xcc, int8: 0xd0, extension: 0xd4, string8: 0xd9, array16: 0xdc, map16: 0xde, negative: 0xe0 },
 }
-/** Deeper tables are packed as nil. */
+/** Maximum nesting depth. Deeper tables are packed as nil. */
 const depthMax = 16
 
-/** Writes the shortest form in which the value fits, beginning with `code` for `size` bytes. */
+/** Writes an integer in the smallest width that fits, starting from `size` bytes, whose marker is `code`. */
 function packInteger(out: StringBuilder, value: number, code: number, size: number): void {
   if (value >= 256 ** size || value < -(256 ** size) / 2) packInteger(out, value, code + 1, 2 * size)
   else {
@@ -70,7 +73,10 @@ function pack(lua: Lua): number {
   return out.push()
 }
 
-/** Reads a string that is on the stack, where it is in the memory of Lua. */
+/**
+ * Decodes MessagePack in place, from a string in Lua's memory. The string must stay on the stack, so that it is not
+ * collected.
+ */
 class Unpacker implements ValueSource {
   at: number
   readonly #lua: Lua
@@ -82,14 +88,17 @@ class Unpacker implements ValueSource {
     this.#end = end
   }
 
-  /** Tables may be 4,000 deep, so a level must take only one frame of JavaScript's stack. */
+  /**
+   * Decodes and pushes one value. Tables may be nested 4,000 deep, so each level must use only one JavaScript stack
+   * frame.
+   */
   pushValue(): void {
     const code = this.#integer(1, false)
     const count = this.#countOf(code)
     if (count < 0) return void this.#pushScalar(code)
     const lua = this.#lua
     const isMap = code < marker.shortArray || code >= marker.map16
-    // A map grows as in Redis, because the order of `pairs` and of `cjson.encode` depends on that.
+    // Grow a map entry by entry, as Redis does, because the order of `pairs` and `cjson.encode` depends on how it grew.
     if (isMap) lua.pushTable()
     for (let filled = isMap ? 0 : lua.beginList(count, this); filled < count; filled++) {
       lua.growStack()
@@ -100,7 +109,7 @@ class Unpacker implements ValueSource {
     }
   }
 
-  /** -1 if the value is no table. */
+  /** Returns the number of entries in an array or map, or -1 if `code` marks another type. */
   #countOf(code: number): number {
     if (code >= marker.shortMap && code < marker.shortString) return code & 15
     return code >= marker.array16 && code < marker.negative ? this.#integer(2 << (code & 1), false) : -1
@@ -120,7 +129,7 @@ class Unpacker implements ValueSource {
       lua.pushNumber(code === marker.float32 ? lua.view.getFloat32(this.#take(4)) : lua.view.getFloat64(this.#take(8)))
   }
 
-  /** Returns where the bytes begin. */
+  /** Consumes `size` bytes, and returns their address. */
   #take(size: number): number {
     const { at } = this
     if (size > this.#end - at) this.#lua.fail('Missing bytes in input.')
@@ -142,7 +151,10 @@ class Unpacker implements ValueSource {
   }
 }
 
-/** Pushes the offset of the rest, and up to `limit` values. If `limit` and `offset` are 0: all values, and no offset. */
+/**
+ * Pushes the offset of the remaining input (-1 at its end), followed by up to `limit` values. If `limit` and `offset`
+ * are both 0, pushes all values and no offset.
+ */
 function unpack(lua: Lua, limit: number, offset: number): number {
   const start = lua.stringArgument(1)
   const length = lua.stringLength

@@ -2,7 +2,7 @@ import type { JsonSettings } from './cjson.js'
 import type { Lua } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
-/** The names of tokens appear in errors. */
+/** Token names by character. They appear in error messages. */
 const punctuation: Record<string, string> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
@@ -21,13 +21,16 @@ const unicodeEscape = /\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|
 const cNumber = /[-+]?(?:inf(?:inity)?|nan|0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy
 const nonJsonNumber = /\+|-?(?:0[x\d]|inf|nan)/iy
 
-/** `cjson.decode`. Unlike `JSON.parse` it keeps bytes that are not UTF-8, and the limits of a script can stop it. */
+/**
+ * Implements `cjson.decode`. Unlike `JSON.parse`, it preserves bytes that are not UTF-8, and a script's limits can
+ * interrupt it.
+ */
 export class JsonReader {
   readonly #lua: Lua
   readonly #text: string
   readonly #settings: JsonSettings
   #at = 0
-  /** Of the latest token, or of what is wrong in it. */
+  /** Offset of the latest token, or of the error within it. */
   #start = 0
 
   constructor(lua: Lua, text: string, settings: JsonSettings) {
@@ -82,7 +85,7 @@ export class JsonReader {
     return this.#text.slice(start, this.#at)
   }
 
-  /** The name of the next token, or what is wrong with it. If it is a value, it is pushed. */
+  /** Reads the next token, and pushes it if it is a scalar value. Returns the token's name, or an error description. */
   #token(): string {
     this.#lua.addWork(30)
     if (this.#text.charCodeAt(this.#at) <= 0x20) this.#match(whitespace)
@@ -123,7 +126,7 @@ export class JsonReader {
     return 'T_STRING'
   }
 
-  /** Returns what is wrong with it. */
+  /** Decodes one escape sequence into `out`. Returns an error description if the sequence is invalid. */
   #escape(out: StringBuilder): string | undefined {
     const letter = this.#text.charAt(this.#at + 1)
     if (letter === 'u') {

@@ -6,12 +6,14 @@ const bases: Record<string, number> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 
 const int32Max = 2 ** 31 - 1
 
 /**
- * A `long` of C has 32 bits in WebAssembly, so that `string.format('%d', milliseconds)` would be wrong. This gives 64 bits to
- * the functions that use it. The table of the globals is at the top.
+ * Wraps the library functions that use a C `long`, so that they behave as with 64 bits. In WebAssembly a `long` has
+ * only 32 bits, which would break `string.format('%d', milliseconds)`. The globals table must be at the top of the
+ * stack.
  */
 export function useLongIntegers(lua: Lua): void {
   lua.wrap('tonumber', (original) => {
-    // C reads numbers with 128 bits of precision, which WebAssembly has only in software.
+    // Fast path for plain digits. The C library parses numbers with 128-bit floats, which WebAssembly emulates in
+    // software.
     if (lua.top === 1 && lua.type(1) === luaType.string) {
       const start = lua.stringStart(1)
       const value = readDigits(lua.memory, start, start + lua.stringLength)
@@ -25,7 +27,7 @@ export function useLongIntegers(lua: Lua): void {
   wrapIntArguments(lua, 'unpack', 2, 3)
   lua.pushField('table', luaType.table)
   lua.wrap('insert', (original) => {
-    // With two arguments, the second is the value.
+    // Only the three-argument form has a position. With two arguments, the second is the value.
     if (lua.top === 3) truncateToInt32(lua, 2)
     return original()
   })
@@ -54,7 +56,7 @@ const argumentWrapper =
       return original()
     })
 
-/** C reads the argument as a `long`, and keeps its lower 32 bits. */
+/** Truncates an argument to 32 bits, as 64-bit Lua does when it casts a `long` to an `int`. */
 function truncateToInt32(lua: Lua, index: number): void {
   const value = lua.number(index)
   if (!(Math.abs(value) <= int32Max)) lua.replace(index, Number(BigInt.asIntN(32, toInt64(value))))
@@ -62,20 +64,26 @@ function truncateToInt32(lua: Lua, index: number): void {
 
 const wrapIntArguments = argumentWrapper(truncateToInt32)
 
-/** In a string. All those behind its end mean the same. */
+/**
+ * Wraps a string function to clamp its position arguments to 32 bits. All positions beyond the end of a string are
+ * equivalent.
+ */
 const wrapPositionArguments = argumentWrapper((lua, index) => {
   const position = lua.number(index)
   if (position > int32Max && position < 2 ** 63) lua.replace(index, int32Max)
 })
 
-/** `strtoul` of a text that is a valid number. */
+/** Parses a valid number like a 64-bit `strtoul`. */
 function unsignedOf(text: string, base: number): number {
   const value = Number.parseInt(text, base)
   if (Math.abs(value) >= 2 ** 64) return 2 ** 64
   return value < 0 ? 2 ** 64 + value : Math.abs(value)
 }
 
-/** Replaces integers among the arguments of `string.format` with their texts, and their conversions with `%s`. */
+/**
+ * Preformats the `string.format` arguments that are negative or too large for a 32-bit `long`, and changes their
+ * integer conversions to `%s`.
+ */
 function formatIntegers(lua: Lua): void {
   const format = lua.textArgument(1)
   let changed = ''

@@ -1,8 +1,9 @@
 import { ByteReader, ByteWriter } from '@caskade/cluster'
 
 /*
- * Nothing can interrupt WebAssembly from outside, and Lua's own hooks are not called inside `string.find`, `table.sort` or the
- * compiler. So each loop of the interpreter gets a counter. The format: https://webassembly.github.io/spec/core/binary/
+ * Makes the Lua interpreter interruptible, by adding a counter to each loop in its WebAssembly binary. WebAssembly
+ * cannot be interrupted from outside, and Lua's own hooks are not called inside `string.find`, `table.sort` or the
+ * compiler. The binary format: https://webassembly.github.io/spec/core/binary/
  */
 
 const section = { imports: 2, globals: 6, code: 10 }
@@ -13,8 +14,8 @@ const mutable = 1
 const headerBytes = 8
 
 /**
- * The same module, whose loops call the imported function `name` from time to time. It has no arguments, and returns after
- * how many rounds of loops it is called again. It may throw.
+ * Returns a copy of the module whose loops periodically call the imported function `name`. That function takes no
+ * arguments, returns the number of loop iterations until its next call, and may throw.
  */
 export function withLoopChecks(module: Uint8Array, name: string): Uint8Array {
   const out = new ByteWriter(2 * module.length)
@@ -37,7 +38,9 @@ export function withLoopChecks(module: Uint8Array, name: string): Uint8Array {
   return out.copy()
 }
 
-/** `if (--counter === 0) counter = check()`. Both are indexes below 128. */
+/**
+ * Returns the bytecode for `if (--counter === 0) counter = check()`. The global and function indexes must be below 128.
+ */
 const countDown = (counter: number, check: number) =>
   Uint8Array.of(
     ...[op.globalGet, counter, i32.const, 1, i32.subtract, op.globalSet, counter],
@@ -56,7 +59,7 @@ function skipNumbers(reader: ByteReader, count: number): void {
   for (let left = count; left > 0; ) if (reader.u8() < 0x80) left--
 }
 
-/** The module imports only functions. */
+/** Returns the index of the imported function `name`. Assumes that the module imports only functions. */
 function importIndex(imports: Uint8Array, name: string): number {
   const reader = readerOf(imports)
   for (let index = 0, count = reader.varint(); index < count; index++) {
@@ -86,11 +89,11 @@ function instrumentFunctions(functions: Uint8Array, added: Uint8Array): Uint8Arr
   return out.copy()
 }
 
-/** Where the first instruction of each loop of a function is. */
+/** Returns the offset of the first instruction of each loop in a function body. */
 function loopStarts(code: Uint8Array): number[] {
   const reader = readerOf(code)
   const starts: number[] = []
-  // The local variables.
+  // Skip the declarations of local variables.
   skipNumbers(reader, 2 * reader.varint())
   while (reader.remaining > 0) {
     const opcode = reader.u8()
@@ -102,13 +105,13 @@ function loopStarts(code: Uint8Array): number[] {
 
 function skipOperands(reader: ByteReader, opcode: number): void {
   if (opcode > 0xc4) throw new Error(`the Lua interpreter has an unknown instruction: ${opcode}`)
-  // Arithmetic.
+  // Arithmetic instructions have no operands.
   if (opcode > 0x44) return
   // Floating-point constants.
   if (opcode >= 0x43) reader.bytes(opcode === 0x43 ? 4 : 8)
-  // Loads, stores, indirect calls.
+  // Loads, stores and indirect calls have two operands.
   else if ((opcode >= 0x28 && opcode <= 0x3e) || opcode === 0x11) skipNumbers(reader, 2)
   else if (opcode === op.branchTable) skipNumbers(reader, reader.varint() + 1)
-  // Variables, integer constants, the size of the memory; blocks, branches, calls.
+  // Variable and memory size instructions, integer constants, blocks, branches and calls have one operand.
   else if (opcode >= 0x20 || [0x02, op.loop, op.if, 0x0c, 0x0d, op.call].includes(opcode)) skipNumbers(reader, 1)
 }

@@ -2,11 +2,12 @@ import { expect, test } from 'vitest'
 import { Lua, luaType } from './lua.js'
 import { blackBit, callLayout, stateLayout, tableLayout, valueLayout } from './memory-layout.js'
 
-// What `Lua` does in memory is compared with the C API, so another build of the interpreter cannot go unnoticed.
+// Compares the direct memory accesses of `Lua` with the C API, so that a different interpreter build cannot break them
+// unnoticed.
 
 const collector = { collect: 2, step: 5, setStepSize: 7 }
 
-/** An interpreter with these values on its stack. */
+/** Returns an interpreter with the given Lua expressions evaluated onto its stack. */
 function withValues(values: string): Lua {
   const lua = new Lua()
   expect(lua.compile(`return ${values}`, 'test')).toBe(true)

@@ -6,7 +6,7 @@ import { withLoopChecks } from './loop-checks.js'
 import { blackBit, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
 import { withLongerHashes } from './string-hash.js'
 
-/** TypeScript has these types only together with those of browsers. */
+/** Declared here because TypeScript provides the WebAssembly types only with its browser libraries. */
 declare const WebAssembly: {
   Module: { new (bytes: Uint8Array): object; imports(module: object): { name: string }[] }
   Instance: new (module: object, imports: object) => { exports: unknown }
@@ -30,46 +30,59 @@ interface Exports extends Record<CName, CFunction> {
   __indirect_function_table: { get(at: number): CFunction; set(at: number, to: CFunction): void; grow: CFunction }
 }
 
-/** As in C: its arguments are on the stack, and it returns how many results it has pushed. */
+/**
+ * A host function that Lua can call. As in the C API, it reads its arguments from the stack, and returns the number of
+ * results that it has pushed.
+ */
 export type LuaFunction = (lua: Lua) => number
 export type Library = Record<string, LuaFunction | number | string | boolean | null>
 
-/** Pushes one value after another. */
+/** A decoder that pushes its next value onto the Lua stack on each call. */
 export interface ValueSource {
   pushValue(): void
 }
 
-/** The only userdata that scripts can have is `cjson.null`. */
+/**
+ * Lua's type codes. `null` stands for light userdata, because `cjson.null` is the only userdata that scripts can
+ * obtain.
+ */
 export const luaType = { nil: 0, boolean: 1, null: 2, number: 3, string: 4, table: 5, function: 6 } as const
 const registryIndex = -10_000
 export const globalsIndex = -10_002
 
-/** A script has reached a limit. Lua cannot catch it. */
+/** Thrown when a script exceeds a limit. Lua's `pcall` cannot catch it. */
 export class ScriptLimitError extends LimitError {
   constructor(problem: string) {
     super(`The script has changed nothing: ${problem}`)
   }
 }
 
-/** All memory of an interpreter. */
+/** Maximum size of an interpreter's entire memory. */
 export const luaBytesMax = 128 * 1024 * 1024
 export const outOfMemory = () => new ScriptLimitError(`it needs more than ${luaBytesMax} bytes of memory`)
 
-/** Work is counted in rounds of loops. So many take about 0.1 ms. */
+/** Units of work between two interrupt checks, about 0.1 ms. One unit is one loop iteration in the interpreter. */
 export const workPerCheck = 20_000
-/** No script that works less is stopped, however long the process has to wait for a processor. */
+/**
+ * Work before the first interrupt check. A script that does less is never interrupted, however long the process waits
+ * for a CPU.
+ */
 const uncheckedWork = 10 * workPerCheck
 const pageBytes = 65_536
 const scratchBytes = 65_536
-/** Longer text is copied faster by Node. */
+/** Maximum length of text that is copied with a loop. For longer text, `Buffer.write` is faster. */
 const shortTextMax = 64
-/** A list gathers its first elements on the stack, up to this height. */
+/** Maximum stack height up to which `beginList` collects a list's first elements on the stack. */
 const gatheredTopMax = 128
-/** Only `os.clock` uses this import, and scripts do not have it. */
+/** The import that is repurposed for loop checks. Otherwise only `os.clock` uses it, which scripts cannot call. */
 const checkImport = '_emscripten_get_now_is_monotonic'
-/** Thrown for `longjmp` of C, with which Lua raises its errors. */
+/** The exception that emulates C's `longjmp`, with which Lua raises its errors. */
 const longJump = Symbol('longjmp')
-/** `(module (func (export "f") (import "e" "f") (param i32) (result i32)))`: C can only point to functions of a module. */
+/**
+ * A module that re-exports a JavaScript function, because a C function pointer can refer only to a WebAssembly
+ * function:
+ * `(module (func (export "f") (import "e" "f") (param i32) (result i32)))`
+ */
 const adapterHex = '0061736d0100000001060160017f017f02070101650166000007050101660000'
 
 export function writeText(text: string, bytes: Buffer, at: number): void {
@@ -104,32 +117,38 @@ function compileModules() {
 }
 
 /**
- * The interpreter of Lua 5.1 in WebAssembly, with a memory of its own and no access to the system. Indexes are those of its
- * stack: https://www.lua.org/manual/5.1/manual.html#3. Text is latin1. After an `Error` has passed through it, it must not be
- * used any more.
+ * A Lua 5.1 interpreter in WebAssembly, with its own memory and no access to the system. `Interpreter` owns the
+ * instance, and the script libraries use it like the C API: an index is a stack index
+ * (https://www.lua.org/manual/5.1/manual.html#3), and text is latin1.
  *
- * A call into WebAssembly costs more than most steps of the C API. So those that allocate nothing are done in its memory.
+ * A JavaScript `Error` that unwinds through the interpreter leaves it inconsistent, so the instance must then be
+ * discarded.
+ *
+ * A call into WebAssembly costs more than most C API operations, so operations that do not allocate access Lua's memory
+ * directly.
  */
 export class Lua {
   /** The C API. */
   readonly c: Exports
-  /** The coroutine that runs: the first argument of the functions of `c`. */
+  /** Address of the running coroutine's `lua_State`, which is the first argument of the C API functions. */
   state: number
-  /** All its memory. Each call that allocates may replace it. */
+  /** The interpreter's linear memory. Any call that allocates may replace this buffer. */
   memory: Buffer
-  /** Of `memory`, and replaced with it. */
+  /** A view of `memory`, which is replaced whenever `memory` is. */
   view: DataView
-  /** Of the latest `stringStart`. */
+  /** Length of the string from the latest `stringStart` call. */
   stringLength = 0
-  /** A script has changed a setting that later scripts would notice. */
+  /**
+   * Whether a script has changed state that later scripts could observe, so that the interpreter must not be reused.
+   */
   isTainted = false
-  /** Room for a short string or a structure of C. */
+  /** Address of a scratch area in `memory`, for a short string or a C struct. */
   readonly scratch: number
   readonly #copier = new SliceCopier()
-  /** Those of `pushFunction`, by their pointers. */
+  /** The host functions registered by `pushFunction`, by C function pointer. */
   readonly #functions = new Map<number, LuaFunction>()
   #check = () => {}
-  /** By all scripts so far. Loops are counted in steps of `workPerCheck`. */
+  /** Total work done by all scripts so far. The interpreter's loop iterations are added in steps of `workPerCheck`. */
   workDone = 0
   #nextCheckAt = 0
 
@@ -141,7 +160,8 @@ export class Lua {
         throw new Error(`the Lua interpreter has called ${name}`)
       }
     const exports = instantiate(modules.interpreter, imports)
-    // V8 keeps the exports in a hash table. The properties of a prototype become constants in compiled code.
+    // Copy the exports to a prototype, whose properties V8 compiles to constants. The exports object itself is a hash
+    // table.
     this.c = Object.create({ ...(exports as Exports) })
     this.memory = Buffer.from(this.c.memory.buffer)
     this.view = new DataView(this.c.memory.buffer)
@@ -151,7 +171,7 @@ export class Lua {
     this.state = this.c.luaL_newstate()
   }
 
-  /** What code from the compiler Emscripten needs. */
+  /** Returns the imports that the Emscripten-compiled interpreter needs. */
   #imports() {
     const called: CFunction[] = []
     return {
@@ -159,7 +179,7 @@ export class Lua {
         this.addWork(workPerCheck)
         return workPerCheck
       },
-      // An error number: there are no environment variables.
+      // Return an error number, because the interpreter has no environment variables.
       environ_sizes_get: () => 1,
       emscripten_memcpy_js: (to: number, from: number, length: number) => {
         this.addWork(length >>> 4)
@@ -193,13 +213,19 @@ export class Lua {
     }
   }
 
-  /** From now on `check` is called regularly during long work. It stops the work by throwing. */
+  /**
+   * Sets the function that is called periodically during long work, once `uncheckedWork` has been done. `check` aborts
+   * the work by throwing.
+   */
   setInterruptCheck(check: () => void): void {
     this.#check = check
     this.#nextCheckAt = this.workDone + uncheckedWork
   }
 
-  /** Counts work that was done outside of the interpreter. */
+  /**
+   * Accounts for work, in loop iterations, and runs the interrupt check if it is due. Host functions call it for their
+   * own work.
+   */
   addWork(rounds: number): void {
     this.workDone += rounds
     if (this.workDone < this.#nextCheckAt) return
@@ -207,13 +233,13 @@ export class Lua {
     this.#check()
   }
 
-  // The stack in memory
+  // Direct access to the stack in Lua's memory
 
   #int32At(address: number): number {
     return this.view.getInt32(address, true)
   }
 
-  /** The address of a value on the stack. Not for `registryIndex` and `globalsIndex`. */
+  /** Returns the address of a stack slot. The pseudo-indexes `registryIndex` and `globalsIndex` are not supported. */
   #slot(index: number): number {
     if (index > 0) return this.#int32At(this.state + stateLayout.base) + (index - 1) * valueLayout.bytes
     return this.#end() + index * valueLayout.bytes
@@ -227,12 +253,12 @@ export class Lua {
     this.view.setInt32(this.state + stateLayout.top, address, true)
   }
 
-  /** -1 above the top. */
+  /** Returns the type of the value in a slot, or -1 if the slot is above the top of the stack. */
   #typeAt(slot: number): number {
     return slot < this.#end() ? this.#int32At(slot + valueLayout.type) : -1
   }
 
-  /** Pushes a value, and returns where its content belongs. */
+  /** Pushes a slot of the given type, and returns its address so that the caller can write the value. */
   #pushSlot(type: number): number {
     const slot = this.#end()
     this.view.setInt32(slot + valueLayout.type, type, true)
@@ -247,7 +273,7 @@ export class Lua {
     view.setInt32(to + valueLayout.type, view.getInt32(from + valueLayout.type, true), true)
   }
 
-  /** The address of an element, or 0 if it is not in the array part of the table. */
+  /** Returns the address of a table element, or 0 if `position` is outside the table's array part. */
   #elementAt(table: number, position: number): number {
     if (position < 1 || position > this.#int32At(table + tableLayout.elementCount)) return 0
     return this.#int32At(table + tableLayout.elements) + (position - 1) * valueLayout.bytes
@@ -269,13 +295,13 @@ export class Lua {
     return this.#typeAt(this.#slot(index))
   }
 
-  /** 0 for other values. */
+  /** Returns the address of the table at `index`, or 0 if the value is not a table. */
   tableAddress(index: number): number {
     const slot = this.#slot(index)
     return this.#typeAt(slot) === luaType.table ? this.#int32At(slot) : 0
   }
 
-  /** The argument is nil or missing. */
+  /** Whether the argument at `index` is nil or missing. */
   isAbsent(index: number): boolean {
     return this.type(index) <= luaType.nil
   }
@@ -292,7 +318,10 @@ export class Lua {
     return type === luaType.string ? this.c.lua_tonumber(this.state, index) : 0
   }
 
-  /** Where a string is in `memory`. A number becomes a string first. 0 for other values. */
+  /**
+   * Returns the address of a string's bytes in `memory`, and sets `stringLength`. A number is first converted to a
+   * string. Returns 0 for any other value.
+   */
   stringStart(index: number): number {
     const slot = this.#slot(index)
     if (this.#typeAt(slot) !== luaType.string)
@@ -302,12 +331,12 @@ export class Lua {
     return string + stringLayout.bytes
   }
 
-  /** As `stringStart`, with an error for other values. */
+  /** Like `stringStart`, but raises a Lua argument error if the value is neither a string nor a number. */
   stringArgument(index: number): number {
     return this.stringStart(index) || this.c.luaL_checklstring(this.state, index, 0)
   }
 
-  /** Of a string or a number. */
+  /** Returns a string or number as text, or `undefined` for any other value. */
   text(index: number): string | undefined {
     const start = this.stringStart(index)
     if (start === 0) return undefined
@@ -334,7 +363,7 @@ export class Lua {
     this.#setEnd(this.#end() - count * valueLayout.bytes)
   }
 
-  /** Makes room for a few more values. */
+  /** Ensures that the stack has room for five more values, or raises a stack overflow error. */
   growStack(): void {
     this.addWork(20)
     const limit = this.#int32At(this.#int32At(this.state + stateLayout.call) + callLayout.limit)
@@ -342,7 +371,10 @@ export class Lua {
       this.fail('stack overflow')
   }
 
-  /** `undefined` is nil, and `null` is `cjson.null`. Returns 1, the number of results of a function that ends with it. */
+  /**
+   * Pushes a value: `undefined` as nil, and `null` as `cjson.null`. Returns 1, so that a `LuaFunction` can end with
+   * `return lua.push(result)`.
+   */
   push(value: string | number | boolean | null | undefined): 1 {
     if (typeof value === 'number') this.pushNumber(value)
     else if (typeof value === 'string') this.#pushText(value)
@@ -362,13 +394,16 @@ export class Lua {
     this.#pushAndFree(at, length)
   }
 
-  /** Replaces an argument. */
+  /** Replaces the stack value at `index`. */
   replace(index: number, value: string | number): void {
     this.push(value)
     this.c.lua_replace(this.state, index)
   }
 
-  /** A caller that often has the same `bytes` is faster with a copier of its own. */
+  /**
+   * Pushes `bytes[start, end)` as a string. A caller that often passes the same `bytes` is faster with its own
+   * `copier`.
+   */
   pushBytes(bytes: Buffer, start: number, end: number, copier: SliceCopier = this.#copier): void {
     const at = this.#allocate(end - start)
     copier.copy(bytes, start, end, this.memory, this.view, at)
@@ -384,7 +419,10 @@ export class Lua {
     if (at !== this.scratch) this.c.free(at)
   }
 
-  /** Pushes bytes of `memory`. If they are a part of a string, that must be on the stack. */
+  /**
+   * Pushes a range of `memory` as a string. If the range lies within a Lua string, that string must be on the stack, so
+   * that it is not collected.
+   */
   pushSlice(at: number, length: number): void {
     this.c.lua_pushlstring(this.state, at, length)
   }
@@ -406,9 +444,10 @@ export class Lua {
     this.c.lua_pushcclosure(this.state, pointer, 0)
   }
 
-  /** Pushes the function of a program, or returns false and pushes the syntax error. */
+  /** Compiles `source` and pushes the resulting function. On a syntax error, pushes the message and returns false. */
   compile(source: string, name: string): boolean {
-    // Lua does not check compiled programs, which begin with this character.
+    // Never load precompiled bytecode, which Lua does not verify. It begins with ESC, so prepend a space to force
+    // parsing as source.
     if (source.startsWith('\x1b')) return this.compile(` ${source}`, name)
     const { c, state } = this
     this.push(source)
@@ -419,7 +458,7 @@ export class Lua {
     return status === 0
   }
 
-  /** Pops a value and keeps it for ever. `pushRef` takes the number that it returns. */
+  /** Pops a value and stores it permanently in the registry. Returns a reference for `pushRef`. */
   ref(): number {
     return this.c.luaL_ref(this.state, registryIndex)
   }
@@ -435,11 +474,12 @@ export class Lua {
   }
 
   /**
-   * Pushes a table with the first of `count` values, and returns how many it has taken. It gets the size that it would have
-   * after growing one by one, as in Redis: if it has a nil, now or later, `#` depends on that.
+   * Pushes a table with the first values of a list of `count`, and returns how many it has taken from `source`. The
+   * table gets the capacity that it would reach by growing one element at a time, as in Redis, because `#` depends on
+   * the capacity if the table ever contains nil.
    */
   beginList(count: number, source: ValueSource): number {
-    // The place of the table. So each level takes room on the stack, which limits the depth.
+    // Push a placeholder for the table. Each nesting level thus uses a stack slot, which limits the depth.
     this.push(undefined)
     const gatheredMax = Math.min(count, gatheredTopMax - this.top)
     let gathered = 0
@@ -458,7 +498,7 @@ export class Lua {
     return gathered + 1
   }
 
-  /** Pops values into a table, which replaces the value below them. */
+  /** Pops `count` values into a new table, which replaces the placeholder below them. */
   #gather(count: number): void {
     this.pushTable(count === 0 ? 0 : 1 << (32 - Math.clz32(count - 1)))
     const elements = this.#int32At(this.tableAddress(-1) + tableLayout.elements)
@@ -474,7 +514,7 @@ export class Lua {
     else this.#copyValue(element, this.#pushSlot(luaType.nil))
   }
 
-  /** Pops a value into the table below it. */
+  /** Pops a value, and stores it at `position` in the table below it on the stack. */
   setElement(position: number): void {
     const table = this.tableAddress(-2)
     const element = this.#elementAt(table, position)
@@ -486,22 +526,25 @@ export class Lua {
     }
   }
 
-  /** False: the table at the top has only elements. */
+  /** Returns false if the table at the top of the stack has an empty hash part, and therefore only array elements. */
   mayHaveFields(): boolean {
     const table = this.tableAddress(-1)
     if (this.view.getUint8(table + tableLayout.pairCountLog) > 0) return true
     return this.#int32At(this.#int32At(table + tableLayout.pairs) + valueLayout.type) !== luaType.nil
   }
 
-  /** Pops a key and a value into the table below them. */
+  /** Pops a key and a value, and stores them in the table below them on the stack. */
   setPair(): void {
     this.c.lua_rawset(this.state, -3)
   }
 
-  /** The addresses of strings that are kept for ever. Lua moves nothing. */
+  /**
+   * Addresses of the strings that `pushName` has pinned in the registry. They stay valid because Lua never moves
+   * objects.
+   */
   readonly #names = new Map<string, number>()
 
-  /** As `push`, but faster, for text that does not come from scripts. */
+  /** Pushes a string faster than `push`, by caching it permanently. The text must therefore not come from scripts. */
   pushName(name: string): void {
     let address = this.#names.get(name)
     if (address === undefined) {
@@ -513,7 +556,10 @@ export class Lua {
     this.view.setInt32(this.#pushSlot(luaType.string), address, true)
   }
 
-  /** Pushes a field of the table at the top if it has this type. */
+  /**
+   * Pushes the field `name` of the table at the top of the stack, if the field has the given type. Returns whether it
+   * was pushed.
+   */
   pushField(name: string, type: number): boolean {
     this.pushName(name)
     this.c.lua_rawget(this.state, -2)
@@ -522,14 +568,14 @@ export class Lua {
     return false
   }
 
-  /** Pops a value into the table below it. */
+  /** Pops a value, and stores it as the field `name` of the table below it on the stack. */
   setField(name: string): void {
     this.pushName(name)
     this.c.lua_insert(this.state, -2)
     this.setPair()
   }
 
-  /** Of the table at the top. */
+  /** Stores each entry of `library` as a field of the table at the top of the stack. */
   setFields(library: Library): void {
     for (const [name, value] of Object.entries(library)) {
       if (typeof value === 'function') this.pushFunction(value)
@@ -538,7 +584,10 @@ export class Lua {
     }
   }
 
-  /** Replaces a function of C in the table at the top. `run` may change the arguments before it calls `original`. */
+  /**
+   * Wraps the C or host function `name` in the table at the top of the stack. `run` may change the arguments before it
+   * calls `original`.
+   */
   wrap(name: string, run: (original: () => number) => number): void {
     this.pushField(name, luaType.function)
     const pointer = this.c.lua_tocfunction(this.state, -1)
@@ -549,7 +598,10 @@ export class Lua {
     this.setFields({ [name]: () => run(original) })
   }
 
-  /** For each pair of the table at the top, calls `visit` with the key at -2 and the value at -1. Returns their number. */
+  /**
+   * Calls `visit` for each pair of the table at the top of the stack, with the key at index -2 and the value at -1.
+   * Returns the number of pairs.
+   */
   forEachPair(visit?: (position: number) => void): number {
     let count = 0
     for (this.push(undefined); this.c.lua_next(this.state, -2) !== 0; this.pop()) {
@@ -560,7 +612,10 @@ export class Lua {
     return count
   }
 
-  /** How many pairs the table at the top has, and its highest key: NaN if one is no whole number from 1. */
+  /**
+   * Returns the pair count and the highest key of the table at the top of the stack. `highest` is NaN if any key is not
+   * a positive integer.
+   */
   measureTable(): { count: number; highest: number } {
     let highest = 0
     const count = this.forEachPair(() => {
@@ -572,12 +627,12 @@ export class Lua {
 
   // Errors that scripts can catch
 
-  /** The value at the top is the error. */
+  /** Raises the value at the top of the stack as a Lua error. */
   raise(): never {
     return this.c.lua_error(this.state) as never
   }
 
-  /** The error begins with the line of the caller. */
+  /** Raises a Lua error with `message`, prefixed with the calling script's source position. */
   fail(message: string): never {
     this.c.luaL_where(this.state, 1)
     this.push(message)

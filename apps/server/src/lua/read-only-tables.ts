@@ -3,16 +3,20 @@ import { globalsIndex, type Lua, luaType } from './lua.js'
 const readOnly = 'Attempt to modify a readonly table'
 
 /**
- * Makes the globals and the libraries read-only, so that no script can change what later ones do. Scripts only get proxies:
- * empty tables whose metatables read from the real ones. The real table of the globals is at the top, and stays there.
+ * Makes the globals and the libraries read-only, so that no script can affect later ones. Scripts see only proxies:
+ * empty tables whose metatables read from the real tables. The real globals table must be at the top of the stack, and
+ * stays there.
  */
 export function protectGlobals(lua: Lua): void {
   const { c } = lua
-  /** By the address of each proxy: its real table. */
+  /** Registry references to the real tables, by the address of their proxies. */
   const tables = new Map<number, number>()
   const tableOfArgument = () => tables.get(lua.tableAddress(1))
 
-  /** Replaces the table at the top with a proxy. `pushPublicMetatable` pushes what `getmetatable` gives for it. */
+  /**
+   * Replaces the table at the top of the stack with a proxy. `pushPublicMetatable` pushes the value that `getmetatable`
+   * returns for the proxy.
+   */
   const protect = (pushPublicMetatable: () => unknown = () => lua.push(false)) => {
     const table = lua.ref()
     lua.pushTable()
@@ -26,7 +30,7 @@ export function protectGlobals(lua: Lua): void {
     c.lua_setmetatable(lua.state, -2)
   }
 
-  // These functions ignore metatables.
+  // Wrap the functions that ignore metatables, so that they cannot write to a proxy, and read from its real table.
   const guardWrite = (original: () => number) => {
     if (tableOfArgument() === undefined) return original()
     lua.push(readOnly)
@@ -45,14 +49,14 @@ export function protectGlobals(lua: Lua): void {
   lua.pushField('table', luaType.table)
   lua.wrap('insert', guardWrite)
   lua.pop()
-  // `pairs` has its own reference to `next`.
+  // `pairs` holds its own reference to `next` as an upvalue, so replace that with the wrapper too.
   lua.pushField('pairs', luaType.function)
   lua.pushName('next')
   c.lua_rawget(lua.state, globalsIndex)
   c.lua_setupvalue(lua.state, -2, 1)
   lua.pop()
 
-  // The libraries, and `_G`.
+  // Replace each library table, and `_G`, with a proxy.
   lua.forEachPair(() => {
     if (lua.type(-1) !== luaType.table) return
     const isGlobals = lua.text(-2) === '_G'
@@ -66,7 +70,7 @@ export function protectGlobals(lua: Lua): void {
     c.lua_rawset(lua.state, globalsIndex)
   })
 
-  // The metatable of strings leads to the library `string`.
+  // Protect the string metatable too, because its `__index` would expose the real `string` library.
   const pushStringMetatable = () => {
     lua.pushTable()
     lua.pushName('string')

@@ -9,7 +9,10 @@ import { structLibrary } from './struct.js'
 const allResults = -1
 const randomMax = 2 ** 31 - 1
 
-/** Gives an interpreter the globals that scripts have in Redis. Pushes their table, which only the caller can change. */
+/**
+ * Installs the globals that scripts have in Redis, and pushes the real globals table. Only the caller can modify that
+ * table, since scripts see a read-only proxy.
+ */
 export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, random: () => number): void {
   const { c } = lua
   for (const open of [c.luaopen_base, c.luaopen_table, c.luaopen_string, c.luaopen_math]) {
@@ -17,7 +20,8 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
     c.lua_call(lua.state, 0, 0)
   }
   lua.pushCopy(globalsIndex)
-  // With `newproxy`, a script could leave a finalizer that runs during a later one.
+  // Remove file and console access, and `newproxy`, with which a script could leave a finaliser that runs during a
+  // later script.
   for (const name of ['dofile', 'loadfile', 'print', 'newproxy']) {
     lua.push(undefined)
     lua.setField(name)
@@ -46,7 +50,7 @@ export function openSandbox(lua: Lua, redis: Library, json: () => JsonSettings, 
   protectGlobals(lua)
 }
 
-/** The count would overflow in `unpack`, which would then overwrite the memory of Lua (CVE-2025-46817). */
+/** Whether the result count would overflow in `unpack`, which would then corrupt Lua's memory (CVE-2025-46817). */
 function unpacksTooMany(lua: Lua): boolean {
   if (lua.type(1) !== luaType.table || lua.top === 1) return false
   const { c, state } = lua
@@ -55,7 +59,7 @@ function unpacksTooMany(lua: Lua): boolean {
   return last - first + 1 >= 2 ** 31
 }
 
-/** As in Redis, it gives the text of an error `{err = text}`. */
+/** Lua's `pcall`, except that an error of the form `{err = text}` is returned as `text`, as in Redis. */
 function pcall(lua: Lua): number {
   if (lua.top === 0) lua.badArgument(1, 'value expected')
   const { c, state } = lua
@@ -79,7 +83,10 @@ function loadstring(lua: Lua): number {
   return compile(lua, source, source)
 }
 
-/** Reads all pieces first: no script may run while the compiler does (CVE-2025-49844). */
+/**
+ * Lua's `load`, except that it reads all chunks before compiling, because no script code may run during compilation
+ * (CVE-2025-49844).
+ */
 function load(lua: Lua): number {
   lua.c.luaL_checktype(lua.state, 1, luaType.function)
   lua.top = 2
@@ -92,7 +99,10 @@ function load(lua: Lua): number {
   }
 }
 
-/** With `lrand48` of C, so that a seed gives the same numbers as in Redis. `start` is in [0, 1). */
+/**
+ * Returns `math.random` and `math.randomseed`, based on C's `lrand48` so that a seed gives the same numbers as in
+ * Redis. `start`, in [0, 1), sets the initial state.
+ */
 function randomFunctions(start: number): Library {
   let state = BigInt(Math.floor(start * 2 ** 48))
   return {

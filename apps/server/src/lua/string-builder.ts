@@ -1,10 +1,12 @@
 import { copyBytes } from '@caskade/engine'
 import { type Lua, luaBytesMax, outOfMemory, writeText } from './lua.js'
 
-/** No code of a script runs while a string is built, so all builders can begin in the same bytes. */
+/**
+ * The initial buffer of every builder. Sharing it is safe because no script code runs while a string is being built.
+ */
 const firstBytes = Buffer.allocUnsafeSlow(4096)
 
-/** Builds a string for Lua, within the limits of the script for time and memory. */
+/** Builds a Lua string, and charges the work and size against the script's time and memory limits. */
 export class StringBuilder {
   length = 0
   readonly #lua: Lua
@@ -14,7 +16,7 @@ export class StringBuilder {
     this.#lua = lua
   }
 
-  /** Returns where the new bytes begin. */
+  /** Extends the string by `count` bytes, and returns their offset. */
   #extend(count: number): number {
     const start = this.length
     this.length += count
@@ -38,7 +40,7 @@ export class StringBuilder {
     writeText(text, this.#bytes, at)
   }
 
-  /** Bytes of Lua's memory. */
+  /** Appends the bytes `[start, end)` of Lua's memory. */
   slice(start: number, end: number): void {
     const at = this.#extend(end - start)
     copyBytes(this.#lua.memory, start, end, this.#bytes, at)

@@ -6,7 +6,7 @@ interface Field {
   readonly letter: string
   readonly size: number
   readonly isLittleEndian: boolean
-  /** Bytes before it, for alignment. */
+  /** Number of padding bytes before the field, for alignment. */
   readonly padding: number
 }
 
@@ -28,7 +28,10 @@ const sizes: Record<string, number> = {
 }
 const integerBytesMax = 32
 
-/** The fields of the format that is the first argument. `position` tells where the previous one has ended. */
+/**
+ * Yields the fields of the format string in argument 1. `position` returns the offset at which the previous field
+ * ended.
+ */
 function* fields(lua: Lua, position: () => number): Generator<Field> {
   let isLittleEndian = true
   let alignment = 1
@@ -55,7 +58,7 @@ function pack(lua: Lua): number {
   const out = new StringBuilder(lua)
   let index = 2
   lua.textArgument(1)
-  // Errors call a missing argument nil, as in Redis.
+  // Push a nil, so that errors report a missing argument as nil, as in Redis.
   lua.push(undefined)
   for (const { letter, size, isLittleEndian, padding } of fields(lua, () => out.length)) {
     out.integer(0n, padding)
@@ -82,7 +85,7 @@ function unpack(lua: Lua): number {
     at += size
     return data.slice(at - size, at)
   }
-  // A wrong offset is reported before a wrong format.
+  // Check the offset first, so that an invalid offset is reported before an invalid format.
   take(0)
   for (const { letter, size, isLittleEndian, padding } of fields(lua, () => at)) {
     at += padding
@@ -117,5 +120,5 @@ function size(lua: Lua): number {
   return lua.push(total)
 }
 
-/** Converts between values and binary structures. */
+/** The `struct` library, which converts between Lua values and binary structures. */
 export const structLibrary: Library = { pack, unpack, size }

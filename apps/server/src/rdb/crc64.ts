@@ -1,4 +1,4 @@
-/* CRC-64/Jones, as Redis uses it for its files and for DUMP. Each value is two halves of 32 bits. */
+/* CRC-64/Jones, which Redis uses in RDB files and DUMP payloads. Each 64-bit value is held as two 32-bit halves. */
 
 const [lows, highs] = [new Int32Array(256), new Int32Array(256)]
 for (let byte = 0; byte < 256; byte++) {
@@ -24,7 +24,7 @@ export class Crc64 {
     return this
   }
 
-  /** As it is stored. */
+  /** The checksum as it is stored: 8 bytes, little-endian. */
   get bytes(): Buffer {
     const bytes = Buffer.allocUnsafe(8)
     bytes.writeInt32LE(this.#high, bytes.writeInt32LE(this.#low))

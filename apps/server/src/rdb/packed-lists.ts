@@ -1,6 +1,9 @@
 import { backLengthBytes, RdbError } from './rdb-format.js'
 
-/* The encodings in which Redis keeps a few elements in one string. Integers come as their digits. */
+/*
+ * Decoders for the compact encodings in which Redis packs a small collection into one string. Integer elements are
+ * returned as decimal text.
+ */
 
 export type Unpack = (bytes: Buffer) => Iterable<Buffer>
 
@@ -33,7 +36,10 @@ class Cursor {
     return digits(width === 8 ? this.take(8).readBigInt64LE() : this.take(width).readIntLE(0, width))
   }
 
-  /** `headerCount`: how many elements the header has named. 65,535 stands for any more. */
+  /**
+   * Checks that all bytes were consumed, and that `count` matches the element count in the header. A `headerCount` of
+   * 65,535 means unknown.
+   */
   finish(headerCount: number, count: number): void {
     if (this.at !== this.#bytes.length || (headerCount !== count && headerCount !== 0xffff)) throw damaged()
   }
@@ -59,7 +65,7 @@ export const listpack: Unpack = function* (bytes) {
   for (let start = cursor.at, first = cursor.byte(); first !== end; start = cursor.at, first = cursor.byte(), count++) {
     const element = listpackElement(cursor, first)
     const backBytes = backLengthBytes(cursor.at - start)
-    // For a length of 2¹⁴ - 1 or 2²¹ - 1, Redis begins with a zero that Valkey 9.1 leaves out.
+    // For an entry of 2¹⁴ - 1 or 2²¹ - 1 bytes, Redis's trailing length has a leading zero byte that Valkey 9.1 omits.
     const isShorter = backLengthBytes(cursor.at - start - 1) < backBytes && backBytes > 2 && bytes[cursor.at] !== 0
     cursor.take(backBytes - Number(isShorter))
     yield element
@@ -83,7 +89,7 @@ export const ziplist: Unpack = function* (bytes) {
   if (cursor.u32() !== bytes.length) throw damaged()
   const headerCount = cursor.take(6).readUInt16LE(4)
   let count = 0
-  // Each element begins with the length of the one before.
+  // Each entry begins with the length of the previous entry.
   for (let before = cursor.byte(); before !== end; before = cursor.byte(), count++) {
     if (before === 254) cursor.take(4)
     yield ziplistElement(cursor, cursor.byte())
@@ -98,7 +104,7 @@ export const intset: Unpack = function* (bytes) {
   for (let i = 0; i < count; i++) yield cursor.integer(width)
 }
 
-/** Of Redis before 2.6. */
+/** Decodes a zipmap, the compact hash encoding of Redis before 2.6. */
 export const zipmap: Unpack = function* (bytes) {
   const cursor = new Cursor(bytes)
   const lengthOf = (first: number) => (first < 254 ? first : cursor.u32())

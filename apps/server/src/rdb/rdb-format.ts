@@ -1,4 +1,4 @@
-/* docs/server/rdb-format.md */
+/* Constants of Redis's RDB format. See docs/server/rdb-format.md. */
 
 export const valueType = {
   string: 0,
@@ -21,7 +21,7 @@ export const valueType = {
   stream2: 19,
   setListpack: 20,
   stream3: 21,
-  /** From here on, Redis and Valkey give a number different meanings. Valkey has only this one. */
+  /** From 22 upwards, Redis and Valkey assign different meanings to type numbers. Valkey uses only 22. */
   hashTtlPreGa: 22,
   hashTtlListpackPreGa: 23,
   hashTtl: 24,
@@ -32,7 +32,7 @@ export const valueType = {
 } as const
 
 export const opcode = {
-  /** Only in Redis. */
+  /** Module metadata of the next key. Valkey does not have this opcode. */
   keyMetadata: 243,
   slotInfo: 244,
   functions: 245,
@@ -47,24 +47,27 @@ export const opcode = {
   end: 255,
 } as const
 
-/** The version that is written. Redis 7.0 and later, and Valkey, read it. */
+/** The RDB version that Caskade writes. Redis 7.0 and later, and Valkey, can read it. */
 export const writtenVersion = 10
 export const valkeyVersionMin = 80
 
 export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
 
-/** Redis's counters of a stream have 63 bits, and ours 53, with room to count on. XNACK FATAL sets one to its highest value. */
+/**
+ * Cap for imported stream counters. Redis's counters have 63 bits and Caskade's have 53, so the cap leaves room for
+ * increments. XNACK FATAL sets a delivery count to Redis's maximum.
+ */
 export const counterMax: number = 2 ** 52
 export const counterText = (count: number): string => `${Math.min(count, counterMax)}`
 
-/** What is said of a key, whether it comes in a file or by a command. */
+/** Messages about data that a key cannot keep, shared by imports from RDB files and from replicated commands. */
 export const keyWarning = {
   expiringFields: 'its fields expire',
   producers: 'the ids by which XADD IDMP finds repeated entries are not kept',
   released: 'entries that XNACK has released are pending for a consumer with the empty name',
 } as const
 
-/** A word of a command. A string is UTF-8. */
+/** One argument of a Redis command. Strings are encoded as UTF-8. */
 export type Argument = string | Uint8Array
 
 export const isRdb = (start: string): boolean => /^(?:REDIS\d{4}|VALKEY\d{3})/.test(start)
@@ -72,14 +75,17 @@ export const isRdb = (start: string): boolean => /^(?:REDIS\d{4}|VALKEY\d{3})/.t
 export const appendOnlyAdvice =
   'start redis-server with it and --appendonly yes, then run "caskade import --from redis://127.0.0.1"'
 
-/** After an entry of a listpack, its length takes so many bytes. */
+/** Returns the size in bytes of the trailing length that follows a listpack entry of `length` bytes. */
 export const backLengthBytes = (length: number): number =>
   length <= 127 ? 1 : length < 16_383 ? 2 : length < 2_097_151 ? 3 : length < 268_435_455 ? 4 : 5
 
-/** The bytes are not what Redis writes. */
+/** Thrown for input that is not valid RDB data. */
 export class RdbError extends Error {
   override readonly name = 'RdbError'
 }
 
-/** A later Redis may have written it. Where it ends is unknown. */
+/**
+ * Thrown for an unknown value type or opcode, which a later Redis may have written. Reading cannot continue, because
+ * the item's length is unknown.
+ */
 export class UnknownTypeError extends RdbError {}

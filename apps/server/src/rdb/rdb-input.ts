@@ -3,7 +3,7 @@ import { RdbError } from './rdb-format.js'
 
 const chunkBytes = 1 << 20
 const empty = Buffer.alloc(0)
-/** With the longest references, LZF makes 264 bytes of three. */
+/** Maximum LZF expansion ratio: the longest back-reference turns 3 bytes into 264. */
 const lzfGrowthMax = 88
 
 function decompressLzf(compressed: Buffer, length: number): Buffer {
@@ -28,14 +28,18 @@ function decompressLzf(compressed: Buffer, length: number): Buffer {
 
 export interface RdbSource {
   readonly size: number
-  /** Returns how many bytes it has read. */
+  /** Reads from the file offset `position`, and returns the number of bytes read. */
   read(into: Buffer, position: number): number
 }
 
-/** The numbers and strings of an RDB file, or of the value of a DUMP. What it returns stays valid. */
+/**
+ * Reads the numbers and strings of an RDB file or DUMP payload sequentially, and computes their running checksum. A
+ * file is read in chunks that are never reused, so returned buffers stay valid. Lengths are checked against the
+ * remaining input before anything is allocated.
+ */
 export class RdbInput {
   readonly size: number
-  /** A string that was longer than its limit, and was left out. */
+  /** Length of the latest string that was skipped for exceeding its limit. Callers reset it to 0. */
   skippedBytes = 0
   readonly #file: RdbSource | undefined
   readonly #crc = new Crc64()
@@ -53,7 +57,7 @@ export class RdbInput {
     return this.#chunkOffset + this.#at
   }
 
-  /** Of all bytes so far. */
+  /** The CRC-64 of all bytes consumed so far. */
   get checksum(): Buffer {
     this.#dropConsumed()
     return this.#crc.bytes
@@ -70,7 +74,7 @@ export class RdbInput {
     if (length > this.size - this.offset) throw new RdbError('it ends too early, or a length is wrong')
   }
 
-  /** Returns where in `#chunk` the next bytes are. */
+  /** Consumes `length` bytes, loading another chunk if necessary, and returns their offset in `#chunk`. */
   #take(length: number): number {
     if (this.#at + length > this.#chunk.length) {
       this.#expect(length)
@@ -91,7 +95,7 @@ export class RdbInput {
     return chunk
   }
 
-  /** Reads a part once more. */
+  /** Returns a separate reader for the range `[start, end)`, which has already been consumed. */
   reread(start: number, end: number): RdbInput {
     return new RdbInput(
       this.#file === undefined
@@ -114,7 +118,7 @@ export class RdbInput {
     for (let left = length; left > 0; left -= chunkBytes) this.#take(Math.min(left, chunkBytes))
   }
 
-  /** Milliseconds since 1970. */
+  /** Reads a timestamp, in milliseconds since the epoch. */
   time(): number {
     return Number(this.bytes(8).readBigInt64LE())
   }
@@ -125,7 +129,7 @@ export class RdbInput {
     return Number(this.number(first))
   }
 
-  /** A length that may need all of its 64 bits. */
+  /** Reads a length-encoded integer that may need all 64 bits. */
   number(first = this.byte()): bigint {
     if (first < 0x80) return BigInt(this.length(first))
     if (first === 0x80) return BigInt(this.bytes(4).readUInt32BE())
@@ -133,7 +137,10 @@ export class RdbInput {
     throw new RdbError('a length is damaged')
   }
 
-  /** A longer one takes no memory: the result is empty then, and `skippedBytes` is its length. */
+  /**
+   * Reads a string. One longer than `bytesMax` is skipped without being buffered: the result is then empty, and
+   * `skippedBytes` is set to its length.
+   */
   string(bytesMax: number): Buffer {
     const first = this.byte()
     if (first >= 0xc0 && first <= 0xc2) {

@@ -4,20 +4,23 @@ import { RdbInput, type RdbSource } from './rdb-input.js'
 import { skipKeyMetadata, skipModuleData } from './unsupported-values.js'
 import { ValueReader } from './value-reader.js'
 
-/** A key. All commands of its value must be read before the next one. */
+/** One key of an RDB file. All commands of its value must be consumed before the next key is read. */
 export interface RdbKey {
   readonly database: number
-  /** `undefined`: never. */
+  /** Expiry time in milliseconds since the epoch, or `undefined` if the key does not expire. */
   readonly expiresAt: number | undefined
   readonly value: ValueReader
 }
 
-/** What a file has besides keys: something that cannot be kept, or the database that a master's next writes are for. */
+/**
+ * An item of an RDB file other than a key: data that cannot be imported, or the database to which the master's
+ * subsequent replication stream applies.
+ */
 export type RdbExtra = { readonly problem: string } | { readonly streamDatabase: number }
 
-/** Longer keys cannot be kept anyway. */
+/** Maximum key length to read. Longer keys could not be stored anyway. */
 const keyBytesMax = 1 << 20
-/** Types are numbered upwards from 0, and other codes downwards from 255. */
+/** Highest code that is treated as a value type. Types are numbered upwards from 0, and opcodes downwards from 255. */
 const typeMax = 127
 
 function readVersion(input: RdbInput): number {
@@ -28,11 +31,11 @@ function readVersion(input: RdbInput): number {
 
 function verifyChecksum(input: RdbInput): boolean {
   const [expected, stored] = [input.checksum, input.bytes(8)]
-  // With `rdbchecksum no`, it is 0.
+  // With `rdbchecksum no`, Redis stores a checksum of 0.
   return stored.equals(expected) || stored.every((byte) => byte === 0)
 }
 
-/** Whether the file is as its server has written it, as far as its end tells. It needs to know no type. */
+/** Whether the file has a valid end marker and checksum. The values are not parsed, so unknown types do not matter. */
 export function isIntact(file: RdbSource): boolean {
   const input = new RdbInput(file)
   const checksumBytes = readVersion(input) >= 5 ? 8 : 0
@@ -41,7 +44,10 @@ export function isIntact(file: RdbSource): boolean {
   return bodyBytes >= 0 && input.byte() === opcode.end && (checksumBytes === 0 || verifyChecksum(input))
 }
 
-/** `code`: its first byte, which is read already. `key`: none in a file, where it follows the type. */
+/**
+ * Creates the reader for a value whose first byte, `code`, has already been read. `key` is given only for a DUMP
+ * payload, since in a file the key follows the type.
+ */
 function openValue(input: RdbInput, code: number, version: number, valueBytesMax: number, key?: Buffer): ValueReader {
   const isValkey = version >= valkeyVersionMin
   const hasMetadata = code === opcode.keyMetadata && !isValkey
@@ -55,6 +61,10 @@ function openValue(input: RdbInput, code: number, version: number, valueBytesMax
   return value
 }
 
+/**
+ * Yields the keys and other items of an RDB file in order, for `caskade import`. The checksum is verified only after
+ * the last key. Throws `RdbError` if the file is corrupt, or `UnknownTypeError` for an unknown type or opcode.
+ */
 export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbKey | RdbExtra, undefined> {
   const version = readVersion(input)
   let database = 0
@@ -92,7 +102,10 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
     )
 }
 
-/** The value in a reply to DUMP. `undefined`: its checksum is wrong. */
+/**
+ * Returns a reader for the value in a DUMP payload, or `undefined` if the payload is too short or its checksum is
+ * wrong.
+ */
 export function parseDumpPayload(payload: Buffer, key: Buffer, valueBytesMax: number): ValueReader | undefined {
   if (payload.length < 11) return undefined
   const version = payload.readUInt16LE(payload.length - 10)

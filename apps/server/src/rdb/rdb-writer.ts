@@ -2,7 +2,10 @@ import { encodeStreamId, type StreamEntry, type StreamId, sequenceMax } from '@c
 import { Crc64 } from './crc64.js'
 import { backLengthBytes, opcode, valueType, writtenVersion } from './rdb-format.js'
 
-/* Writes the plain encodings, which need no limits of Redis. A value is its parts one after the other. */
+/*
+ * Encoders for RDB files and DUMP payloads. They use the plain encodings, which do not depend on Redis's size limits.
+ * Callers build a value by concatenating the encoded parts.
+ */
 
 export const writtenTypes = {
   string: valueType.string,
@@ -13,7 +16,7 @@ export const writtenTypes = {
   stream: valueType.stream2,
 } as const
 
-/** So many entries of a stream are one node. Only the last node has fewer. */
+/** Number of stream entries per node. Only a stream's last node has fewer. */
 export const streamNodeEntries = 100
 
 export function encodeLength(length: number | bigint): Buffer {
@@ -39,7 +42,7 @@ function encodeTime(ms: number | bigint): Buffer {
   return bytes
 }
 
-/** An element of a listpack, with its length after it. */
+/** Encodes a listpack entry, including its trailing length. */
 function encodeElement(element: Buffer | number | bigint): Buffer {
   let bytes: Buffer
   if (typeof element !== 'object')
@@ -74,22 +77,22 @@ export function encodeStreamNode(entries: readonly StreamEntry[]): Buffer {
 
 const encodeId = (id: StreamId) => [encodeLength(id >> 64n), encodeLength(id & sequenceMax)]
 
-/** It follows the nodes of a stream. `ids`: the last, the first, and the highest that was deleted. */
+/** Encodes the metadata that follows a stream's nodes. `ids` holds the last, the first and the highest deleted id. */
 export const encodeStreamMetadata = (size: number, ids: readonly StreamId[], added: number, groups: number): Buffer =>
   Buffer.concat([encodeLength(size), ...ids.flatMap(encodeId), encodeLength(added), encodeLength(groups)])
 
-/** Its pending entries follow, then the count of its consumers, and these. */
+/** Encodes a consumer group's header. The caller appends the pending entries, the consumer count and the consumers. */
 export const encodeGroup = (name: Buffer, lastId: StreamId, read: number | undefined, pending: number): Buffer =>
   Buffer.concat([encodeString(name), ...encodeId(lastId), encodeLength(read ?? sequenceMax), encodeLength(pending)])
 
 export const encodePending = (id: StreamId, deliveredMs: number, deliveries: number): Buffer =>
   Buffer.concat([encodeStreamId(id), encodeTime(Math.floor(deliveredMs)), encodeLength(deliveries)])
 
-/** The ids of its pending entries follow. */
+/** Encodes a consumer's header. The caller appends the ids of the consumer's pending entries. */
 export const encodeConsumer = (name: Buffer, seenMs: number, pending: number): Buffer =>
   Buffer.concat([encodeString(name), encodeTime(Math.floor(seenMs)), encodeLength(pending)])
 
-/** The reply to DUMP. */
+/** Encodes a DUMP payload: the type, the value, the RDB version and the checksum. */
 export function encodeDump(type: keyof typeof writtenTypes, value: readonly Uint8Array[]): Buffer {
   const bytes = Buffer.concat([Buffer.of(writtenTypes[type]), ...value, Buffer.of(writtenVersion, 0)])
   return Buffer.concat([bytes, new Crc64().update(bytes).bytes])
@@ -98,12 +101,12 @@ export function encodeDump(type: keyof typeof writtenTypes, value: readonly Uint
 // Files
 
 export const fileStart: Buffer = Buffer.from(`REDIS${`${writtenVersion}`.padStart(4, '0')}`)
-/** The checksum of all bytes follows it. */
+/** The end marker. The caller appends the checksum of all bytes, including the marker. */
 export const fileEnd: Buffer = Buffer.of(opcode.end)
 
 export const encodeDatabase = (database: number): Buffer => Buffer.of(opcode.database, database)
 
-/** What comes before a value. `expiresAt` below 0: never. */
+/** Encodes the expiry, type and key that precede a value in a file. A negative `expiresAt` means no expiry. */
 export const encodeKey = (key: Uint8Array, type: number, expiresAt: number): Buffer =>
   Buffer.concat([
     ...(expiresAt < 0 ? [] : [Buffer.of(opcode.expiryMs), encodeTime(expiresAt)]),

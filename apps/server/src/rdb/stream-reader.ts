@@ -7,7 +7,10 @@ import type { ValueReader } from './value-reader.js'
 const damage = 'a stream is damaged'
 const damaged = () => new RdbError(damage)
 
-/** The entries of one node. They differ from its first id and fields. */
+/**
+ * Yields the live entries of one stream node. Ids are stored as deltas from `first`, and entries may reuse the field
+ * names in the node's header.
+ */
 function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Generator<[StreamId, Buffer[]], undefined> {
   if (first.length !== 16) throw damaged()
   const base = decodeStreamId(first)
@@ -41,7 +44,10 @@ function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Gener
   if (elements.next().done !== true) throw damaged()
 }
 
-/** `version`: 1 to 5. */
+/**
+ * Yields the commands that recreate a stream with its consumer groups. `version` is the stream encoding's version, from
+ * 1 to 5.
+ */
 export function* streamCommands(value: ValueReader, version: number): Generator<Argument[], undefined> {
   const { input, key } = value
   const readId = () => (input.number() << 64n) | input.number()
@@ -84,7 +90,10 @@ export function* streamCommands(value: ValueReader, version: number): Generator<
   if (version >= 4 && skipProducers(input) > 0) value.warnings.push(keyWarning.producers)
 }
 
-/** Two settings of XADD IDMP, each producer with its own ids and those of their entries, and two counters. Returns the number of producers. */
+/**
+ * Skips a stream's XADD IDMP state, and returns the number of producers. The state consists of two settings, each
+ * producer with its idempotency ids and their entry ids, and two counters.
+ */
 function skipProducers(input: RdbInput): number {
   const skipPair = () => [input.number(), input.number()]
   skipPair()
@@ -100,12 +109,15 @@ function skipProducers(input: RdbInput): number {
   return count
 }
 
-/** So many pending entries are read again to find one. */
+/** Number of pending entries per index block. A lookup rereads one block. */
 const blockEntries = 64
 
 const readPending = (input: RdbInput) => [decodeStreamId(input.bytes(16)), [input.time(), input.length()]] as const
 
-/** The time and the count of deliveries for each pending entry of a group. They stay in the file, which has them in order. */
+/**
+ * Looks up the delivery time and count of a consumer group's pending entries. They are sorted by id in the file, so
+ * only a sparse index is kept in memory, and blocks are reread on demand.
+ */
 class PendingIndex {
   readonly count: number
   readonly #input: RdbInput
@@ -141,7 +153,10 @@ class PendingIndex {
   }
 }
 
-/** The file tells first what is pending, and then which consumer has it. */
+/**
+ * Yields the commands that recreate a group's consumers and pending entries. The file lists all pending entries first,
+ * and then each consumer with the ids that it owns.
+ */
 function* pendingCommands(value: ValueReader, group: Buffer, version: number): Generator<Argument[], undefined> {
   const { input, key } = value
   const deliveries = new PendingIndex(value)

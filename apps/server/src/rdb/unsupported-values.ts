@@ -1,7 +1,7 @@
 import { RdbError } from './rdb-format.js'
 import type { RdbInput } from './rdb-input.js'
 
-/* Passes over what Caskade has no type for. */
+/* Skips the RDB data for which Caskade has no type: module data and arrays. */
 
 function skipModuleFields(input: RdbInput): void {
   for (let kind = input.length(); kind !== 0; kind = input.length()) {
@@ -12,7 +12,7 @@ function skipModuleFields(input: RdbInput): void {
   }
 }
 
-/** Returns the name of the module's type: the first nine letters of its id in base64url. */
+/** Skips a module's data, and returns the name of its type: the first nine characters of the module id in base64url. */
 export function skipModuleData(input: RdbInput): string {
   const id = Buffer.alloc(8)
   id.writeBigUInt64BE(input.number())
@@ -20,7 +20,7 @@ export function skipModuleData(input: RdbInput): string {
   return id.toString('base64url').slice(0, 9)
 }
 
-/** What modules have attached to the next key, each with an id of four bytes. */
+/** Skips the metadata that modules have attached to the next key. Each item begins with a four-byte id. */
 export function skipKeyMetadata(input: RdbInput): void {
   for (let left = input.length(); left > 0; left--) {
     input.skip(4)
@@ -30,7 +30,10 @@ export function skipKeyMetadata(input: RdbInput): void {
 
 const elementKind = { string: 0, integer: 1, float: 2, shortString: 3 } as const
 
-/** A count, the place of the next ARINSERT if it has one, and each element with its index and kind. */
+/**
+ * Skips an array value: its element count, the optional index of the next ARINSERT, and each element with its index and
+ * kind.
+ */
 export function skipArray(input: RdbInput): void {
   const count = input.length()
   if (input.length() !== 0) input.number()

@@ -4,18 +4,18 @@ import type { RdbInput } from './rdb-input.js'
 import { streamCommands } from './stream-reader.js'
 import { skipArray, skipModuleData } from './unsupported-values.js'
 
-/** Of one command. */
+/** Maximum number of members in one generated command. */
 const membersMax = 1000
 const commandBytesMax = 1 << 20
-/** A packed list may be so much longer than a value. */
+/** Number of bytes by which a packed list may exceed the value size limit. */
 const packedBytesMax = 64 << 20
 
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module' | 'array'
 
-/** The command that adds members, and how many elements each has. */
+/** For each collection type, the command that adds members and the number of arguments per member. */
 const addCommands = { list: ['RPUSH', 1], set: ['SADD', 1], zset: ['ZADD', 2], hash: ['HSET', 2] } as const
 
-/** The types that are one string. */
+/** The value types that are stored as one packed string, with their decoders. */
 const packedTypes: Record<number, [keyof typeof addCommands, Unpack]> = {
   [valueType.hashZipmap]: ['hash', zipmap],
   [valueType.listZiplist]: ['list', ziplist],
@@ -28,7 +28,7 @@ const packedTypes: Record<number, [keyof typeof addCommands, Unpack]> = {
   [valueType.hashTtlListpackPreGa]: ['hash', listpack],
   [valueType.hashTtlListpack]: ['hash', listpack],
 }
-/** The types that begin with a count. */
+/** The value types that are stored as a count followed by that many items. */
 const countedTypes: Record<number, keyof typeof addCommands> = {
   [valueType.list]: 'list',
   [valueType.set]: 'set',
@@ -56,15 +56,21 @@ function nameOf(type: number): TypeName | undefined {
   return streamTypes.includes(type) ? 'stream' : (packedTypes[type]?.[0] ?? countedTypes[type])
 }
 
-/** Turns one value into the commands that write it. */
+/**
+ * Converts one RDB value into the Redis commands that recreate it. `readRdb` and `parseDumpPayload` create the readers,
+ * for imports and RESTORE.
+ *
+ * The value is read from `input` lazily, as `commands` is iterated, so `problem`, `damage` and `warnings` are final
+ * only afterwards. A value with a problem is still read to its end, so that the next key can be located.
+ */
 export class ValueReader {
   readonly input: RdbInput
   readonly key: Buffer
-  /** Why the value cannot be kept. No command comes after it is set, but the value is read to its end. */
+  /** The reason why the value cannot be imported, if any. Once it is set, no more commands are yielded. */
   problem: string | undefined
-  /** A problem that no sound value has. */
+  /** Set to the same text as `problem` if the value is corrupt, rather than merely unsupported or too large. */
   damage: string | undefined
-  /** In what the value that is written differs from the one that was read. */
+  /** The ways in which the recreated value differs from the original. */
   readonly warnings: string[] = []
   readonly #type: number
   readonly #valueBytesMax: number
@@ -78,7 +84,7 @@ export class ValueReader {
     this.#isValkey = isValkey
   }
 
-  /** @throws UnknownType */
+  /** The value's Redis type. Throws `UnknownTypeError` if the type byte is unknown. */
   get typeName(): TypeName {
     const type = this.#type
     const isKnown = !this.#isValkey || type <= valueType.hashTtlPreGa
@@ -87,7 +93,7 @@ export class ValueReader {
     return name
   }
 
-  /** The key must have no record before the first one. */
+  /** Yields the commands that recreate the value. The key must not exist before the first one runs. */
   *commands(): Generator<Argument[], undefined> {
     for (const command of this.#allCommands()) if (this.problem === undefined) yield command
   }
@@ -103,12 +109,15 @@ export class ValueReader {
     return []
   }
 
-  /** For damage after which the end of the value can still be found. */
+  /** Records corruption that does not prevent finding the end of the value. An earlier problem takes precedence. */
   markDamaged(reason: string): void {
     if (this.problem === undefined) this.problem = this.damage = reason
   }
 
-  /** `items` must not read the input. So their damage ends only them, and not the file. */
+  /**
+   * Yields `items` until they throw an `RdbError`, which is recorded as damage. `items` must not read from the input,
+   * so that the rest of the file stays readable.
+   */
   *untilDamage<Item>(items: Iterable<Item>): Generator<Item, undefined> {
     try {
       yield* items
@@ -130,7 +139,7 @@ export class ValueReader {
     this.problem ??= `it has a string of ${bytes} bytes, and the limit is ${this.#valueBytesMax} (value-bytes-max)`
   }
 
-  /** Reads the next string at once, and gives its elements. */
+  /** Reads the next string immediately, and returns a generator of the elements packed in it. */
   unpacked(unpack: Unpack): Generator<Buffer, undefined> {
     const bytes = this.string(this.#valueBytesMax + packedBytesMax)
     return this.untilDamage(this.input.skippedBytes > 0 ? [] : this.#elementsIn(bytes, unpack))
@@ -177,7 +186,7 @@ export class ValueReader {
     for (const element of this.#elements()) {
       bytes += element.length
       if (args.push(element) % width !== 0) continue
-      // The file has the member before its score.
+      // Swap the pair, because the file has the member before its score, and ZADD takes the score first.
       if (type === 'zset') args.push(this.#checkedScore(args.pop()!), args.pop()!)
       if (args.length < width * membersMax && bytes < commandBytesMax) continue
       yield [name, this.key, ...args]
@@ -188,7 +197,10 @@ export class ValueReader {
     if (args.length > 0) yield [name, this.key, ...args]
   }
 
-  /** Of a hash in which each field can have a time of expiry. It stays in this form when none has one any more. */
+  /**
+   * Yields the fields and values of a hash with per-field expiry, and records a problem if any field expires. A hash
+   * keeps this encoding even after its last expiry is removed.
+   */
   *#fieldsWithTtl(): Generator<Buffer, undefined> {
     const { input } = this
     if (this.#type >= valueType.hashTtl) input.time()

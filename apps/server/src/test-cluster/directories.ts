@@ -2,9 +2,9 @@ import { accessSync, constants, copyFileSync, mkdirSync, mkdtempSync, readdirSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Linux has it. A sync takes no time there. */
+/** Linux's in-memory file system, on which an fsync takes no time. */
 const inMemory = '/dev/shm'
-/** A container often has only 64 MiB there. */
+/** Free space required to use `/dev/shm`, which often has only 64 MiB in a container. */
 const freeBytesMin = 2 ** 30
 
 function parentDirectory(): string {
@@ -24,7 +24,9 @@ function removeAll(): void {
   for (const directory of existing) removeDirectory(directory)
 }
 
-/** It is also removed if the process exits before `removeDirectory` is called. */
+/**
+ * Creates a test cluster's directory. It is removed at process exit unless `removeDirectory` has removed it earlier.
+ */
 export function createDirectory(): string {
   const directory = mkdtempSync(join(parentDirectory(), 'caskade-test-cluster-'))
   if (existing.size === 0) process.on('exit', removeAll)
@@ -39,13 +41,13 @@ export function removeDirectory(directory: string): void {
 }
 
 /**
- * Copies the directory of a running node: what the end of its process would leave now. Only background threads run
- * meanwhile. They write and remove files that no manifest lists.
+ * Copies a running node's directory as a crash would leave it now. The copy is synchronous, so only background threads
+ * run meanwhile, and they write and remove only files that no manifest lists.
  */
 export function copyDirectory(from: string, to: string): void {
   mkdirSync(to, { mode: 0o700 })
   for (const entry of readdirSync(from, { withFileTypes: true })) {
-    // It has no data, and on Windows it cannot be read.
+    // Skip the lock file, which has no data and cannot be read on Windows.
     if (entry.name === 'LOCK') continue
     const copy = entry.isDirectory() ? copyDirectory : copyFileSync
     try {

@@ -1,4 +1,4 @@
-// `@caskade/server/testing`: docs/guides/test-cluster.md
+// Entry point of `@caskade/server/testing`. See docs/guides/test-cluster.md.
 export type { TestClusterOptions } from './options.js'
 export { createTestCluster, type TestCluster } from './test-cluster.js'
 export type { TestClusterNode } from './test-cluster-node.js'

@@ -1,17 +1,21 @@
 import { connect, Socket } from 'node:net'
 import type { Address } from '@caskade/cluster'
 
-/** A node, as the network sees it. */
+/** A node, as the network identifies it. */
 export interface Endpoint {
   readonly peerPort: number
 }
 
-/** Opens the TCP connections between the nodes of a test cluster, and interrupts them. */
+/**
+ * Opens the TCP connections between the nodes of a test cluster, and simulates network partitions and crashes on them.
+ * Each node dials its peers through `connect`, so faults are applied to the dialling end of a connection. Client
+ * connections are not affected.
+ */
 export class Network {
   readonly #nodes: readonly Endpoint[]
-  /** The caller's end of each connection. `to` is a port. */
+  /** The dialling socket of each connection, with its source node and destination port. */
   readonly #connections = new Map<Socket, { from: Endpoint; to: number }>()
-  /** Connections that neither send nor receive. */
+  /** Sockets that are paused and corked to simulate a silent partition. */
   readonly #stalled = new WeakSet<Socket>()
   readonly #unplugged = new Set<Endpoint>()
   #splits: { group: readonly Endpoint[]; isSilent: boolean }[] = []
@@ -37,7 +41,7 @@ export class Network {
     return socket
   }
 
-  /** Cuts a group off from all other nodes, in addition to earlier splits. */
+  /** Isolates a group from all other nodes, in addition to any earlier splits. */
   split(group: readonly Endpoint[], isSilent: boolean): void {
     this.#splits.push({ group, isSilent })
     this.#applyToAll()
@@ -48,7 +52,7 @@ export class Network {
     this.#applyToAll()
   }
 
-  /** For the others, the process of the node has ended. */
+  /** Breaks and refuses all connections of a node, so that its peers see a crash. */
   unplug(node: Endpoint): void {
     this.#unplugged.add(node)
     this.#applyToAll()
@@ -68,7 +72,8 @@ export class Network {
   #applyToAll(): void {
     for (const [socket, { from, to }] of this.#connections) {
       const state = this.#linkState(from, to)
-      // A handshake reads from a paused socket too. It has to begin again.
+      // Pausing cannot stall a socket that is still in its handshake, because the handshake reads from paused sockets
+      // too. Destroy it, so that the node reconnects.
       const isChanged = this.#stalled.has(socket) !== (state === 'silent')
       if (isChanged && socket.listenerCount('data') === 0) socket.destroy(new Error('the network has changed'))
       else this.#apply(socket, state)

@@ -2,7 +2,7 @@ import { replicationFactorRefusal } from '@caskade/cluster/internal'
 import { slotCount } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
 
-/** The cluster chooses these for each node. */
+/** The node options that the test cluster sets itself, and that users therefore cannot override. */
 const reservedSettings = [
   'dataDir',
   'respHost',
@@ -19,22 +19,41 @@ const reservedSettings = [
   'testCluster',
 ] as const satisfies (keyof NodeConfig)[]
 
+/**
+ * The node options that a test may set: those of `startNode`, except for the data directory, listen addresses and
+ * cluster layout.
+ */
 export type TestNodeConfig = Partial<Omit<NodeConfig, (typeof reservedSettings)[number]>>
 
+/** Options of `createTestCluster`. */
 export interface TestClusterOptions {
-  /** Default 1. With 3, one may fail. */
+  /**
+   * Number of nodes, from 1 to 32. Three nodes tolerate the failure of one.
+   * @default 1
+   */
   nodes?: number
-  /** A power of two. Default 16; a server has 1024, which takes longer to start. */
+  /**
+   * Number of partitions, a power of two. The server's default of 1024 takes longer to start.
+   * @default 16
+   */
   partitions?: number
-  /** The replication factor: 1, 3 or 5. Default 3. */
+  /**
+   * Replication factor: the number of replicas of each partition. It must be 1, 3 or 5.
+   * @default 3
+   */
   replicas?: number
-  /** Settings of the nodes, such as `password` or `requestTimeoutMs`. A function gets the number of each node. */
+  /**
+   * Options for the nodes, such as `password` or `requestTimeoutMs`, or a function that returns them for each node
+   * number, starting at 1. The defaults are those of `startNode`, except that `drainMs` is 500 and each node has its
+   * own `machine` name.
+   * @default {}
+   */
   config?: TestNodeConfig | ((node: number) => TestNodeConfig)
 }
 
 const nodesMax = 32
 
-/** Adds the defaults. Throws a `TypeError` or `RangeError` for wrong options. */
+/** Validates the options and fills in the defaults. Throws a `TypeError` or `RangeError` for invalid options. */
 export function resolveOptions(options: TestClusterOptions) {
   if (typeof options !== 'object' || options === null)
     throw new TypeError(`the options of createTestCluster are an object such as { nodes: 3 }, not ${options}`)

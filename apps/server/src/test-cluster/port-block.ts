@@ -2,18 +2,21 @@ import { randomInt } from 'node:crypto'
 import type { Server } from 'node:net'
 import { holdPort, listenOnce } from '@caskade/loadgen/internal'
 
-/** Linux, macOS and Windows hand out no port below 32768 by themselves. */
+/**
+ * Start of the test clusters' port range, which ends below 32768. Linux, macOS and Windows assign no ephemeral ports
+ * there.
+ */
 const firstPort = 28_000
 const blockCount = 590
 const blockLength = 8
 const triesMax = 200
 
 /**
- * Ports that a node keeps while it is stopped. The first port of a block is listened on all the time, and tells other test
- * clusters, also those of other processes, that the block is taken.
+ * A block of ports that stays reserved for a node even while the node is stopped. A listener on the block's first port
+ * marks the block as taken for other test clusters, including those of other processes.
  */
 export class PortBlock {
-  /** The seven that can be used. */
+  /** The seven usable ports, which follow the marker port. */
   readonly ports: readonly number[]
   readonly #marker: Server
 
@@ -33,7 +36,7 @@ export class PortBlock {
         return new PortBlock(marker, ports)
       } catch (error) {
         if (marker !== undefined) await close(marker)
-        // Windows says EACCES for the ranges that it has reserved.
+        // Windows reports EACCES for the port ranges that it has reserved.
         const isTaken = ['EADDRINUSE', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')
         if (!isTaken || tries === triesMax) throw error
       }

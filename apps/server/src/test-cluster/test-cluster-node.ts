@@ -7,21 +7,35 @@ import { PortBlock } from './port-block.js'
 
 /** A node of a test cluster. Its ports stay the same after a restart. */
 export interface TestClusterNode {
-  /** From 1 on, as in `caskade status`. */
+  /** The node's number, starting at 1, as in `caskade status`. */
   readonly number: number
+  /** The address on which the node listens: `127.0.0.1`. */
   readonly host: string
-  /** For Redis clients. */
+  /** The node's port for Redis clients and `caskade://` URLs. */
   readonly port: number
-  /** `redis://127.0.0.1:PORT` */
+  /**
+   * The node's URL for Redis clients: `redis://127.0.0.1:PORT`. The scheme is `rediss` if the plaintext ports are
+   * closed.
+   */
   readonly redisUrl: string
-  /** Of the HTTP API and the admin page: `http://127.0.0.1:PORT` */
+  /**
+   * The URL of the node's HTTP API and admin page: `http://127.0.0.1:PORT`. The scheme is `https` if the plaintext
+   * ports are closed.
+   */
   readonly url: string
+  /** Whether the node is running. It is false after `kill` or `stop`, until `restart`. */
   readonly isRunning: boolean
-  /** What `startNode` has returned. Throws while the node does not run. */
+  /**
+   * The underlying server node, as returned by `startNode`. Each restart creates a new one.
+   * @throws `Error` if the node is not running.
+   */
   readonly server: Node
 }
 
-/** Starts, stops and kills one node. Each call waits for the one before. */
+/**
+ * Starts, stops and kills one node for `TestCluster`, and owns the node's ports. Calls are serialised: each waits for
+ * the previous one to finish.
+ */
 export class NodeRunner implements TestClusterNode {
   readonly number: number
   readonly host = '127.0.0.1'
@@ -40,7 +54,10 @@ export class NodeRunner implements TestClusterNode {
     this.#network = network
   }
 
-  /** Without plain ports, `port` and the URLs are those with TLS. */
+  /**
+   * The URL scheme's suffix: `s` if the plaintext ports are closed, in which case `port` and the URLs refer to the TLS
+   * ports.
+   */
   get #secure(): string {
     return this.#config.tls?.closesPlainPorts === true ? 's' : ''
   }
@@ -73,7 +90,8 @@ export class NodeRunner implements TestClusterNode {
         httpPort: ports[first + 1]!,
         clusterClientPort: ports[first + 2]!,
       })
-      // Placement follows the ids, and must not change from one run of a test to the next.
+      // Give bootstrap nodes fixed ids, because replica placement depends on the ids and must be the same in every test
+      // run.
       const isNewFounder = this.#config.testCluster?.isFounder === true && this.port === 0
       const newId = isNewFounder ? this.number.toString(16).padStart(2, '0').repeat(8) : undefined
       const server = await startNode({
@@ -95,7 +113,7 @@ export class NodeRunner implements TestClusterNode {
     return this.#end((server) => server.close())
   }
 
-  /** Ends the node at once, for good. */
+  /** Stops the node immediately and permanently, and releases its ports. */
   async halt(): Promise<void> {
     try {
       await this.#end((server) => this.#disconnect(server))
@@ -105,8 +123,8 @@ export class NodeRunner implements TestClusterNode {
   }
 
   /**
-   * The node must close its files, since the process goes on. What it writes for that is thrown away: its directory is
-   * replaced by a copy from the moment in which it lost its connections.
+   * Simulates `kill -9`. The process survives, so the node must still close its files. To discard what it writes while
+   * closing, its directory is replaced with a copy taken just before its connections were cut.
    */
   kill(): Promise<void> {
     return this.#end(async (server) => {

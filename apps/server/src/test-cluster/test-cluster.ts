@@ -12,15 +12,40 @@ import { NodeRunner, type TestClusterNode } from './test-cluster-node.js'
 /** A node, or its number. */
 type NodeRef = TestClusterNode | number
 
-/** Versions of records contain the time. They end in the year 2089. */
+/** The last year to which the clock may be advanced. Record versions contain a timestamp, which overflows in 2089. */
 const lastYear = new Date(wallMsOf(versionMax)).getUTCFullYear() - 1
 
-/** Starts real nodes in this process, on free ports of 127.0.0.1. Resolves when they take writes. */
+/**
+ * Starts a cluster of real Caskade nodes in this process, on free ports of 127.0.0.1 and with a temporary data
+ * directory. Resolves once the cluster accepts writes. Call `close` to stop the nodes and remove their data.
+ *
+ * The nodes share the test's event loop and need real timers, so avoid blocking calls and fake timers.
+ * @throws `TypeError` if an option is unknown, or `config` sets an option that the cluster controls, such as a port.
+ * @throws `RangeError` if `nodes`, `partitions` or `replicas` is invalid, or several nodes would use the Bitcask store.
+ * @throws `ConfigError`, or another error of `startNode`, if a node cannot start with the given `config`.
+ * @example
+ * ```ts
+ * import { createTestCluster } from '@caskade/server/testing'
+ * import { open } from 'caskade'
+ * const cluster = await createTestCluster({ nodes: 3 })
+ * const db = await open(`caskade://${cluster.host}:${cluster.port}`)
+ * await cluster.kill(2)
+ * await db.put('greeting', 'hello') // The other two nodes keep serving.
+ * await db.close()
+ * await cluster.close()
+ * ```
+ */
 export const createTestCluster = (options: TestClusterOptions = {}): Promise<TestCluster> => TestCluster.start(options)
 
-/** See docs/guides/test-cluster.md. `host`, `port`, `redisUrl` and `url` are those of node 1. */
+/**
+ * A cluster of real nodes in this process, as returned by `createTestCluster`. It can kill and restart nodes, partition
+ * the network and advance the clocks. Every node serves all keys, so clients can simply use `redisUrl` or `url`, which
+ * belong to node 1.
+ *
+ * Call `close`, or use `await using`, to stop the nodes and remove their data. See docs/guides/test-cluster.md.
+ */
 export class TestCluster implements AsyncDisposable {
-  /** Has the data of all nodes. `close` removes it. */
+  /** The temporary directory that holds the data of all nodes. `close` removes it. */
   readonly directory = createDirectory()
   readonly #nodes: NodeRunner[] = []
   readonly #network = new Network(this.#nodes)
@@ -28,15 +53,18 @@ export class TestCluster implements AsyncDisposable {
   readonly #configOf: (node: number) => TestNodeConfig
   readonly #clocks: (() => number)[] = []
   #aheadMs = 0
-  /** Nodes join one after the other, so that their numbers are those of the members. */
+  /**
+   * The latest `add` call. Nodes join one at a time, so that their numbers match their member numbers in the cluster.
+   */
   #added: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
+  /** Starts a test cluster. Use `createTestCluster`, which calls this method. */
   static async start(options: TestClusterOptions): Promise<TestCluster> {
     const { nodes, partitions, replicas, configOf } = resolveOptions(options)
     const cluster = new TestCluster(partitions, configOf)
     try {
-      // One node is alone, as a server is until another one joins it.
+      // A single node starts standalone, like a server that no other node has joined yet.
       const isFounder = nodes > 1
       const runners = Array.from({ length: nodes }, () => cluster.#newNode({ replicas, testCluster: { isFounder } }))
       await Promise.all(runners.map((node) => node.start()))
@@ -55,32 +83,44 @@ export class TestCluster implements AsyncDisposable {
     this.#configOf = configOf
   }
 
-  /** Also those that do not run. The first one has the number 1. */
+  /** All nodes in the order of their numbers, including stopped ones. The element at index 0 is node 1. */
   get nodes(): TestClusterNode[] {
     return [...this.#nodes]
   }
 
+  /** The address on which the nodes listen: `127.0.0.1`. */
   get host(): string {
     return this.node(1).host
   }
 
+  /** Node 1's port for Redis clients and `caskade://` URLs. */
   get port(): number {
     return this.node(1).port
   }
 
+  /** Node 1's URL for Redis clients, such as `redis://127.0.0.1:28001`. */
   get redisUrl(): string {
     return this.node(1).redisUrl
   }
 
+  /** The URL of node 1's HTTP API and admin page, such as `http://127.0.0.1:28002`. */
   get url(): string {
     return this.node(1).url
   }
 
+  /**
+   * Returns the node with the given number, starting at 1.
+   * @throws `RangeError` if the cluster has no such node.
+   */
   node(number: number): TestClusterNode {
     return this.#runner(number)
   }
 
-  /** The node that is appointed to run the commands for this key. */
+  /**
+   * Returns the leader of the key's partition, according to the newest topology among the running nodes. Until a
+   * failover has completed, that may be a node that is down.
+   * @throws `Error` if the cluster has several nodes and none is running.
+   */
   leaderOf(key: string | Uint8Array): TestClusterNode {
     const all = this.#nodes.flatMap((node) => (node.isRunning ? (node.server.partitions ?? []) : []))
     const [newest] = all.sort((a, b) => (b.node.topology?.epoch ?? 0) - (a.node.topology?.epoch ?? 0))
@@ -91,24 +131,41 @@ export class TestCluster implements AsyncDisposable {
 
   // Nodes
 
-  /** As `kill -9`: the node answers nothing more, tells no other node, and leaves its files as they are. */
+  /**
+   * Simulates `kill -9` of a node, by default node 1. Its connections break, no other node is notified, and its files
+   * stay as a crash would leave them.
+   * @throws `RangeError` if the cluster has no such node.
+   */
   async kill(node: NodeRef = 1): Promise<void> {
     await this.#runner(node).kill()
   }
 
-  /** As SIGTERM. */
+  /**
+   * Shuts a node down gracefully, as SIGTERM does, transferring its leadership first. The default is node 1.
+   * @throws `RangeError` if the cluster has no such node.
+   */
   async stop(node: NodeRef = 1): Promise<void> {
     await this.#runner(node).stop()
   }
 
-  /** Starts the node again, with its data and its ports. If it runs, it is stopped first. */
+  /**
+   * Restarts a node, by default node 1, with the same data and ports. A running node is first stopped gracefully. Call
+   * `ready` to wait until it has caught up.
+   * @throws `RangeError` if the cluster has no such node.
+   * @throws `Error` if the cluster is closed, or another program has taken the node's Redis or HTTP port.
+   */
   async restart(node: NodeRef = 1): Promise<void> {
     this.#checkOpen()
     const runner = this.#runner(node)
     await Promise.all([runner.stop(), runner.start()])
   }
 
-  /** Starts another node, as with `--join`. Resolves when it is a member; `ready` waits until it has its copies. */
+  /**
+   * Starts another node and joins it to the cluster, as `--join` does. Resolves once the node is a member. Call `ready`
+   * to wait until it has received its replicas.
+   * @throws `Error` if the cluster is closed or does not become ready, uses the Bitcask store, or is cut off from the
+   * new node by a network partition.
+   */
   add(): Promise<TestClusterNode> {
     const node = this.#added.then(() => this.#add())
     this.#added = node.catch(() => {})
@@ -134,8 +191,12 @@ export class TestCluster implements AsyncDisposable {
   // Network and time
 
   /**
-   * Cuts these nodes off from all others. They still reach each other, and clients reach all. Connections between the
-   * sides are refused, which the nodes notice at once. With `silent` nothing arrives, which they notice after seconds.
+   * Creates a network partition between the given nodes and all others, in addition to any earlier ones. The given
+   * nodes still reach each other, and clients reach every node.
+   *
+   * By default, connections between the sides are refused, which the nodes detect immediately. With `silent`,
+   * connections stall instead, and the nodes detect that only after a timeout.
+   * @throws `RangeError` if the cluster does not have one of the nodes.
    */
   partition(nodes: NodeRef | readonly NodeRef[], { silent = false }: { silent?: boolean } = {}): void {
     this.#network.split(
@@ -144,12 +205,16 @@ export class TestCluster implements AsyncDisposable {
     )
   }
 
-  /** All nodes reach each other again. */
+  /** Ends all network partitions, so that all nodes reach each other again. */
   heal(): void {
     this.#network.heal()
   }
 
-  /** Puts the clocks of all nodes forward, so that keys expire. Timeouts, and `Date.now` of the test, do not change. */
+  /**
+   * Advances the clocks of all nodes by `ms` milliseconds, for example to expire keys. Timeouts and the test's own
+   * `Date.now()` are not affected.
+   * @throws `RangeError` if `ms` is not a non-negative integer, or the clocks would pass the year 2088.
+   */
   advance(ms: number): void {
     if (!Number.isInteger(ms) || ms < 0) throw new RangeError(`advance takes whole milliseconds from 0, not ${ms}`)
     if (this.now() + ms >= Date.UTC(lastYear + 1))
@@ -157,14 +222,15 @@ export class TestCluster implements AsyncDisposable {
     this.#aheadMs += ms
   }
 
-  /** The time of the nodes, in milliseconds since 1970. */
+  /** Returns the nodes' current time in milliseconds since the epoch: `Date.now()` plus all `advance` calls. */
   now(): number {
     return Date.now() + this.#aheadMs
   }
 
   /**
-   * Resolves when the running nodes have a leader for every key, and their copies are complete. During a partition,
-   * only the largest side counts.
+   * Waits until every key has a leader, and the replicas on all running nodes have caught up. During a network
+   * partition, only the largest side counts.
+   * @throws `Error` with the reason if the cluster is not ready within `timeoutMs` (default 60 seconds), or is closed.
    */
   async ready(timeoutMs = 60_000): Promise<void> {
     const startMs = performance.now()
@@ -182,7 +248,7 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** Ends all nodes and removes their data. Can be called again. */
+  /** Stops all nodes immediately and removes their data. Repeated calls return the same promise. */
   close(): Promise<void> {
     this.#closed ??= this.#added
       .then(() => Promise.all(this.#nodes.map((node) => node.halt())))
@@ -190,6 +256,7 @@ export class TestCluster implements AsyncDisposable {
     return this.#closed
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -226,7 +293,7 @@ export class TestCluster implements AsyncDisposable {
     )
   }
 
-  /** Of the running nodes that reach each other. */
+  /** Returns the largest group of running nodes that can reach each other. */
   #largestGroup(): NodeRunner[] {
     const running = this.#nodes.filter(({ isRunning }) => isRunning)
     const groups = running.map((node) => running.filter((other) => this.#network.areConnected(node, other)))

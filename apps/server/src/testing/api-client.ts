@@ -11,7 +11,7 @@ export interface ApiResponse {
   body: any
 }
 
-/** Requests to a node. */
+/** Returns helpers that send requests to a node's HTTP API. */
 export function clientOf(node: Node) {
   const url = `http://127.0.0.1:${node.http.port}`
   const ask = async (
@@ -40,7 +40,7 @@ export function clientOf(node: Node) {
   return { node, url, ask, put, get, batch, write, transact }
 }
 
-/** What a Redis client gets for these words, as latin1 text. */
+/** Sends one Redis command on a new connection, and resolves to the first chunk of the raw reply, as latin1 text. */
 export function redis(port: number, ...args: (string | Buffer)[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1')

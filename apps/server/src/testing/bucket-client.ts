@@ -1,7 +1,7 @@
 import type { Node } from '../node.js'
 import { clientOf } from './api-client.js'
 
-/** `clientOf` with requests for buckets. */
+/** Extends `clientOf` with helpers for multi-master buckets. */
 export function bucketClient({ server }: { server: Node }) {
   const client = clientOf(server)
   const { ask } = client
@@ -13,7 +13,7 @@ export function bucketClient({ server }: { server: Node }) {
     set: (key: string, value: unknown, context?: string) =>
       client.put(key, JSON.stringify({ value }), context === undefined ? {} : { 'caskade-context': context }),
     del: (key: string) => ask('DELETE', `/api/v1/kv/${key}`),
-    /** The keys of all pages. */
+    /** Lists the keys that match `query`, following the cursor through all pages. */
     async keys(query: string): Promise<string[]> {
       const keys: string[] = []
       for (let cursor = ''; cursor !== undefined; ) {

@@ -1,7 +1,7 @@
-// Module hooks of Node that put a deliberate bug into compiled code while it is loaded.
+// Node.js module hooks that inject a deliberate bug into compiled code as it is loaded.
 import type { InitializeHook, LoadHook, ResolveHook } from 'node:module'
 
-/** In the module whose path ends with `file`, `instead` stands for `text`. */
+/** A patch that replaces `text` with `instead`, in the module whose path ends with `file`. */
 export type DeliberateBug = readonly [file: string, text: string, instead: string]
 
 let bug: DeliberateBug
@@ -10,7 +10,10 @@ export const initialize: InitializeHook<DeliberateBug> = (data) => {
   bug = data
 }
 
-/** The command `caskade` loads the compiled modules in place of its bundle, in which `load` would find no file. */
+/**
+ * Makes the `caskade` command load the individual compiled modules, because `load` could not find the file to patch in
+ * the bundle.
+ */
 export const resolve: ResolveHook = (specifier, context, next) =>
   next(specifier, { ...context, conditions: [...context.conditions, 'caskade-unbundled'] })
 

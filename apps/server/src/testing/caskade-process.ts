@@ -5,7 +5,7 @@ import { main, withCommand } from '../cli/main.js'
 import { caskadePath, Program } from './server-process.js'
 import { testNode } from './test-node.js'
 
-// Without CASKADE_* variables of the user who runs the tests.
+// This process's environment without the `CASKADE_*` variables of the user who runs the tests.
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_')))
 
 export interface CommandResult {
@@ -17,13 +17,15 @@ export interface CommandResult {
 interface RunOptions {
   env?: Record<string, string>
   input?: string | Buffer
-  /** Only for commands that run in this process. */
+  /** Whether the output streams pretend to be a terminal. Applies only to commands that run in this process. */
   isTerminal?: boolean
-  /** What the user types at a prompt. It makes the input a terminal. */
+  /** The user's answer to a prompt. Setting it makes the input pretend to be a terminal. */
   answer?: string
 }
 
-/** Runs `caskade` with these arguments until it ends: a node in its own process, other commands in this one. */
+/**
+ * Runs `caskade` to completion. The `server` command runs in a child process, and all other commands in this process.
+ */
 export async function caskade(args: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
   const argv = withCommand(args)
   if (argv[0] === 'server') return startCaskade(argv, options).ended
@@ -39,7 +41,7 @@ export async function caskade(args: readonly string[], options: RunOptions = {})
   return { code, out: outBytes.toString(), err: errBytes.toString() }
 }
 
-/** Starts `caskade` with these arguments. */
+/** Starts `caskade` in a child process, which is killed after the test. */
 export function startCaskade(args: readonly string[], { env }: RunOptions = {}) {
   const unset = Object.fromEntries(Object.keys(process.env).map((name) => [name, undefined]))
   const program = new Program([process.execPath, caskadePath, ...args], { env: { ...unset, ...environment, ...env } })
@@ -65,7 +67,10 @@ const commandsFor =
   (...argv: string[]) =>
     caskade([...argv, '--url', url])
 
-/** A node in the process of the test, which starts much faster, and commands for it. */
+/**
+ * Starts a node in the test's own process, which is much faster than `startServer`, and returns a function that runs
+ * CLI commands against it.
+ */
 export async function nodeWithCommands(start = testNode) {
   const { node, url } = await start()
   return { url, respPort: node.resp.port, caskade: commandsFor(url) }

@@ -1,6 +1,6 @@
 import type { Command } from '../redis/command.js'
 
-/** Commands whose keys are found by the words before them. `K` is a key. */
+/** Argument templates for the commands whose keys are located by a preceding keyword. `K` stands for a key. */
 const irregular: Record<string, string> = {
   sort: 'K store K',
   sort_ro: 'K',
@@ -9,8 +9,8 @@ const irregular: Record<string, string> = {
 }
 
 /**
- * The shortest form of a command, and which of its words are keys. One with any number of keys has two or more. Other arguments
- * look like keys too, so they may be wrong.
+ * Returns the shortest invocation of a command, and the indexes of its key arguments. A command that takes any number
+ * of keys gets at least two. `wordAt` generates the other arguments like keys, so they may be invalid.
  */
 export function shortestForm(command: Command, wordAt: (index: number) => string): { words: string[]; keys: number[] } {
   const { fullName, arity, firstKey, lastKey, keyStep, keyCountAt, script } = command

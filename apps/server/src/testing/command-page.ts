@@ -1,7 +1,7 @@
 import type { Command } from '../redis/command.js'
 import type { CommandTable } from '../redis/commands/command-table.js'
 
-/** The reply of Redis to COMMAND DOCS, by full name. */
+/** Redis's reply to COMMAND DOCS, by full command name. */
 export type CommandDocs = Record<string, { group: string; subcommands?: CommandDocs }>
 
 const code = (name: string) => `\`${name.replace('|', ' ').toUpperCase()}\``
@@ -11,7 +11,7 @@ const withSubcommands = (name: string, subcommands: readonly string[]) =>
     ? code(name)
     : `${code(name)} (${subcommands.map((full) => code(full.split('|')[1]!)).join(' ')})`
 
-/** For each key, its texts with blanks between them. */
+/** Groups the texts by key, and joins each group with spaces. */
 function joined(pairs: readonly (readonly [key: string, text: string])[]): [string, string][] {
   const texts = new Map<string, string>()
   for (const [key, text] of pairs) texts.set(key, texts.has(key) ? `${texts.get(key)} ${text}` : text)
@@ -21,7 +21,7 @@ function joined(pairs: readonly (readonly [key: string, text: string])[]): [stri
 const table = (head: string, rows: readonly string[][]) =>
   [head, '|---|---|', ...rows.map((row) => `| ${row.join(' | ')} |`)].join('\n')
 
-/** The generated part of docs/server/resp.md. */
+/** Generates the command tables of docs/server/resp.md. */
 export function commandPage({ all, numbered }: CommandTable, redisDocs: CommandDocs): string {
   const namesOf = (commands: readonly Command[] = []) => commands.map(({ fullName }) => fullName)
   const known = new Set(namesOf(numbered))

@@ -10,8 +10,8 @@ import { temporaryDirectory } from './test-node.js'
 export const pollOptions = { timeout: 90_000, interval: 50 }
 
 /**
- * Nodes in this process that keep their addresses and directories when they start again. Node `i` has the address `peer(i)`,
- * and the machine `machine-i`.
+ * Returns helpers to start nodes in this process that keep their peer ports, HTTP ports and directories across
+ * restarts. Node `i` has the peer address `peer(i)` and the machine name `machine-i`.
  */
 export async function fixedNodes(common: Partial<NodeConfig> = {}) {
   const directory = await temporaryDirectory()
@@ -55,7 +55,9 @@ export async function fixedNodes(common: Partial<NodeConfig> = {}) {
   }
 }
 
-/** Until the node has these members, all alive and with all their copies. */
+/**
+ * Waits until the node sees exactly these members, all alive, and every partition has a leader and all its replicas.
+ */
 export function untilHealthy(node: Node, numbers: readonly number[]): Promise<void> {
   return vi.waitFor(() => {
     const { members, withoutLeader, withFewerCopies } = node.partitions!.node.overview!

@@ -10,7 +10,10 @@ export function follow(source: string, node: string, ...flags: string[]) {
   })
   return {
     ended,
-    /** Each text counts once. */
+    /**
+     * Waits until `text` appears on standard error, and consumes the output up to there, so that each occurrence
+     * matches only once.
+     */
     async waitForOutput(text: string) {
       await vi.waitFor(() => expect(output).toContain(text), { timeout: 60_000, interval: 20 })
       output = output.slice(output.indexOf(text) + text.length)

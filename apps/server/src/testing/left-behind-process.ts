@@ -1,4 +1,5 @@
-// Uses test clusters, and prints what the process holds before, during and after that. Exits while another one is open.
+// A leak check that runs as a child process. It uses test clusters, and prints the process's resources before, during
+// and after. It exits with one cluster still open.
 import { createHook } from 'node:async_hooks'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
@@ -7,19 +8,19 @@ import { tmpdir } from 'node:os'
 import { setImmediate } from 'node:timers/promises'
 import { createTestCluster } from '../test-cluster/index.js'
 
-/** Where each was made. Also those that do not keep the process alive. */
+/** The creation stack trace of each live timer, including timers that do not keep the process alive. */
 const timers = new Map<number, string | undefined>()
 createHook({
   init(id, type) {
     const { stack } = type === 'Timeout' ? new Error() : { stack: undefined }
-    // Node's HTTP server keeps the date for a second.
+    // Ignore the timer with which Node's HTTP server caches the `Date` header for a second.
     if (stack !== undefined && !stack.includes('utcDate')) timers.set(id, stack)
   },
   destroy: (id) => timers.delete(id),
 }).enable()
 
 async function held() {
-  // Node reports closed handles and cleared timers some turns later.
+  // Wait a few event loop turns, because Node reports closed handles and cleared timers with a delay.
   for (let turn = 0; turn < 10; turn++) await setImmediate()
   return {
     timers: [...timers.values()],
@@ -30,14 +31,15 @@ async function held() {
   }
 }
 
-/** The connection stays open. */
+/** Sends `text` on a new connection, waits for the first response, and leaves the connection open. */
 function send(port: number, text: string): Promise<unknown> {
   const socket = connect(port, '127.0.0.1').on('error', () => {})
   socket.write(text)
   return once(socket, 'data')
 }
 
-// At its first `listen`, Node opens a descriptor that it keeps.
+// Start and close one cluster before taking the baseline, because Node permanently opens a descriptor at its first
+// `listen`.
 const listeners = (await held()).listeners
 await (await createTestCluster()).close()
 const before = { ...(await held()), listeners }

@@ -1,10 +1,10 @@
-// What a test can see of a node's connections from outside, and waits for instead of a time.
+// Helpers that poll the observable state of a node's connections, so that tests need not sleep for a fixed time.
 import { expect } from 'vitest'
 import { rawExchange } from './test-node.js'
 
 export const fastPollOptions = { timeout: 60_000, interval: 5 }
 
-/** Asks on a new connection, which the node accepts after all earlier ones. */
+/** Sends a GET request on a new connection, which the node accepts only after all earlier connections. */
 const get = (httpPort: number, path: string): Promise<string> =>
   rawExchange(httpPort, `GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`)
 
@@ -13,11 +13,11 @@ export async function metric(httpPort: number, name: string): Promise<number> {
   return Number((await get(httpPort, '/metrics')).match(new RegExp(`^${name} (\\S+)$`, 'm'))?.[1])
 }
 
-/** For `await pollMetric(port, name).toBe(0)`. */
+/** Polls a metric until an assertion holds, as in `await pollMetric(port, name).toBe(0)`. */
 export const pollMetric = (httpPort: number, name: string): ReturnType<typeof expect.poll<Promise<number>>> =>
   expect.poll(() => metric(httpPort, name), fastPollOptions)
 
-/** Resolves when the node has begun to close its connections: it accepts no new ones then. */
+/** Resolves once the node refuses new connections, which shows that it has begun to close its existing ones. */
 export async function untilClosing(httpPort: number): Promise<void> {
   await expect.poll(() => get(httpPort, '/livez').catch(({ code }) => code), fastPollOptions).toBe('ECONNREFUSED')
 }

@@ -2,14 +2,14 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** An exit code, or the signal that has ended a process. */
+/** A process's exit code, or the signal that killed it. */
 export type Exit = number | NodeJS.Signals
 
 export interface ProgramOptions {
   cwd?: string
-  /** Added to the variables of this process. `undefined` removes one. */
+  /** Variables to add to this process's environment. A value of `undefined` removes the variable. */
   env?: NodeJS.ProcessEnv | undefined
-  /** For Node: `child.send` and `message` work. */
+  /** Whether to open an IPC channel to a Node.js child, for `child.send` and `message`. */
   hasChannel?: boolean
 }
 
@@ -20,15 +20,18 @@ process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-/** A node or another server that a test or benchmark runs. It is killed when it is disposed of, or this process exits. */
+/**
+ * A child process that a test or benchmark runs, such as a node or another server. It is killed on disposal, or when
+ * this process exits.
+ */
 export class Program implements AsyncDisposable {
   readonly startedAtMs: number = performance.now()
   readonly child: ChildProcess
-  /** Rejects if it could not be started. */
+  /** Resolves when the process has exited. Rejects if it could not be started. */
   readonly ended: Promise<Exit>
-  /** `undefined` while it runs. */
+  /** The exit code or signal, or `undefined` while the process is running. */
   exit: Exit | undefined
-  /** The last part of its standard output and error. */
+  /** The most recent part of the process's combined standard output and standard error. */
   output = ''
 
   constructor([command, ...args]: readonly string[], { cwd, env, hasChannel }: ProgramOptions = {}) {
@@ -51,7 +54,10 @@ export class Program implements AsyncDisposable {
     return this.child.pid!
   }
 
-  /** Asks until it is ready. Rejects with its output if it ends before, or is killed because the time is over. */
+  /**
+   * Polls `isReady` until it returns true. Rejects with the process's output if the process exits first, or after
+   * killing it on timeout.
+   */
   async until(isReady: () => boolean | Promise<boolean>, { everyMs = 20, timeoutMs = Infinity } = {}): Promise<this> {
     const deadline = performance.now() + timeoutMs
     while (!(await isReady())) {
@@ -69,12 +75,12 @@ export class Program implements AsyncDisposable {
     return this.until(() => pattern.test(this.output))
   }
 
-  /** Its next message. Rejects with its output if it ends before. */
+  /** Resolves to the process's next IPC message. Rejects with its output if it exits first. */
   async message<Message>(): Promise<Message> {
     return (await Promise.race([once(this.child, 'message'), this.#throwAtEnd()]))[0]
   }
 
-  /** Sends a signal, and waits for the end. */
+  /** Sends a signal, and waits for the process to exit. */
   signal(signal: NodeJS.Signals): Promise<Exit> {
     this.child.kill(signal)
     return this.ended

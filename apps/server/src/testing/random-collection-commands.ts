@@ -3,8 +3,8 @@ import type { SeededRandom } from '@caskade/engine/testing'
 const list = (text: string) => text.trim().split(/\s*\n\s*| {2}/)
 
 /**
- * A word after `$` stands for one of the entries with this name, and one after `*` for 1 to 40 of them. A part in brackets may be
- * left out. Entries are separated by lines or by two blanks.
+ * Grammar of the generated commands. `$name` expands to one random entry of the rule `name`, and `*name` to between 1
+ * and 40 entries. A part in brackets is optional. Entries are separated by line breaks or two spaces.
  */
 const grammar: Record<string, string[]> = {
   h: list('h1  h2  h1  h2  h1  h2  $other'),
@@ -77,10 +77,10 @@ const grammar: Record<string, string[]> = {
     EXPIRE $other 100000  PERSIST $other  MOVE $other 1`),
 }
 
-/** Commands over collections, right and wrong ones. Their replies do not depend on chance. */
+/** Generates valid and invalid commands on collections, whose replies are deterministic. */
 export class RandomCollectionCommands {
   readonly #random: SeededRandom
-  /** The milliseconds of the newest id of a stream. */
+  /** The millisecond part of the newest generated stream id. */
   newest = 0
 
   constructor(random: SeededRandom) {

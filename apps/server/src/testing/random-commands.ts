@@ -96,7 +96,7 @@ const notInTransactions =
 
 type Make = () => string | Buffer
 
-/** Commands that two servers with the same data must answer in the same way. Some are wrong on purpose. */
+/** Generates commands to which two servers with the same data must reply identically. Some are deliberately invalid. */
 export class RandomCommands {
   readonly random: SeededRandom
   readonly key: () => string | Buffer
@@ -112,7 +112,7 @@ export class RandomCommands {
     const float = () => pick(floats)
     const database = () => pick(['0', '0', '0', '1', '1', '15', '16', '-1', 'x', '99999999999'])
     const glob = () => pick(globs)
-    // Far in the future and always different, so that milliseconds between the servers do not matter.
+    // Expiry times are far in the future and far apart, so that a few milliseconds between the servers do not matter.
     const seconds = () =>
       random.next() < 0.8
         ? String(1000 + random.below(1e8))
@@ -244,7 +244,7 @@ export class RandomCommands {
     return this.random.next() < 0.5 ? word.toLowerCase() : word
   }
 
-  /** Mostly correct commands. */
+  /** Returns a random command, which is usually valid. */
   next(): CommandArgs {
     const [name, ...makes] = this.random.pick(this.#shapes)
     let args: CommandArgs = [this.anyCase(name)]
@@ -254,12 +254,12 @@ export class RandomCommands {
     }
     const twist = this.random.next()
     if (twist < 0.04) args = args.slice(0, 1 + this.random.below(args.length))
-    // Not the empty value: as a key it is a documented difference.
+    // Never append the empty value, because an empty key is a documented difference from Redis.
     else if (twist < 0.08) args.push(this.random.pick(values.slice(1)))
     return args
   }
 
-  /** Without commands whose replies are random. */
+  /** Returns a MULTI block, without any commands whose replies are nondeterministic. */
   transaction(): CommandArgs[] {
     const commands: CommandArgs[] = [['MULTI']]
     for (let count = this.random.below(6); count > 0; count--) {

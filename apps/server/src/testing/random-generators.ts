@@ -1,4 +1,4 @@
-/* For the tests of other packages. */
+/* Exports the random command generators for the tests of other packages. */
 
 export { RandomCollectionCommands } from './random-collection-commands.js'
 export { RandomCommands } from './random-commands.js'

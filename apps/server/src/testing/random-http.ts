@@ -1,8 +1,8 @@
-// Generates HTTP requests as latin1 text. Most parts of a request are right.
+// Generates random HTTP requests as latin1 text. Each part of a request is usually valid, and occasionally malformed.
 import type { SeededRandom } from '@caskade/engine/testing'
 
 export const password = 'open sesame'
-/** May use only the keys that begin with `a`. */
+/** A user who may access only the keys that begin with `a`. */
 export const limitedUser = { name: 'app', password: 'app secret', rules: '~a* +@all' }
 
 const keys = ['a', 'b', 'm:a', 'm:b', 'a/b', '%61', 'caf%C3%A9', '%FF%00', 'batch', 'a%22%5C', 'a;b', 'a#b', '..']
@@ -93,7 +93,7 @@ const strayBytes = [...'\0\t\n\r :,;"%\x7f\x80\xffxX1', '\r\n', '']
 
 export interface RandomRequest {
   text: string
-  /** Its length is stated correctly, so it gets an answer without further bytes. */
+  /** Whether the request declares its length correctly, so that the server responds without waiting for more bytes. */
   isComplete: boolean
 }
 
@@ -108,7 +108,7 @@ export function randomRequest(random: SeededRandom): RandomRequest {
   const lines = [
     `${random.chance(0.02) ? '\r\n' : ''}${method} ${target} ${mostly(['HTTP/1.1'], ['HTTP/1.0', 'HTTP/1.0', 'HTTP/2.0', 'RTSP/1.0'])}`,
     mostly(['Host: localhost', 'host: 127.0.0.1:80', 'HOST: [::1]'], ['Host: other.test', 'X: no host', 'Host:']),
-    // A wrong password is answered late.
+    // Wrong passwords are kept rare, because the server delays its response to them.
     random.chance(0.003) ? 'Authorization: Bearer x' : mostly(logins, ['X: none']),
   ]
   while (random.chance(0.35)) lines.push(random.pick(random.chance(0.8) ? headers : badHeaders))
@@ -143,13 +143,13 @@ export function randomRequest(random: SeededRandom): RandomRequest {
   }
 }
 
-/** Inserts a byte, or replaces or removes one. */
+/** Inserts, replaces or removes one byte at a random offset. */
 function withStrayByte(text: string, random: SeededRandom): string {
   const at = random.below(text.length)
   return text.slice(0, at) + random.pick(strayBytes) + text.slice(at + random.below(2))
 }
 
-/** Pieces that are not empty. Cuts are more likely near both ends. */
+/** Splits `text` into non-empty pieces at random offsets, which are more likely near either end. */
 export function cutAtRandom(text: string, random: SeededRandom): string[] {
   const cuts = new Set([0, text.length])
   while (text !== '' && random.chance(0.45)) {

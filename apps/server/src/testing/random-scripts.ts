@@ -3,11 +3,14 @@ import { sha1Of } from '../redis/scripts/script-cache.js'
 import { type CommandArgs, RandomCommands } from './random-commands.js'
 
 const keys = ['a', 'b', 'c', 'key:1']
-/** Commands over keys whose replies do not depend on the time. */
+/** The commands that generated scripts may call. Their replies do not depend on the time. */
 const called = /^(get|set|setnx|getset|getdel|mget|mset|strlen|append|getrange|incr.*|decr.*|del|exists|type|nothing)$/i
 const list = (text: string) => text.trim().split(/\s*\n\s*| {2}/)
 
-/** A word after `$` stands for one of the entries with this name. Entries are separated by lines or by two blanks. */
+/**
+ * Grammar of the generated scripts. `$name` expands to one random entry of the rule `name`. Entries are separated by
+ * line breaks or two spaces.
+ */
 const grammar: Record<string, string[]> = {
   small: list('0  1  2  3  5  (-1)  (-2)  16  33'),
   number: list(`
@@ -58,7 +61,7 @@ const grammar: Record<string, string[]> = {
     redis.setresp($small);  redis.set_repl($small);  redis.call('get');  setmetatable(1, 2);  for k in pairs(nil) do end`),
 }
 
-/** Scripts and commands about them that two servers with the same data must answer in the same way. */
+/** Generates EVAL, EVALSHA and SCRIPT commands to which two servers with the same data must reply identically. */
 export class RandomScripts {
   readonly #random: SeededRandom
   readonly #commands: RandomCommands
@@ -75,7 +78,7 @@ export class RandomScripts {
     )
   }
 
-  /** A command for ARGV that uses only declared keys, and lets none expire. */
+  /** Returns a command to pass in ARGV, which uses only declared keys and sets no expiry. */
   #command(): CommandArgs {
     for (;;) {
       const args = this.#commands.next()

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest'
 
 const responseHead = /HTTP\/1\.1 (\d{3}) [^\r]*\r\n(?:[^\r]+\r\n)*\r\n/g
 
-/** Sends text to the HTTP port of a node in this process, and collects what comes back, both as latin1. */
+/** Sends raw text to the HTTP port of a node in this process, and collects the response bytes, both as latin1. */
 export class RawHttpClient {
   readonly socket: Socket
   readonly closed: Promise<unknown>
@@ -22,7 +22,10 @@ export class RawHttpClient {
     })
   }
 
-  /** With `ca`, over TLS. With `allowHalfOpen`, the client can go on sending after the node has closed its side. */
+  /**
+   * Connects to a loopback port, over TLS if `ca` is given. With `allowHalfOpen`, the client can keep sending after the
+   * node has closed its side.
+   */
   static async connect(port: number, options: { ca?: string; allowHalfOpen?: boolean } = {}): Promise<RawHttpClient> {
     const isTls = options.ca !== undefined
     const socket = (isTls ? connectTls : (connect as never))({ host: '127.0.0.1', port, ...options })
@@ -31,7 +34,7 @@ export class RawHttpClient {
     return new RawHttpClient(socket)
   }
 
-  /** Lets the node read each piece before the next is sent. */
+  /** Sends the pieces, letting the node read each one before the next is sent. */
   async send(...pieces: string[]): Promise<void> {
     for (const piece of pieces) {
       if (this.socket.writable) this.socket.write(piece, 'latin1')
@@ -40,19 +43,21 @@ export class RawHttpClient {
     }
   }
 
-  /** Of the final responses so far. */
+  /** Status codes of the responses received so far, excluding 100 Continue. */
   get statuses(): number[] {
     return [...this.received.matchAll(responseHead)].map(([, status]) => Number(status)).filter((code) => code !== 100)
   }
 
-  /** Waits until so many responses have begun, or the connection is closed. Returns their statuses. */
+  /**
+   * Waits until the headers of `count` responses have arrived or the connection closes, and returns the status codes.
+   */
   async responses(count: number): Promise<number[]> {
     while (this.statuses.length < count && !this.socket.closed)
       await new Promise<void>((resolve) => (this.#onChange = resolve))
     return this.statuses
   }
 
-  /** What was received, with the headers of each response in lower case, sorted, and without the value of `Date`. */
+  /** The received text, with each response's headers in lower case and sorted, and the value of `Date` removed. */
   get normalized(): string {
     return this.received.replace(responseHead, (head) => {
       const [status, ...fields] = head.trimEnd().split('\r\n')

@@ -9,20 +9,20 @@ import { type Argument, counterMax } from '../rdb/rdb-format.js'
 import { RandomCollectionCommands } from './random-collection-commands.js'
 import { cachedRedis, majorOf, RedisProcess, type RedisSettings, redisMajor, valkeyMajor } from './redis-process.js'
 
-/* For tests that move data between Redis and a node. */
+/* Helpers for tests that move data between Redis and a Caskade node. */
 
 export const hasRedis: boolean = redisMajor() === 7
 
 export const redis8 = { name: 'Redis 8', program: cachedRedis('8'), isInstalled: majorOf(cachedRedis('8')) === 8 }
 export const valkey = { name: 'Valkey', program: 'valkey-server', isInstalled: valkeyMajor() >= 9 }
 
-/** For `describe.for`. */
+/** The servers to import from, as cases for `describe.for`. */
 export const sourcePrograms = [{ name: 'Redis 7', program: 'redis-server', isInstalled: hasRedis }, redis8, valkey]
 
 export const redisFixture = (name: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/redis/${name}`, import.meta.url))
 
-/** To Redis or a node. It is closed after the test. */
+/** A connection to Redis or a Caskade node, which is closed after the test. */
 export class TestLink extends RedisConnection {
   readonly name = 'the server'
   readonly #port: number
@@ -39,13 +39,13 @@ export class TestLink extends RedisConnection {
 
   protected async handshake(): Promise<void> {}
 
-  /** Commands with blanks between their words. */
+  /** Runs commands, each given as a space-separated string, in one pipeline. */
   run(...lines: string[]): Promise<RedisReply[]> {
     return this.pipeline(lines.map((line) => line.split(' ')))
   }
 }
 
-/** It is stopped after the test. */
+/** Starts a Redis or Valkey server to import from, which is stopped after the test. */
 export async function startSource(settings: RedisSettings = {}, program?: string) {
   const redis = await RedisProcess.start({ 'repl-diskless-sync-delay': 0, ...settings }, program)
   onTestFinished(() => redis.stop())
@@ -57,7 +57,7 @@ export async function startSource(settings: RedisSettings = {}, program?: string
   return { redis, link, save, url: `redis://127.0.0.1:${redis.port}` }
 }
 
-/** Integers of each width that Redis has an encoding for, and strings of each. */
+/** Integers and string lengths at the boundaries between Redis's encodings. */
 const edgeValues: Argument[] = [
   ...[0n, 12n, 13n, 127n, 128n, 4095n, 4096n, 32767n, 32768n, 2n ** 23n, 2n ** 31n, 2n ** 63n - 1n].flatMap((n) => [
     `${n}`,
@@ -68,11 +68,14 @@ const edgeValues: Argument[] = [
   Buffer.of(0, 255, 13, 10),
 ]
 
-/** Valkey 9.1 cuts the index of LSET to 32 bits, and so changes an element where Redis 7.0 and Caskade answer with an error. */
+/**
+ * Whether the command is an LSET with an index beyond 32 bits. Valkey 9.1 truncates the index and changes an element,
+ * whereas Redis 7.0 and Caskade return an error.
+ */
 const hasLongIndex = ([name, , index]: Argument[]): boolean =>
   name === 'LSET' && Math.abs(Number(`${index}`)) >= 2 ** 31
 
-/** Writes of all types in three databases. Some fail. */
+/** Generates writes of all data types across three databases. Some of the writes fail. */
 export class RandomWrites {
   readonly #random: SeededRandom
   readonly #collections: RandomCollectionCommands
@@ -90,9 +93,10 @@ export class RandomWrites {
 
   #collectionCommand(): Argument[] {
     const args = this.#collections.next()
-    // Only Redis 7.0 lets the id go back behind a deleted entry.
+    // Make XSETID use the newest id, because only Redis 7.0 allows an id below that of a deleted entry.
     if (args[0] === 'XSETID') args[2] = `${this.#collections.newest}`
-    // An import lowers a larger counter, with a warning: rdb-files.process.test.ts has that case.
+    // Keep the counter below the cap, because an import lowers it with a warning. rdb-files.process.test.ts covers that
+    // case.
     if (args[3] === 'ENTRIESADDED' && Number(args[4]) > counterMax) args[4] = `${counterMax / 2}`
     return args
   }
@@ -151,7 +155,10 @@ function streamIn(reply: RedisReply, isExact: boolean): unknown {
   ]
 }
 
-/** All that a server has, read without the code under test. Not `isExact`: only what Redis keeps the same at its replicas. */
+/**
+ * Reads a server's entire content without using the code under test. If `isExact` is false, omits the stream details
+ * that Redis does not replicate exactly.
+ */
 export async function contentOf(
   port: number,
   { isExact = true, databases = 16 } = {},

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { freePort } from '@caskade/loadgen/testing'
 import { Program } from './program.js'
 
-/** Where .ci/programs.sh puts the redis-server of this version. */
+/** Returns the path at which .ci/programs.sh installs redis-server of the given version. */
 export const cachedRedis = (version: string): string =>
   join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), `caskade-redis-${version}/bin/redis-server`)
 
@@ -24,10 +24,10 @@ export const valkeyMajor = (): number => majorOf('valkey-server')
 
 export type RedisSettings = Record<string, string | number>
 
-/** redis-server on a free port, with the limit of our server: values of 8 MiB. */
+/** A redis-server process on a free port, configured with Caskade's default value size limit of 8 MiB. */
 export class RedisProcess {
   readonly port: number
-  /** It has the files of the server. */
+  /** The server's temporary data directory, which `stop` removes. */
   readonly directory: string
   readonly #process: Program
 

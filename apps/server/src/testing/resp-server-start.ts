@@ -3,14 +3,14 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { onTestFinished } from 'vitest'
 import { RespServer, type RespServerOptions } from '../resp/resp-server.js'
 
-/** A connection that is closed after the test. */
+/** Opens a Redis connection that is closed after the test. */
 export async function connectTo(port: number): Promise<RespClient> {
   const client = await RespClient.connect(port)
   onTestFinished(() => client.close())
   return client
 }
 
-/** A Redis port without a node, by default over a store in memory. It is closed after the test. */
+/** Starts a `RespServer` without a node, by default on an in-memory store. It is closed after the test. */
 export async function startRespServer(
   options: Partial<RespServerOptions> = {},
 ): Promise<{ server: RespServer; connect: () => Promise<RespClient> }> {

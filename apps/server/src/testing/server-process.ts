@@ -7,22 +7,22 @@ import { Program } from './program.js'
 
 export { nodeFlags, Program }
 
-/** The compiled command `caskade`. */
+/** Path of the compiled `caskade` command. */
 export const caskadePath: string = fileURLToPath(new URL('../bin/caskade.js', import.meta.url))
 
 export interface ServerOptions {
   directory: string
-  /** Default: `caskadePath`. */
+  /** Path of the script to run. Defaults to `caskadePath`. */
   program?: string
   args?: readonly string[]
-  /** Default: a free one. */
+  /** The Redis port. Defaults to a free port. */
   respPort?: number
   httpPort?: number
-  /** Where it answers, if `args` make it listen elsewhere than on 127.0.0.1. */
+  /** The host at which to reach the server, if `args` make it listen on another address than 127.0.0.1. */
   host?: string
-  /** A command that runs Node in its own process, such as `nsenter`. */
+  /** A command prefix that executes Node.js within its own process, such as `nsenter`. */
   wrapper?: readonly string[]
-  /** Default: `nodeFlags`, which saves the node a restart with them. */
+  /** Flags for Node.js. Defaults to `nodeFlags`, so that the server need not restart itself to apply them. */
   nodeArgs?: readonly string[]
   env?: Readonly<Record<string, string>>
   readyTimeoutMs?: number
@@ -31,7 +31,7 @@ export interface ServerOptions {
 export const answersPing = async (port: number, host?: string): Promise<boolean> =>
   (await replyToPing(port, host)) === '+PONG\r\n'
 
-/** `caskade server` in a process of its own, on free loopback ports. */
+/** Runs `caskade server` in a child process, by default on free loopback ports. */
 export class ServerProcess extends Program {
   readonly directory: string
   readonly respPort: number
@@ -48,7 +48,7 @@ export class ServerProcess extends Program {
     this.httpPort = httpPort
   }
 
-  /** Starts the process without waiting for its first answer. */
+  /** Starts the process without waiting until it is ready. */
   static async spawn(options: ServerOptions): Promise<ServerProcess> {
     const [respPort, httpPort] = await freePorts(2)
     return new ServerProcess(options, options.respPort ?? respPort!, options.httpPort ?? httpPort!)
@@ -61,7 +61,7 @@ export class ServerProcess extends Program {
     return server
   }
 
-  /** Resolves when it answers PING. If it ends or does not answer, rejects with its output. */
+  /** Resolves once the server answers PING. Rejects with the server's output if it exits or times out first. */
   async ready(): Promise<void> {
     const { readyTimeoutMs = 60_000, host } = this.#options
     await this.until(() => answersPing(this.respPort, host), { timeoutMs: readyTimeoutMs })

@@ -11,19 +11,24 @@ import {
 import type { KeyRange, ScanOptions, Store } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 
-/** What the simulator gives a process. Its tasks wait while it is paused, and are dropped when it has ended. */
+/**
+ * The simulator's interface for one simulated process. Scheduled tasks wait while the process is paused, and are
+ * dropped once it has ended.
+ */
 export interface ProcessHost {
-  /** Absent: the run has no health verdicts. */
+  /** The process's cluster clock. Absent if the simulation runs without health checks. */
   readonly clock?: ClusterClock | undefined
   readonly warmupBytesLeft?: () => number
   now(): Now
   act(task: () => void): void
   after(ms: number, task: () => void): void
-  /** A violation. */
+  /** Reports an invariant violation to the simulator. */
   failed(error: unknown): void
 }
 
-/** In place of a `RunningNode`: the same requests, over the simulator's disk, network and time. */
+/**
+ * Replaces `RunningNode` in the simulator: it offers the same requests, but on the simulator's disk, network and clock.
+ */
 export class SimulatedMember extends NodeRequests {
   readonly isAlone = false
   readonly records: Store
@@ -61,7 +66,10 @@ export class SimulatedMember extends NodeRequests {
     this.#store.onCollection = listener
   }
 
-  /** Short pages, so that a fault can come between two steps of a task, and the history is cut at many places. */
+  /**
+   * Lists with artificially short pages, so that faults can occur between the steps of a task, and history pages end at
+   * many different positions.
+   */
   override readonly list: NodeRequests['list'] = (range, timeoutMs) => {
     const chance = this.runtime.random()
     const short =
@@ -92,10 +100,10 @@ function runtimeOf(host: ProcessHost, random: () => number): Runtime {
   }
 }
 
-/** What the features use of the engine. */
+/** Adapts the model store to the part of the engine's `Store` interface that the server's features use. */
 function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const { records } = store
-  // With `keysOnly` the model does not count the records as work of the protocols.
+  // Always set `keysOnly`, even to false, because the model then does not count the scanned records as protocol work.
   const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
   const methods = {
     isFormatRaised: true,
@@ -106,7 +114,8 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
     },
     getEntry: (key: Uint8Array) => records.getEntry(key),
-    // The model has no log. This is as if it always took writes.
+    // The model has no write-ahead log, so report an ever-growing byte count, as if the store were constantly written
+    // to.
     get logged() {
       return { bytesWritten: runtime.nowMs() }
     },

@@ -4,11 +4,11 @@ import { vi } from 'vitest'
 import { RespConnection } from '../resp/resp-connection.js'
 
 /**
- * Replaces the monotonic clock of the Redis port that `client` is connected to. It then advances only with `work`. Leases and
- * timers stay in real time.
+ * Replaces the monotonic clock of the Redis server that `client` is connected to with one that advances only through
+ * `work`. Leases and timers keep using real time.
  *
- * In a cluster, a connection splits its next pipeline after a slow reply. A test that needs a pipeline to be submitted as a whole
- * calls this before its first command.
+ * In a cluster, a connection splits its next pipeline after a slow reply. A test that needs a pipeline to be submitted
+ * in one piece must call this function before its first command.
  */
 export async function simulateRespClock(client: RespClient): Promise<Pick<SimulatedRuntime, 'work'>> {
   const stats = vi.spyOn(RespConnection.prototype, 'stats')

@@ -1,5 +1,5 @@
 /*
- * `@caskade/server/simulated`: the server's commands over keys, its router and its background tasks, for one process of the
+ * `@caskade/server/simulated`: runs the server's key commands, router and background tasks in one process of the
  * simulator (test/simulator). Not published.
  */
 import type { RunningNode, Topology } from '@caskade/cluster'
@@ -45,7 +45,9 @@ export interface SimulatedServerOptions {
   readonly partitions: number
   readonly pageBytes: number
   readonly cacheBytes: number
-  /** A command with more pages is large. */
+  /**
+   * Maximum number of collection pages that a command may use at the leader. Beyond that, it runs as a large command.
+   */
   readonly leaderPages: number
   readonly random: () => number
 }
@@ -53,6 +55,11 @@ export interface SimulatedServerOptions {
 const requestTimeoutMs = 2000
 const commands = new CommandTable()
 
+/**
+ * The server side of one simulated node: the real router, Redis commands and background tasks, on top of a
+ * `SimulatedMember`. The simulator creates one for each process, and calls `end` when that process dies. Errors that no
+ * injected fault can explain are reported as violations.
+ */
 export class SimulatedServer {
   readonly member: SimulatedMember
   readonly router: Router
@@ -60,7 +67,7 @@ export class SimulatedServer {
   readonly #host: ProcessHost
   readonly #partitions: Partitions
   readonly #node: RespNode
-  /** These end the calls that have no answer. */
+  /** Completion callbacks of the calls in flight, which `end` invokes without a result. */
   readonly #pendingCalls = new Set<(nothing?: undefined) => void>()
 
   constructor(options: SimulatedServerOptions) {
@@ -74,7 +81,7 @@ export class SimulatedServer {
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const historyStore = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, historyStore, router.env.tasks, (error) => this.#check(error))
-    // Short subtasks, so that faults come between them.
+    // Keep subtasks short, so that faults can occur between them.
     router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
@@ -86,7 +93,7 @@ export class SimulatedServer {
       admit() {},
       budget: new LeaderBudget(router, options.leaderPages),
     }
-    // It has no connections, scripts, users or notifications.
+    // A partial `RespNode`, without connections, scripts, users or notifications.
     const node = {
       router,
       partitions,
@@ -122,7 +129,10 @@ export class SimulatedServer {
     })
   }
 
-  /** With tiny pieces. Some runs take longer than a lock may last without an announcement. */
+  /**
+   * Returns a runner for large commands that uses tiny batches. Some runs are delayed for longer than a lock may last
+   * without a keepalive.
+   */
   #largeRunner({ host, store, random, pageBytes }: SimulatedServerOptions): LargeRunner {
     const { newId } = this.#node.collections
     const collections = {
@@ -144,7 +154,7 @@ export class SimulatedServer {
     })
   }
 
-  /** For the node's strong partitions. */
+  /** The callbacks that the node's strong partitions need from the server. */
   get strong() {
     const { history, progress } = this.member
     const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions
@@ -163,14 +173,17 @@ export class SimulatedServer {
     this.#partitions.adopt(topology)
   }
 
-  /** Runs a call in this process. `ended` gets nothing if the process ends before. */
+  /**
+   * Runs `call` in this simulated process, and passes the result or error to `ended`. If the process ends first,
+   * `ended` gets neither.
+   */
   use<T>(call: (router: Router) => Promise<T>, ended: (result?: T, error?: RequestError) => void = () => {}): void {
     const end = (result?: T, error?: RequestError) => this.#pendingCalls.delete(end) && ended(result, error)
     this.#pendingCalls.add(end)
     this.#host.act(() => call(this.router).then(end, (error) => end(undefined, this.#check(error))))
   }
 
-  /** `onReply` gets the reply in RESP2, as latin1, or `undefined` if the process ends before. */
+  /** Runs a Redis command. `onReply` gets the RESP2 reply as latin1 text, or `undefined` if the process ends first. */
   call(argv: readonly string[], onReply: (reply: string | undefined) => void): void {
     this.use(
       () => this.#reply(argv),
@@ -187,7 +200,10 @@ export class SimulatedServer {
     return Buffer.from(out.cut(0))
   }
 
-  /** The commands as one EXEC. Resolves to their replies, and rejects if it is undone. */
+  /**
+   * Runs the commands as one MULTI/EXEC transaction. Resolves to their replies, or rejects if the transaction is rolled
+   * back.
+   */
   async exec(queue: readonly (readonly string[])[]): Promise<unknown> {
     const queued = queue
       .map(argumentsOf)
@@ -199,7 +215,7 @@ export class SimulatedServer {
     return decodeReplies((await this.#partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply)
   }
 
-  /** The process has ended. */
+  /** Fails the calls in flight and stops the background tasks, after the simulated process has ended. */
   end(): void {
     for (const end of this.#pendingCalls) end()
     this.router.env.tasks.close()
@@ -207,7 +223,10 @@ export class SimulatedServer {
     this.member.core = undefined
   }
 
-  /** Faults cause errors with a code. All others are violations. */
+  /**
+   * Reports an error as a violation unless a fault can explain it. Faults cause only errors with a code other than
+   * `CASKADE_BAD_REQUEST`.
+   */
   #check<Failure extends Error>(error: Failure): Failure {
     const isDefect = !('code' in error) || error.code === 'CASKADE_BAD_REQUEST'
     if (isDefect && !this.member.isClosed) this.#host.failed(error)

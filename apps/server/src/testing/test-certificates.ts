@@ -8,7 +8,7 @@ const validity = (fromDay: number, toDay: number) => ({
   notAfter: new Date(Date.now() + toDay * 86_400_000),
 })
 
-/** An authority with a certificate for 127.0.0.1, as the files of a node. They are removed after the test. */
+/** Creates a CA and a node certificate for 127.0.0.1, in files that are removed after the test. */
 export async function testCertificates() {
   const directory = await temporaryDirectory()
   const authority = await createAuthority(validity(-1000, 1000))
@@ -17,7 +17,7 @@ export async function testCertificates() {
     certFile: join(directory, 'node.crt'),
     keyFile: join(directory, 'node.key'),
   }
-  /** The days count from today. */
+  /** Issues a certificate that is valid from `fromDay` to `toDay`, counted in days from now. */
   const issue = (hosts: string[] = [], fromDay = -1, toDay = 365) =>
     issueCertificate(authority, 'test', hosts, validity(fromDay, toDay))
   const install = ({ cert, key }: KeyAndCertificate) => {

@@ -2,16 +2,16 @@ import type { NodeConfig } from '../config/node-config.js'
 import type { Node } from '../node.js'
 import { createTestCluster as create } from '../test-cluster/index.js'
 
-/** Fewer than nodes, so that one node leads nothing. */
+/** Number of partitions in the three-node cluster. With only two, one node leads none. */
 export const testPartitions = 2
 
 export interface TestCluster {
-  /** The first two lead a partition each. The last one leads nothing: it passes all commands on. */
+  /** The first two nodes each lead one partition. The third leads none, and forwards all commands. */
   readonly nodes: readonly Node[]
   close(): Promise<void>
 }
 
-/** Whether the node leads a partition, as far as it knows. */
+/** Whether the node leads any partition, according to its own view of the cluster. */
 function leads({ partitions }: Node): boolean {
   const overview = partitions!.node.overview
   return overview?.members.some(({ number, leads }) => number === overview.self && leads > 0) ?? false

@@ -32,7 +32,9 @@ export async function testNode(config: Partial<NodeConfig> = {}): Promise<TestNo
   return { node, url: `http://127.0.0.1:${node.http.port}` }
 }
 
-/** As `testNode`, in a cluster of three. The node passes all commands on to the others. */
+/**
+ * Like `testNode`, but returns the node of a three-node cluster that leads no partition, and so forwards all commands.
+ */
 async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<TestNode> {
   const cluster = await createTestCluster(config)
   onTestFinished(() => cluster.close())
@@ -40,13 +42,13 @@ async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<T
   return { node, url: `http://127.0.0.1:${node.http.port}` }
 }
 
-/** For `describe.each`. */
+/** Cases for `describe.each` that run a test on a standalone node, and on a cluster node that forwards all commands. */
 export const deployments = [
   { where: 'at a node alone', testNode },
   { where: 'at a node that leads nothing', testNode: nodeThatLeadsNothing },
 ]
 
-/** Sends the pieces and resolves to everything that the node sends until it closes the connection. */
+/** Sends the chunks, and resolves to everything that the node sends until it closes the connection. */
 export function rawExchange(port: number, ...chunks: (string | Buffer)[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(port, '127.0.0.1')
@@ -56,7 +58,7 @@ export function rawExchange(port: number, ...chunks: (string | Buffer)[]): Promi
     })
     socket.on('data', (chunk) => received.push(chunk))
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // The node can close the connection while the test still sends.
+      // Ignore resets, because the node may close the connection while the test is still sending.
       if (error.code !== 'ECONNRESET' && error.code !== 'EPIPE') reject(error)
     })
     socket.on('close', () => resolve(Buffer.concat(received).toString('latin1')))

@@ -1,7 +1,10 @@
 import { vi } from 'vitest'
 import type { Node } from '../node.js'
 
-/** Returns what tells the times that the node has given its commands from now on, in their order, whichever way they take. */
+/**
+ * Starts recording the timeout that the node gives each command, on any execution path. Returns a function that lists
+ * the recorded timeouts in order.
+ */
 export function spyOnTimeouts({ partitions }: Node): () => number[] {
   const spies = (['submit', 'pass', 'endHere', 'transact'] as const).map((method) => vi.spyOn(partitions!.node, method))
   return () =>

@@ -1,16 +1,20 @@
-// Program of a child process: verifies three nodes with a deliberate bug in rounds, and prints the verdicts.
+// A child process that injects a deliberate bug, runs rounds of verification against three nodes, and prints each
+// verdict.
 import { register } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DeliberateBug } from './bug-hooks.js'
 
 export interface BugRun {
   readonly bug?: DeliberateBug
-  /** A node is cut off from the others for a while. */
+  /** Whether each round temporarily isolates one node from the others. */
   readonly cuts?: boolean
   readonly multiMaster?: boolean
   readonly history?: boolean
   readonly roundsMax: number
-  /** A regular expression: the rounds end with a verdict that matches it. Another check may notice the bug earlier. */
+  /**
+   * A regular expression for the verdict that ends the rounds. Other verdicts do not end them, since another check may
+   * detect the bug first.
+   */
   readonly until?: string
 }
 

@@ -1,10 +1,10 @@
-// The library needs it before it is loaded.
+// `@peculiar/x509` requires this polyfill to be loaded first.
 import 'reflect-metadata'
 import { createPrivateKey, KeyObject, randomBytes, webcrypto } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
 
-/** Both in PEM format. */
+/** A private key and its certificate, both in PEM format. */
 export interface KeyAndCertificate {
   readonly key: string
   readonly cert: string
@@ -25,7 +25,10 @@ const pemsOf = (privateKey: webcrypto.CryptoKey, certificate: x509.X509Certifica
   cert: `${certificate.toString('pem')}\n`,
 })
 
-/** Its name is its own, so that an old and a new authority can be trusted side by side. */
+/**
+ * Creates a self-signed CA. Its name has a random suffix, so that an old and a new CA can be trusted together during a
+ * rotation.
+ */
 export async function createAuthority(validity: Validity): Promise<KeyAndCertificate> {
   const keys = await newKeys()
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -42,7 +45,10 @@ export async function createAuthority(validity: Validity): Promise<KeyAndCertifi
   return pemsOf(keys.privateKey, certificate)
 }
 
-/** `hosts`: names and IP addresses of a node. Without any, it is only a client's certificate. */
+/**
+ * Issues a certificate for a node with the given host names and IP addresses. If `hosts` is empty, the certificate is
+ * valid only for client authentication.
+ */
 export async function issueCertificate(
   authority: KeyAndCertificate,
   name: string,

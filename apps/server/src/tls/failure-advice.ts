@@ -1,4 +1,4 @@
-/** By the code of Node or OpenSSL. */
+/** Advice for failed TLS connections, by Node.js or OpenSSL error code. */
 const advice: readonly (readonly [RegExp, string])[] = [
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, 'this port does not speak TLS'],
   [/CERTIFICATE_REQUIRED/, 'it wants a certificate: give one with --tls-cert-file and --tls-key-file'],
@@ -11,6 +11,6 @@ const advice: readonly (readonly [RegExp, string])[] = [
   ],
 ]
 
-/** What a failed TLS handshake means to the user of a command. `undefined`: it is another error. */
+/** Returns an explanation of a failed TLS handshake for the command-line user, or `undefined` for any other error. */
 export const tlsFailureOf = ({ code = '', message }: NodeJS.ErrnoException): string | undefined =>
   advice.find(([pattern]) => pattern.test(code === 'EPROTO' ? message.toUpperCase().replaceAll(' ', '_') : code))?.[1]

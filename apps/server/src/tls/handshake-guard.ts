@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 
-/** By the code of OpenSSL or Node. The first that matches counts. */
+/** Reasons for failed handshakes, by OpenSSL or Node.js error code. The first match applies. */
 const reasons: readonly (readonly [RegExp, string])[] = [
   [/ALERT_CERTIFICATE_EXPIRED/, 'the client says that the certificate of this node has expired'],
   [/ALERT_.*(UNKNOWN_CA|CERTIFICATE)/, 'the client does not trust the certificate of this node'],
@@ -9,7 +9,7 @@ const reasons: readonly (readonly [RegExp, string])[] = [
   [/^CERT_HAS_EXPIRED/, 'the certificate of the client has expired'],
   [/^CERT_NOT_YET_VALID/, 'the certificate of the client is not valid yet'],
   [/^INVALID_PURPOSE/, 'the certificate of the client is not one for clients'],
-  // A server of Node has no way to trust an intermediate authority alone.
+  // A Node.js server cannot trust an intermediate CA without its root.
   [/^UNABLE_TO_GET_ISSUER_CERT$/, 'the authority of the client is an intermediate one: add its root to --tls-ca-file'],
   [/^(?!ERR_).*(CERT|SIGNATURE|_CA)/, 'the certificate of the client is not from an authority of --tls-ca-file'],
   [
@@ -22,12 +22,13 @@ const reasons: readonly (readonly [RegExp, string])[] = [
 
 const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code))?.[1] ?? 'a TLS handshake has failed'
 
-/** The socket below, which the event 'connection' had. */
+/** Returns the underlying TCP socket, which the server's 'connection' event delivered. */
 const tcpOf = (socket: TLSSocket): Socket => (socket as { _parent?: Socket })._parent ?? socket
 
 /**
- * Looks after the connections of a TLS port until their handshake is done: bounds their number, ends them when the port
- * closes, and says why one has failed. The listeners of 'secureConnection' must ignore a socket that is destroyed.
+ * Manages the connections of a TLS port until their handshakes complete. It closes the oldest pending one beyond
+ * `handshakesMax`, closes all of them when the port closes, and reports failures to `refused`. Other 'secureConnection'
+ * listeners must ignore sockets that it has destroyed.
  */
 export function guardHandshakes(
   server: Server,
@@ -37,7 +38,7 @@ export function guardHandshakes(
   const pending = new Set<Socket>()
   const callers = new WeakMap<Socket, { address?: string; port?: number }>()
   const refuse = (socket: TLSSocket, code: string) => {
-    // Health checks only connect.
+    // Do not report resets, which health checks cause by connecting without a handshake.
     if (code !== 'ECONNRESET' && code !== 'EPIPE') refused(reasonOf(code), { ...callers.get(tcpOf(socket)), code })
     socket.destroy()
   }
@@ -50,7 +51,7 @@ export function guardHandshakes(
   })
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     pending.delete(tcpOf(socket))
-    // With `--tls-clients optional`. A client may show none, but not a wrong one.
+    // With `--tls-clients optional`, a client may present no certificate, but an untrusted one must still be rejected.
     if (!socket.authorized && socket.getPeerX509Certificate() !== undefined)
       refuse(socket, String(socket.authorizationError))
   })

@@ -9,11 +9,17 @@ import { guardHandshakes } from './handshake-guard.js'
 import { expiryWarning } from './transit-warnings.js'
 
 const handshakeMs = 10_000
-/** So often the files are compared with those in use. Kubernetes replaces them without a signal. */
+/** Interval at which the PEM files are checked for changes. Kubernetes replaces them without sending a signal. */
 const reloadEveryMs = 60_000
 const remindMs = 24 * 3600_000
 
-/** The certificate of a node, and the authorities of its clients. All TLS ports follow when the files change. */
+/**
+ * Owns a node's certificate, private key and trusted client CAs. `startNode` creates it, and every client TLS port
+ * creates its server through `serve`.
+ *
+ * The files are reloaded every minute and on request. A change applies to new connections on all ports, and invalid
+ * files never replace the certificate in use.
+ */
 export class NodeCertificate {
   readonly #config: TlsConfig
   readonly #handshakesMax: number
@@ -23,10 +29,16 @@ export class NodeCertificate {
   readonly #servers = new Set<Server>()
   readonly #timers: Cancel[]
   #pems: Pems
-  /** Why the files were not taken at the last look. */
+  /**
+   * The reason why the last reload failed, or '' if it succeeded. It keeps the periodic reload from logging the same
+   * failure again.
+   */
   #failure = ''
 
-  /** @throws ConfigError */
+  /**
+   * Loads the PEM files. Throws a `ConfigError` if they are unusable, or if client certificates are enabled without a
+   * CA file.
+   */
   constructor(config: TlsConfig, node: { maxClients: number; clock: () => number; runtime: Runtime }, log: Logger) {
     const { clients = 'off', caFile } = config
     if (clients !== 'off' && caFile === undefined) throw new ConfigError(`--tls-clients ${clients} needs --tls-ca-file`)
@@ -46,7 +58,7 @@ export class NodeCertificate {
     return new X509Certificate(this.#pems.cert!)
   }
 
-  /** Milliseconds since the epoch. */
+  /** The certificate's expiry time, in milliseconds since the epoch. */
   get expiresAt(): number {
     return Date.parse(this.certificate.validTo)
   }
@@ -56,7 +68,7 @@ export class NodeCertificate {
     return {
       ...this.#pems,
       minVersion: 'TLSv1.2',
-      // Without tickets, the certificate of a client is checked for each connection.
+      // Disable session tickets, so that the client's certificate is verified on every connection.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
       requestCert: clients !== 'off',
       rejectUnauthorized: clients === 'required',
@@ -65,7 +77,10 @@ export class NodeCertificate {
     }
   }
 
-  /** Makes the server of a TLS port. `create` passes the options on to `node:tls` or `node:https`. */
+  /**
+   * Creates the server of a TLS port, and keeps its certificate up to date. `create` must pass the options to
+   * `node:tls` or `node:https`.
+   */
   serve<CreatedServer extends Server>(create: (options: TlsOptions) => CreatedServer): CreatedServer {
     const server = create(this.#options)
     this.#servers.add(server)
@@ -77,8 +92,8 @@ export class NodeCertificate {
   }
 
   /**
-   * Reads the files again, for new connections. If they are of no use, the old ones stay. Unless `isRequested`, only a change
-   * is logged.
+   * Reloads the PEM files for new connections, and keeps the old certificate if they are unusable. If `isRequested` is
+   * false, only a changed outcome is logged.
    */
   reload(isRequested = true): void {
     try {

@@ -1,4 +1,5 @@
-// Bun and Deno take all options of `node:tls`, and ignore some. A node tries those that it needs before it starts.
+// Bun and Deno accept all `node:tls` options but ignore some, so a node tests the features that it needs before it
+// starts.
 import { createServer } from 'node:https'
 import { hasPeerTls } from '@caskade/cluster'
 import { ConfigError } from '../config/config-error.js'
@@ -7,7 +8,7 @@ import type { NodeConfig } from '../config/node-config.js'
 const { bun, deno } = process.versions
 const runtimeName = bun === undefined ? `Deno ${deno}` : `Bun ${bun}`
 
-/** @throws ConfigError */
+/** Throws a `ConfigError` if Bun or Deno lacks a TLS feature that the configuration needs. */
 export async function checkTlsOfRuntime({ clusterSecret, tls }: NodeConfig): Promise<void> {
   if (tls !== undefined && !('setSecureContext' in createServer()))
     throw new ConfigError(

@@ -22,6 +22,6 @@ test('a node shows a new certificate after SIGHUP', async () => {
   const renewed = await issue(['127.0.0.1'])
   install(renewed)
   child.kill('SIGHUP')
-  // Sooner than the node would look at the files by itself.
+  // The timeout is shorter than the node's periodic reload interval, which is a minute.
   await expect.poll(shown, { timeout: 40_000 }).toBe(new X509Certificate(renewed.cert).serialNumber)
 })

@@ -45,7 +45,7 @@ async function tlsNode(tls: Partial<TlsConfig> = {}, config: Partial<NodeConfig>
   }
 }
 
-/** All that the port answers to a request that suits each of them. */
+/** Sends a valid HTTP or Redis request over TLS, and resolves to everything received until the connection closes. */
 function responseOf(port: number, isHttp: boolean, options: ConnectionOptions): Promise<string> {
   return new Promise((resolve) => {
     let response = ''
@@ -103,7 +103,7 @@ test('long values, long pipelines that are read late, and messages pass through 
   const commands = Array.from({ length: 30_000 }, (_, i) => (i % 3000 === 0 ? ['GET', 'long'] : ['ECHO', `${i}`]))
   one.socket.pause()
   await new Promise((resolve) => one.socket.write(Buffer.concat(commands.map(encodeCommand)), resolve))
-  // The node must go on after the end of the client's bytes.
+  // Half-close the connection. The node must still send all remaining replies.
   one.socket.end().resume()
   const replies = await one.replies(commands.length)
   const wanted = commands.map(([name, text]) => (name === 'GET' ? value : text!))

@@ -4,9 +4,9 @@ import { addressFrom, type ClientPorts } from '@caskade/cluster'
 import { isLoopback } from '../config/loopback.js'
 import { isAnyHost, type NodeConfig } from '../config/node-config.js'
 
-/** For the log at the start, and for `caskade doctor`. */
+/** A warning about the security of a node's connections, for the startup log and `caskade doctor`. */
 export interface TransitWarning {
-  /** `problem`: something does not work now. */
+  /** `problem` means that something is already failing, and `warning` that it is unsafe or will fail soon. */
   readonly level: 'problem' | 'warning'
   readonly text: string
   readonly advice: string
@@ -18,7 +18,10 @@ const dayMs = 24 * 3600_000
 const soonMsMax = 30 * dayMs
 const renew = 'Replace its files, and send SIGHUP to the node.'
 
-/** A certificate expires soon in its last 30 days; a short-lived one, in the last quarter of its life. */
+/**
+ * Returns a warning if the certificate is expired or not yet valid, or is in its last 30 days or the last quarter of
+ * its lifetime, whichever is shorter.
+ */
 export function expiryWarning({ validFrom, validTo }: X509Certificate, nowMs: number): TransitWarning | undefined {
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
   const day = new Date(to).toISOString().slice(0, 10)
@@ -29,7 +32,9 @@ export function expiryWarning({ validFrom, validTo }: X509Certificate, nowMs: nu
   return warning(`The certificate expires on ${day}.`, renew)
 }
 
-/** What is unsafe about the connections of a node. `advertised`: its TLS ports. */
+/**
+ * Returns all warnings about a node's client and peer connections. `advertised` holds the addresses of its TLS ports.
+ */
 export function transitWarnings(
   config: NodeConfig,
   tls: { certificate: X509Certificate; advertised: ClientPorts } | undefined,
@@ -75,7 +80,10 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   return warning('Nodes talk without TLS.', 'Keep their ports in a private network, or do without --peer-tls off.')
 }
 
-/** Clients that follow the map of the cluster check the certificate against these hosts. */
+/**
+ * Returns a warning if the certificate does not cover every advertised host, since cluster-aware clients verify it
+ * against those hosts.
+ */
 function hostNamesWarning(certificate: X509Certificate, advertised: ClientPorts): TransitWarning | undefined {
   const hosts = new Set(Object.values(advertised).map((address) => addressFrom(address)!.host))
   const isNamed = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
