@@ -208,7 +208,10 @@ export class BitcaskBackground extends BackgroundWork {
     this.changed()
   }
 
-  /** The total and live record bytes of the finalized files. Their ratio determines how much writers are throttled. */
+  /**
+   * The total and live record bytes of the finalized files. Their ratio determines how much writers are throttled. The
+   * dead bytes of retained files are left out, because no merge can free them.
+   */
   get debt(): { bytes: number; live: number } {
     let bytes = 0
     let live = 0
@@ -216,6 +219,8 @@ export class BitcaskBackground extends BackgroundWork {
       bytes += file.summary.bytes
       live += file.liveBytes + file.pinnedBytes
     }
+    if (this.#options.changesBytes > 0)
+      for (const { summary, liveBytes } of this.retainedFiles()) bytes -= Math.max(summary.bytes - liveBytes, 0)
     return { bytes, live }
   }
 

@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { openInlineBitcask } from '../testing/inline-bitcask.js'
+import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import {
   chooseMerge,
   chooseOwedMerge,
@@ -103,4 +105,14 @@ describe('chooseOwedMerge', () => {
     expect(owed([dead, file(50 << 20, 0)])).toEqual([dead.number])
     expect(owed([dead, file(50 << 20, 0)], sizes.copyBytesMax)).toEqual([])
   })
+})
+
+test('dead records in the files that are retained for changes do not throttle writers', async () => {
+  const options = { dataFileBytes: 64 << 10, changesBytes: 8 << 20 }
+  await using store = await openInlineBitcask(new PowerCutStorage({ mapped: true }), options)
+  for (let i = 0; i < 100; i++) {
+    store.putSync(Buffer.from('key'), new Uint8Array(30_000))
+    await store.flush()
+    expect(store.backpressure()).toBeUndefined()
+  }
 })
