@@ -2,9 +2,8 @@ import { randomInt } from 'node:crypto'
 import { listenOnce } from '../ports.js'
 
 /**
- * Number of ports for each concurrent test worker. The ranges start at 10000, well below the ephemeral ports (32768 and
- * up). They also leave room for a node's peer port, 10000 above its Redis port, below the test clusters' ports at
- * 28000.
+ * Number of ports in each concurrent test worker's range. The ranges start at 10000, so they avoid both the test
+ * clusters' ports (28000 and up) and the ephemeral ports (32768 and up).
  */
 const rangeLength = 1000
 const rangeStart = 10_000 + (Number(process.env.VITEST_POOL_ID ?? 0) % 8) * rangeLength

@@ -57,8 +57,7 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
     throw new ConfigError(
       `a cluster secret is a text of at least ${secretLengthMin} characters, and one in ${path} is not: make one with "openssl rand -hex 32"`,
     )
-  // Releases up to protocol 6 start only if the file has at most two lines, so no more comments can be in use as
-  // secrets.
+  // Keep at most two comments, because releases up to protocol 6 refuse to start with a file of more than two lines.
   const formerSecrets = comments.filter(({ length }) => length >= secretLengthMin).slice(0, 2)
   return { secrets, formerSecrets, tls }
 }

@@ -29,7 +29,10 @@ const causes: Partial<Record<YAMLError['code'], string>> = {
 }
 const otherCause = 'write each setting as "name: value", and put a value with special characters in single quotes'
 
-/** Syntax from other formats, with advice. YAML reads it as plain text, and reports an error only somewhere else. */
+/**
+ * Patterns of syntax from other formats, with advice. YAML reads such syntax as plain text, so its own error may point
+ * elsewhere.
+ */
 const foreignSyntax: [RegExp, string][] = [
   [/^```/m, 'remove the lines with ```, which belong to Markdown'],
   [/\/[/*](?<=^[ \t]*..)/m, 'a comment begins with #'],

@@ -289,8 +289,8 @@ export interface NodeConfig extends SentinelPortConfig {
   keyspaceEvents: string
   /**
    * Total size of keys and values above which keys are evicted according to `maxmemoryPolicy`, in bytes. 0 means no
-   * limit. The value is stored for the entire cluster, so restarting with an unchanged limit does not undo a later
-   * `CONFIG SET`.
+   * limit. The value is stored for the entire cluster. At a restart, it is applied again only if the eviction options
+   * have changed or switch eviction off.
    * @default undefined (the stored setting is kept)
    */
   maxmemory?: number | undefined

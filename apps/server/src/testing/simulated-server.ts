@@ -215,7 +215,9 @@ export class SimulatedServer {
     return decodeReplies((await this.#partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply)
   }
 
-  /** Fails the calls in flight and stops the background tasks, after the simulated process has ended. */
+  /**
+   * Ends the calls in flight without a result and stops the background tasks, after the simulated process has ended.
+   */
   end(): void {
     for (const end of this.#pendingCalls) end()
     this.router.env.tasks.close()
