@@ -1,5 +1,5 @@
 import { decodeRecords, encodeRecords } from '@caskade/backup/node-side'
-import { listWindows, loadCommands, mergeWindow } from '@caskade/backup/testing'
+import { loadCommands, mergeWindow, scanWindows } from '@caskade/backup/testing'
 import { partitionOfSlot } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { describe, expect, test, vi } from 'vitest'
@@ -68,7 +68,7 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
   const entries = new Set<string>()
   const listBase = async (atSlot: typeof dump) => {
     const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders, dump: atSlot } }
-    for await (const { window } of listWindows(source, new Uint8Array(), {
+    for await (const { window } of scanWindows(source, new Uint8Array(), {
       buckets: [],
       windowBytes: 200_000,
       async pace() {},
@@ -114,7 +114,7 @@ describe('a base with multi-master buckets', () => {
       const source = { dump: (after: Uint8Array) => dump(0, [after]), cluster: { leaders: deployment.leaders, dump } }
       const options = { buckets, bucket: from.bucket, windowBytes: 5000, async pace() {} }
       const found = []
-      for await (const { window, ...position } of listWindows(source, from.after ?? new Uint8Array(), options))
+      for await (const { window, ...position } of scanWindows(source, from.after ?? new Uint8Array(), options))
         found.push({
           position,
           keys: Array.from(decodeRecords(mergeWindow(window)), ({ key }) => Buffer.from(key).toString()),

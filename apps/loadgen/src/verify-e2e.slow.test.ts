@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { runForTest } from './testing/test-run.js'
-import { httpTestServer, type Lie, respTestServer } from './testing/test-servers.js'
+import { httpTestServer, type ReadFault, respTestServer } from './testing/test-servers.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'loadgen-'))
 afterAll(() => rmSync(directory, { recursive: true }))
@@ -52,7 +52,7 @@ describe.each(protocols)('over %s', (protocol, startServer) => {
   /**
    * One kind of wrong value for each violation. The server returns it for some reads, and the correct value otherwise.
    */
-  const lies: [violation: string, lie: (store: Map<string, Buffer>) => Lie][] = [
+  const lies: [violation: string, lie: (store: Map<string, Buffer>) => ReadFault][] = [
     ['corrupt', () => (_key, truth) => (truth === undefined ? undefined : Buffer.from(truth).fill('x', 60, 61))],
     ['lost', () => () => undefined],
     ['wrong-key', (store) => (key) => [...store].find(([other]) => other !== key)![1]],

@@ -25,8 +25,8 @@ export function restartWithNodeFlags(program: string): void {
   if (!isNode || process.execArgv.includes(nodeFlags[0]!)) return
   // Re-execute only a plain invocation. An exec would break a debugger, a process manager or a program that imported
   // this script.
-  const isPlain = process.execArgv.length === 0 && process.send === undefined && isMain(program)
-  if (isPlain && process.platform !== 'win32')
+  const isPlainInvocation = process.execArgv.length === 0 && process.send === undefined && isMain(program)
+  if (isPlainInvocation && process.platform !== 'win32')
     replaceProcess([process.execPath, ...nodeFlags, ...process.argv.slice(1)])
   // Fall back to the most important part of `--single-threaded-gc`, which can be set while V8 is running.
   setFlagsFromString('--no-parallel-scavenge')

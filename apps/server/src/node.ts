@@ -18,7 +18,7 @@ import { Backups } from './backup/backups.js'
 import { listBuckets, loadRestoredBuckets } from './backup/bucket-backup.js'
 import { ClusterCheckpoint } from './backup/cluster-checkpoint.js'
 import { TargetState } from './backup/target-state.js'
-import { checkClusterSecret, hasOwnClusterSecret } from './config/cluster-secret.js'
+import { checkClusterSecret, requiresClusterSecret } from './config/cluster-secret.js'
 import { ConfigError } from './config/config-error.js'
 import { httpLimits } from './config/http-limits.js'
 import { isLoopback } from './config/loopback.js'
@@ -225,7 +225,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   const listening: { server: RespServer | HttpPort | SentinelPort }[] = []
 
   /** Closes the background work and the store. Call it after the client ports are closed. */
-  async function closeRest(): Promise<void> {
+  async function closeTasksAndStore(): Promise<void> {
     health.close()
     certificate?.close()
     await scrub.close()
@@ -239,7 +239,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     await startProbes.close()
     // Close each server twice, because the second call drops its connections immediately.
     await Promise.all(listening.flatMap(({ server }) => [server.close(0), server.close(0)]))
-    await closeRest()
+    await closeTasksAndStore()
     closeLog()
   }
 
@@ -263,7 +263,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       backups,
       clock: config.clock,
       ...(config.password === undefined ? {} : { password: config.password }),
-      users: { hasOwnSecret: hasOwnClusterSecret(config), unlocksDefault: config.unlockDefaultUser, log },
+      users: { hasOwnSecret: requiresClusterSecret(config), unlocksDefault: config.unlockDefaultUser, log },
       valueBytesMax: config.valueBytesMax,
       collectionCacheBytes: config.collectionCacheBytes,
       storeClock,
@@ -393,7 +393,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       if (transfer !== undefined) await transfer
       log.info({ event: 'draining', drainMs: config.drainMs })
       await Promise.all(listening.map(({ server }) => server.close(config.drainMs)))
-      await closeRest()
+      await closeTasksAndStore()
       log.info({ event: 'stopped' })
       closeLog()
     }

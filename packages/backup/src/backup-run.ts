@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
 import { hasTemporaryHistory } from '@caskade/engine/internal'
 import type { BackupOptions, BackupTuning } from './backup-options.js'
-import { type ListedBase, listBase, settingsHashOf, unfinishedBase } from './base-run.js'
+import { type ScannedBase, scanBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isHeldByOtherCopy } from './chain-policy.js'
 import { basesInChain, endOfMs, exactSpans, exactUpTo, lastCompleteMs, restorableSpans } from './coverage-policy.js'
 import { BackupError, TransientRefusal } from './errors.js'
@@ -34,7 +34,7 @@ interface RunningBase {
   readonly stop: AbortController
   /** Resolves once the scan has succeeded or failed, and `result` is set. Never rejects. */
   ended: Promise<void>
-  result?: ({ listed: ListedBase } | { error: unknown }) & { readonly atMs: number }
+  result?: ({ listed: ScannedBase } | { error: unknown }) & { readonly atMs: number }
 }
 
 const endOf = ({ to, timeline }: Chain): TimelinePoint => ({ time: to, timeline })
@@ -219,7 +219,7 @@ export class BackupRun {
       lastCompleteMs(this.#pieces.written.time) - lastCompleteMs(base.to) < this.#tuning.baseEveryMs
     if (isRecent && base.settingsHash === settingsHashOf(settings) && !this.#options.once) return
     const running: RunningBase = { stop: new AbortController(), ended: Promise.resolve() }
-    running.ended = this.#list(settings, running.stop.signal)
+    running.ended = this.#scanBase(settings, running.stop.signal)
       .then(
         (listed) => ({ listed }),
         (error: unknown) => ({ error }),
@@ -231,14 +231,14 @@ export class BackupRun {
     this.#runningBase = running
   }
 
-  async #list(settings: DatabaseSettings, signal: AbortSignal): Promise<ListedBase> {
+  async #scanBase(settings: DatabaseSettings, signal: AbortSignal): Promise<ScannedBase> {
     const { chainStart, written } = this.#pieces
     const settingsHash = settingsHashOf(settings)
     const fromMin = Math.max(chainStart, this.#finishedFrom + 1)
     const unfinished = await unfinishedBase(this.#repository, this.#lineage, fromMin, settingsHash)
     const resumeFrom = unfinished ?? { from: written.time, settingsHash, parts: [], after: '' }
     const { onEvent } = this.#options
-    return listBase(this.#source, this.#lineage, this.#repository, settings, resumeFrom, {
+    return scanBase(this.#source, this.#lineage, this.#repository, settings, resumeFrom, {
       ...this.#tuning,
       signal,
       onEvent,
@@ -249,7 +249,7 @@ export class BackupRun {
    * Writes the summary of the running base backup once its scan is done and its pieces are uploaded. Resolves to that
    * base, or to `undefined` if no base was completed.
    */
-  async #finishBase(): Promise<ListedBase | undefined> {
+  async #finishBase(): Promise<ScannedBase | undefined> {
     const running = this.#runningBase
     if (running?.stop.signal.aborted) {
       await running.ended
@@ -275,7 +275,7 @@ export class BackupRun {
     return listed
   }
 
-  #reportBase({ base, summary }: ListedBase): void {
+  #reportBase({ base, summary }: ScannedBase): void {
     const records = summary.parts.reduce((sum, part) => sum + part.records, 0)
     this.#options.onEvent?.({ type: 'base', records, at: new Date(lastCompleteMs(base.to)) })
     this.#prunesAtMs = 0

@@ -16,7 +16,7 @@ export interface BucketProgress {
 }
 
 /** Consecutive records of a base backup, with the position at which the scan can resume. */
-interface ListedWindow {
+interface ScannedWindow {
   readonly window: MergeWindow
   /** Key after which any kind of scan can resume, or `undefined` at the end. */
   readonly after: Uint8Array | undefined
@@ -44,7 +44,7 @@ type ListedSource = Pick<Source, 'dump' | 'cluster'>
 export const compareToPrefix = (key: Uint8Array, prefix: Uint8Array): number =>
   compareBytes(key.subarray(0, prefix.length), prefix)
 
-const listedWindowOf = ({ records, last }: DumpPage): ListedWindow => ({
+const scannedWindowOf = ({ records, last }: DumpPage): ScannedWindow => ({
   window: { layers: [{ lists: [records] }] },
   after: last,
 })
@@ -74,15 +74,15 @@ const isUnsupportedCommand = (error: unknown): boolean => codeOf(error) === 'CAS
  * Scans all records after `start`, reading from all leaders in parallel if the nodes support it. Records of strong
  * buckets come in key order.
  */
-export async function* listWindows(
+export async function* scanWindows(
   source: ListedSource,
   start: Uint8Array,
   options: ListingOptions,
-): AsyncGenerator<ListedWindow, undefined> {
+): AsyncGenerator<ScannedWindow, undefined> {
   let after: Uint8Array | undefined = start
   try {
     if (source.cluster?.leaders().length)
-      for await (const listed of new ClusterListing(source.cluster, options).windows(start)) {
+      for await (const listed of new ClusterScan(source.cluster, options).windows(start)) {
         after = listed.after
         yield listed
       }
@@ -93,12 +93,12 @@ export async function* listWindows(
     const page: DumpPage = await source.dump(after)
     await options.pace(page.records.length, 1)
     after = page.last
-    yield listedWindowOf(page)
+    yield scannedWindowOf(page)
   }
 }
 
 /** Scans a cluster in parallel, alternating between key ranges of strong buckets and multi-master buckets. */
-class ClusterListing {
+class ClusterScan {
   readonly #cluster: NonNullable<Source['cluster']>
   readonly #options: ListingOptions
   /** Prefixes of the multi-master buckets, in ascending order. */
@@ -113,27 +113,27 @@ class ClusterListing {
     this.#prefixes = buckets.map(({ prefix }) => Buffer.from(prefix)).sort(compareBytes)
   }
 
-  async *windows(start: Uint8Array): AsyncGenerator<ListedWindow, undefined> {
+  async *windows(start: Uint8Array): AsyncGenerator<ScannedWindow, undefined> {
     let after = start
     for (const prefix of this.#prefixes) {
       if (this.#progress !== undefined && compareBytes(prefix, Buffer.from(this.#progress.prefix)) < 0) continue
-      if (compareToPrefix(after, prefix) < 0) after = yield* this.#listStrong(after, prefix)
+      if (compareToPrefix(after, prefix) < 0) after = yield* this.#scanStrong(after, prefix)
       if (compareToPrefix(after, prefix) > 0) continue
       try {
-        yield* this.#listBucket(after, prefix)
+        yield* this.#scanBucket(after, prefix)
       } catch (error) {
         if (!isUnsupportedCommand(error)) throw error
-        after = yield* this.#listBucketAtOneNode(after, prefix)
+        after = yield* this.#scanBucketAtOneNode(after, prefix)
       }
     }
-    yield* this.#listStrong(after, undefined)
+    yield* this.#scanStrong(after, undefined)
   }
 
   /**
    * Scans strong keys up to `limit`, the prefix of the next multi-master bucket, with one stream per leader. The
    * streams restart when leaders change. Returns the position reached.
    */
-  async *#listStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ListedWindow, Uint8Array> {
+  async *#scanStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const leaders = this.#cluster.leaders()
       const groups = groupsOf(leaders.length > 0 ? leaders : [0])
@@ -162,7 +162,7 @@ class ClusterListing {
   }
 
   /** Scans a multi-master bucket. All leaders are read in parallel, each `readsPerLeader` partitions at a time. */
-  async *#listBucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, undefined> {
+  async *#scanBucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, undefined> {
     const name = Buffer.from(prefix).toString()
     const count = this.#cluster.leaders().length
     const cursors = this.#progress?.prefix === name ? [...this.#progress.cursors] : cursorsAt(start, prefix, count)
@@ -184,7 +184,7 @@ class ClusterListing {
         inFlight.delete(partition)
         cursors[partition] = page.last === undefined ? null : Buffer.from(page.last).toString('base64')
         this.#progress = { prefix: name, cursors: [...cursors] }
-        yield { ...listedWindowOf(page), after: start, bucket: this.#progress }
+        yield { ...scannedWindowOf(page), after: start, bucket: this.#progress }
       }
     } finally {
       await Promise.allSettled(inFlight.values())
@@ -192,12 +192,12 @@ class ClusterListing {
   }
 
   /** Scans a multi-master bucket through a single node, as protocols before 9 require. Returns the position reached. */
-  async *#listBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ListedWindow, Uint8Array> {
+  async *#scanBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const page = await this.#dump(0, 1, after)
       if (page.last === undefined || compareToPrefix(page.last, prefix) > 0) return after
       after = page.last
-      yield listedWindowOf(page)
+      yield scannedWindowOf(page)
     }
   }
 

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
 import { indexDefinitionsIn } from '@caskade/engine/internal'
 import type { BackupEvent, BackupOptions, BackupTuning } from './backup-options.js'
-import { type BucketProgress, compareToPrefix, listWindows } from './base-listing.js'
+import { type BucketProgress, compareToPrefix, scanWindows } from './base-listing.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
@@ -34,7 +34,7 @@ export interface BaseProgress {
 /**
  * A base backup whose parts are all in the target. Its summary may be written once the pieces up to `base.to` are too.
  */
-export interface ListedBase {
+export interface ScannedBase {
   readonly base: Base
   readonly summary: BaseSummary
 }
@@ -86,7 +86,7 @@ export async function unfinishedBase(
 const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
 
 /** Position at which a scan resumes. */
-interface ListingPosition {
+interface ScanPosition {
   readonly after: Uint8Array | undefined
   readonly bucket?: BucketProgress | undefined
 }
@@ -94,7 +94,7 @@ interface ListingPosition {
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
 /** Returns a function that estimates, from a scan position, how much of the scan is done. */
-function estimator(source: Source, { buckets }: DatabaseSettings): (position: ListingPosition) => Promise<Estimate> {
+function estimator(source: Source, { buckets }: DatabaseSettings): (position: ScanPosition) => Promise<Estimate> {
   let fraction: number | undefined
   let dueMs = 0
   return async ({ after, bucket: progress }) => {
@@ -122,14 +122,14 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Li
  * Scans the database and uploads its records as the parts of a base backup. The history must have been closed up to
  * `resumeFrom.from` (no earlier commit can still appear) before the first record was read.
  */
-export async function listBase(
+export async function scanBase(
   source: Source,
   lineage: SourceLineage,
   repository: Repository,
   settings: DatabaseSettings,
   resumeFrom: BaseProgress,
   { partBytes, bytesPerSecond, progressEveryMs, jobs, signal, onEvent }: BaseOptions,
-): Promise<ListedBase> {
+): Promise<ScannedBase> {
   const { from, settingsHash } = resumeFrom
   const parts = [...resumeFrom.parts]
   // Part names include a random run id, because another runner may be writing the same base.
@@ -155,7 +155,7 @@ export async function listBase(
   }
   await using pool = new JobPool(jobs)
   await using uploads = new OrderedTasks(jobs + uploadsMax)
-  const upload = (name: string, windows: MergeWindow[], inputBytes: number, position: ListingPosition) =>
+  const upload = (name: string, windows: MergeWindow[], inputBytes: number, position: ScanPosition) =>
     uploads.add(
       async () => {
         const { bytes, ...part } = await pool.run(
@@ -178,7 +178,7 @@ export async function listBase(
   const windows: MergeWindow[] = []
   let [number, bytes] = [parts.length, 0]
   const options = { ...settings, bucket: resumeFrom.bucket, windowBytes: partBytes, pace }
-  for await (const { window, ...position } of listWindows(source, start, options)) {
+  for await (const { window, ...position } of scanWindows(source, start, options)) {
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added

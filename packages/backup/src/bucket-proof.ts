@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { listWindows } from './base-listing.js'
+import { scanWindows } from './base-listing.js'
 import { loadCommands } from './load-commands.js'
 import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
@@ -49,7 +49,7 @@ export async function proveBuckets(
   }
   await destination.finish({ buckets: settings.buckets, catalog: undefined })
   const listing = { buckets: settings.buckets, windowBytes: 1 << 20, pace: async () => {} }
-  for await (const { window } of listWindows(clientSource(client, signal), new Uint8Array(), listing))
+  for await (const { window } of scanWindows(clientSource(client, signal), new Uint8Array(), listing))
     for (const record of decodeRecords(mergeWindow(window))) actual.add(record)
   return { records, isEqual: actual.equals(expected, Date.now()) }
 }

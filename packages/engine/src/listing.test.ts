@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { databasePrefixes } from './database-key-format.js'
 import { hiddenPrefix, hiddenSpace } from './hidden-key-format.js'
-import { atOnce, inTurns, type ListPage, type ListRange, listPage, Pause, renewedListing } from './listing.js'
+import { inTurns, type ListPage, type ListRange, listPage, Pause, renewedListing, runToCompletion } from './listing.js'
 import type { Store } from './store.js'
 import { openInline } from './testing/inline-store.js'
 import { PowerCutStorage } from './testing/power-cut-storage.js'
@@ -34,8 +34,8 @@ test.each<[ListRange, string[]]>([
   [{ purpose: 'listed', database: 3, prefix: bytes('z') }, []],
 ])('%j lists %j, in both directions', async (range, expected) => {
   await using store = await filled()
-  expect(names(atOnce(listPage(store, range)))).toEqual(expected)
-  expect(names(atOnce(listPage(store, { ...range, reverse: true })))).toEqual(expected.toReversed())
+  expect(names(runToCompletion(listPage(store, range)))).toEqual(expected)
+  expect(names(runToCompletion(listPage(store, { ...range, reverse: true })))).toEqual(expected.toReversed())
 })
 
 test('a listing takes turns while the clock stands still, and shows one moment', async () => {
@@ -51,7 +51,7 @@ test('a listing takes turns while the clock stands still, and shows one moment',
 test('pages that end among expired records lose nothing', async () => {
   await using store = await filled(10_000)
   const pages: ListPage[] = []
-  do pages.push(atOnce(listPage(store, { purpose: 'listed', workMax: 1, after: pages.at(-1)?.last })))
+  do pages.push(runToCompletion(listPage(store, { purpose: 'listed', workMax: 1, after: pages.at(-1)?.last })))
   while (pages.at(-1)!.last !== undefined)
   expect(pages.flatMap(names)).toEqual(['first', 'other', 'head'])
   expect(pages.length).toBeGreaterThan(3)

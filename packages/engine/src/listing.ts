@@ -9,7 +9,7 @@ import type { Entry, ReadOptions, Scan, ScanOptions, Store } from './store.js'
  * A listing is an incremental range scan. A single step of an ordinary scan can take long, because it may sort the
  * memtable or skip any number of deleted or expired records. A listing instead yields a `Pause` after each small amount
  * of work. Its consumers are generators that forward the pauses, so the same code runs interleaved with other requests
- * under `inTurns`, or synchronously inside a transaction under `atOnce`.
+ * under `inTurns`, or synchronously inside a transaction under `runToCompletion`.
  */
 
 export interface ListableStore {
@@ -194,7 +194,7 @@ export function* firstIn(store: ListableStore, range: ListRange): Steps<Entry | 
 }
 
 /** Runs `steps` with a work budget. Abandons them and returns `undefined` once they have used `workMax`. */
-export function* withinWork<T>(workMax: number, steps: Steps<T | undefined>): Steps<T | undefined> {
+export function* withWorkBudget<T>(workMax: number, steps: Steps<T | undefined>): Steps<T | undefined> {
   try {
     for (let work = 0; work < workMax; ) {
       const step = steps.next()
@@ -209,7 +209,7 @@ export function* withinWork<T>(workMax: number, steps: Steps<T | undefined>): St
 }
 
 /** Runs `steps` to completion synchronously, ignoring pauses and blocking the event loop. */
-export function atOnce<T>(steps: Steps<T>): T {
+export function runToCompletion<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next()
     if (done) return value

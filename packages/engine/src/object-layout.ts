@@ -4,6 +4,6 @@
  * all earlier ones, it reserves no in-object fields, and every later instance with more than 15 fields becomes a hash
  * table. This affects cursors, which are rarely created during a bulk load.
  */
-export function settleLayout(create: () => object): void {
+export function primeObjectLayout(create: () => object): void {
   Array.from({ length: 8 }, create)
 }

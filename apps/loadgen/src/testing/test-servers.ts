@@ -3,12 +3,12 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { RespReader } from '@caskade/client/internal'
 
 /** Fault injection: returns the value that a read gets instead of the stored value, `truth`. */
-export type Lie = (key: string, truth: Buffer | undefined) => Buffer | undefined
+export type ReadFault = (key: string, truth: Buffer | undefined) => Buffer | undefined
 
 export interface TestServer extends AsyncDisposable {
   port: number
   store: Map<string, Buffer>
-  lie: Lie | undefined
+  lie: ReadFault | undefined
   /** If set, every write fails with this error and stores nothing. */
   refusal: string | undefined
   /** If true, HTTP listings return no keys. */

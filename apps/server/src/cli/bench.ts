@@ -10,7 +10,7 @@ import { Table } from './table.js'
  * The HTTP phase sends this many times fewer requests than the Redis phase. An HTTP request is about ten times as
  * expensive, so both phases take equally long.
  */
-const httpShare = 10
+const httpRequestDivisor = 10
 const keyPrefix = 'caskade-bench:'
 const deletesPerRequest = 5000
 
@@ -124,7 +124,9 @@ export const bench: Command = async ({ config, out }) => {
     access.respPort ??= access.tls ? await client.respPort() : config.number('resp-port')
     try {
       results.push(...(await measure(config, access, 'resp', requests, interrupt.signal)))
-      results.push(...(await measure(config, access, 'http', Math.ceil(requests / httpShare), interrupt.signal)))
+      results.push(
+        ...(await measure(config, access, 'http', Math.ceil(requests / httpRequestDivisor), interrupt.signal)),
+      )
     } finally {
       await deleteRecords(client, requests)
     }

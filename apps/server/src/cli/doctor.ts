@@ -13,9 +13,9 @@ export const doctor: Command = async ({ config, out }) => {
   const client = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
   const { body } = await client.ask({ path: '/api/v1/cluster' }).finally(() => client.close())
   const report: ClusterReport = JSON.parse(body.toString())
-  const living = report.nodes.filter(({ state }) => state !== 'dead')
+  const liveNodes = report.nodes.filter(({ state }) => state !== 'dead')
   const inspections = await Promise.all(
-    living.map((member) => inspectNode(member, access, member.node === report.node)),
+    liveNodes.map((member) => inspectNode(member, access, member.node === report.node)),
   )
   const byTopic = findingsOf(report, inspections)
   const findings = topics.flatMap((topic) => byTopic[topic].map((finding) => ({ topic, ...finding })))

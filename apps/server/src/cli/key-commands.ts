@@ -3,7 +3,7 @@ import { readdir, realpath, rm, stat } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { encryptionKeyIds, encryptStore, type FileKey, fileKeys, newEncryptionKey } from '@caskade/engine'
 import { partitionNotesPath } from '../admin/partition-notes-file.js'
-import { forgetScrubbedKey, scrubNotesPath } from '../admin/scrub/scrub-schedule.js'
+import { removeScrubResumeKey, scrubNotesPath } from '../admin/scrub/scrub-schedule.js'
 import { bucketFileKeys, rewriteBucketFile } from '../backup/bucket-file.js'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { bytesText, countOf } from '../number-text.js'
@@ -95,7 +95,7 @@ export const rewrite: Command = async (context) => {
     if (fileKeys(each).length > 0) rewritten.push(...(await encryptStore(each, encryption)))
     for (const file of await bucketFileKeys(each))
       if (file.keyId !== id) rewritten.push(await rewriteBucketFile(file, encryption))
-    await forgetScrubbedKey(scrubNotesPath(each))
+    await removeScrubResumeKey(scrubNotesPath(each))
     await rm(partitionNotesPath(each), { force: true })
   }
   if (config.text('output') !== 'table')

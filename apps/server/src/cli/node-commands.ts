@@ -80,8 +80,8 @@ async function run(context: CommandContext, request: ChangeRequest) {
     if (dryRun) print(dryRunText)
     else {
       const { join: _, replaces, ...memberChange } = change
-      const living = nodes.filter(({ state }) => state === 'alive')
-      const members = living.map(({ peers }) => peers)
+      const liveNodes = nodes.filter(({ state }) => state === 'alive')
+      const members = liveNodes.map(({ peers }) => peers)
       for (const newNode of newNodes) {
         const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
         print(`${newNode.url.host} has joined as node ${node}.\n`)
@@ -89,7 +89,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
       // Continue at the node that joined last, because it knows all topology changes so far.
       const upToDateNode = newNodes.at(-1) ?? cluster
       await upToDateNode.json('/api/v1/cluster/changes', memberChange)
-      const others = living.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
+      const others = liveNodes.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)
       print(wait ? await waitForMoves([upToDateNode, ...others], context) : notWaitingText)
     }
     if (config.text('output') !== 'table') out.write(`${JSON.stringify({ ...plan, dryRun })}\n`)

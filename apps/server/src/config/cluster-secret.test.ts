@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { temporaryDirectory } from '../testing/test-node.js'
-import { checkClusterSecret, clusterSecretFrom, hasOwnClusterSecret, peerSecretOf } from './cluster-secret.js'
+import { checkClusterSecret, clusterSecretFrom, peerSecretOf, requiresClusterSecret } from './cluster-secret.js'
 import { loadConfig } from './load-config.js'
 
 const [first, second] = ['a'.repeat(32), 'b'.repeat(32)]
@@ -34,5 +34,5 @@ test.each([
   const config = { password: 'password', clusterSecret: await read(first, { 'peer-tls': mode }) }
   const credentials = accepted.map((text) => ({ secret: text.replace('TLS ', ''), isTls: text.startsWith('TLS ') }))
   expect(peerSecretOf(config)).toEqual(credentials)
-  expect(hasOwnClusterSecret(config)).toBe(keepsClientsOut)
+  expect(requiresClusterSecret(config)).toBe(keepsClientsOut)
 })

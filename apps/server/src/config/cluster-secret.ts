@@ -92,7 +92,7 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
  * Whether peers must authenticate with a cluster secret, so that the client password is not enough to connect as a
  * node.
  */
-export const hasOwnClusterSecret = ({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): boolean =>
+export const requiresClusterSecret = ({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): boolean =>
   clusterSecret !== undefined && clusterSecret.tls !== 'optional'
 
 export function peerSecretOf({ password = '', formerPassword, clusterSecret }: Secrets): PeerSecret {

@@ -11,7 +11,7 @@ import {
   sizeForMemory,
 } from '@caskade/engine'
 import { evictionPolicies, type Runtime, realRuntime } from '@caskade/engine/internal'
-import { type ClusterSecret, clusterSecretFrom, hasOwnClusterSecret } from './cluster-secret.js'
+import { type ClusterSecret, clusterSecretFrom, requiresClusterSecret } from './cluster-secret.js'
 import { ConfigError } from './config-error.js'
 import { encryptionFrom } from './encryption-config.js'
 import { etcdFrom } from './etcd-config.js'
@@ -535,7 +535,7 @@ export function bindRefusal(config: {
   for (const [flag, host, isGuarded] of [
     ['--resp-host', config.respHost, admitsOnlyCertificates(config.tls)],
     ['--http-host', config.httpHost, admitsOnlyCertificates(config.tls)],
-    ['--peer-host', config.peerHost, hasOwnClusterSecret(config)],
+    ['--peer-host', config.peerHost, requiresClusterSecret(config)],
   ] as const)
     if (!isLoopback(host) && !isGuarded)
       return (
@@ -547,7 +547,7 @@ export function bindRefusal(config: {
 }
 
 /** Whether `host` is a wildcard address, which listens on all interfaces but cannot be used as a destination. */
-export const isAnyHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
+export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
 /**
  * Splits the `join` setting into addresses. It tolerates the spaces, line breaks and trailing commas that templates
@@ -555,7 +555,7 @@ export const isAnyHost = (host: string): boolean => host === '0.0.0.0' || host =
  */
 export const joinList = (text: string): string[] => text.split(/[\s,]+/).filter((each) => each !== '')
 
-const isConnectable = ({ host, port }: Address) => !isAnyHost(host) && port !== 0 && /^[\w.:%-]{1,240}$/.test(host)
+const isConnectable = ({ host, port }: Address) => !isWildcardHost(host) && port !== 0 && /^[\w.:%-]{1,240}$/.test(host)
 
 function partitionsFrom(config: Config): Partial<NodeConfig> {
   const partitions = config.number('partitions')

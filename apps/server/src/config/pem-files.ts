@@ -59,7 +59,7 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
 }
 
 /** Returns one entry for each certificate in `pem`: the reason why it is not valid at `nowMs`, or `undefined`. */
-function timeProblems(pem: string | undefined, nowMs: number): (string | undefined)[] {
+function validityProblems(pem: string | undefined, nowMs: number): (string | undefined)[] {
   return (pem?.match(/-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]+-----END [^-]+-----/g) ?? []).map((text) => {
     const { validFrom, validTo } = new X509Certificate(text)
     if (nowMs < Date.parse(validFrom)) return `is not valid yet, but from ${new Date(validFrom).toISOString()}`
@@ -72,14 +72,14 @@ function timeProblems(pem: string | undefined, nowMs: number): (string | undefin
  * `current`.
  */
 export function checkRenewal(current: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
-  const [leafProblem, ...issuers] = next.cert === current.cert ? [] : timeProblems(next.cert, nowMs)
+  const [leafProblem, ...issuers] = next.cert === current.cert ? [] : validityProblems(next.cert, nowMs)
   if (leafProblem !== undefined) throw new ConfigError(`the certificate in ${certFile} ${leafProblem}`)
   const issuerProblem = issuers.find(Boolean)
   // A chain may include an unneeded certificate, so reject an invalid issuer only if the current chain is entirely
   // valid.
-  if (issuerProblem !== undefined && !timeProblems(current.cert, nowMs).some(Boolean))
+  if (issuerProblem !== undefined && !validityProblems(current.cert, nowMs).some(Boolean))
     throw new ConfigError(`an authority in ${certFile} ${issuerProblem}`)
-  const trusted = next.ca === current.ca ? [] : timeProblems(next.ca, nowMs)
+  const trusted = next.ca === current.ca ? [] : validityProblems(next.ca, nowMs)
   if (trusted.length > 0 && trusted.every(Boolean)) throw new ConfigError(`the authority in ${caFile} ${trusted[0]}`)
 }
 

@@ -36,12 +36,12 @@ const unsupportedHeaders = new Map(
  * Whether a header is a condition (`If-`) or specific to this API (`caskade-`). An unknown header of these kinds was
  * probably meant to restrict the write, so it must not be ignored.
  */
-const isLimiting = (field: string): boolean => field.startsWith('if-') || field.startsWith('caskade-')
+const isRestrictingHeader = (field: string): boolean => field.startsWith('if-') || field.startsWith('caskade-')
 /**
  * The known `If-` and `caskade-` headers. Writes can ignore If-Modified-Since, which applies only to reads (RFC 9110,
  * section 13.1.3).
  */
-const knownLimiting = new Set([
+const knownRestrictingHeaders = new Set([
   'if-match',
   'if-none-match',
   'if-modified-since',
@@ -75,7 +75,7 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: read
     count++
     const refusal = unsupportedHeaders.get(field)
     if (refusal !== undefined) throw unsupported(refusal.name, refusal.advice)
-    if (isLimiting(field) && !knownLimiting.has(field) && !readOnlyRoutes.has(route))
+    if (isRestrictingHeader(field) && !knownRestrictingHeaders.has(field) && !readOnlyRoutes.has(route))
       throw unsupported(field, '/openapi.json lists what each request takes')
   }
   checkFieldCount(rawHeaders)
@@ -122,7 +122,7 @@ export function checkTrailers(raw: readonly string[]): void {
   for (let i = 0; i < raw.length; i += 2) {
     const field = raw[i]!.toLowerCase()
     if (
-      isLimiting(field) ||
+      isRestrictingHeader(field) ||
       unsupportedHeaders.has(field) ||
       singleFields.includes(field) ||
       field === 'content-encoding'

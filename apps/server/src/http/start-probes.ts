@@ -16,7 +16,7 @@ import { hasBody } from './request-headers.js'
  * Delay before the probe server starts listening. A faster startup needs no probes, and an open port then still means
  * that the node is serving.
  */
-const quietMs = 1000
+const listenDelayMs = 1000
 const warnMs = 10_000
 
 /**
@@ -36,7 +36,7 @@ export class StartProbes {
     this.#config = config
     this.#certificate = certificate
     this.#log = log
-    this.#cancelOpening = config.runtime.after(quietMs, () => this.#listen())
+    this.#cancelOpening = config.runtime.after(listenDelayMs, () => this.#listen())
     this.#cancelWarning = every(config.runtime, warnMs, () => log.warn({ event: 'still-starting' }, this.#reason))
     if (config.join.length > 0) this.#listen()
   }

@@ -61,7 +61,7 @@ export function* databaseSizes(store: Store, countedMax = 1000): Steps<DatabaseS
  * pages.
  */
 export function* estimatedKeys(store: Store): Steps<number> {
-  if (store.isFormatRaised !== true || !(yield* mayHave(store, hiddenPrefix(hiddenSpace.owner))))
+  if (store.isFormatRaised !== true || !(yield* mayHavePrefix(store, hiddenPrefix(hiddenSpace.owner))))
     return store.stats().keysEstimate
   return Math.round(sum((yield* databaseSizes(store, 20_000)).map(({ keys }) => keys)))
 }
@@ -95,7 +95,7 @@ function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[
  * Whether the store may have a key with this prefix. Probing one key space does not sort memtables that have no records
  * in that space.
  */
-function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
+function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
     return !store.capabilities.ordered || (yield* countWithoutSortingAhead(store, { prefix, limit: 1 })).keys > 0
   } catch (error) {
@@ -106,7 +106,7 @@ function* mayHave(store: Store, prefix: Uint8Array): Steps<boolean> {
 
 /** Whether a database other than 0 may have keys. No memtable is sorted if those databases are unused. */
 export function* mayHaveDatabases(store: Store): Steps<boolean> {
-  for (const prefix of databasePrefixes.slice(1)) if (yield* mayHave(store, prefix)) return true
+  for (const prefix of databasePrefixes.slice(1)) if (yield* mayHavePrefix(store, prefix)) return true
   return false
 }
 

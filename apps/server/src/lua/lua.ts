@@ -226,8 +226,8 @@ export class Lua {
    * Accounts for work, in loop iterations, and runs the interrupt check if it is due. Host functions call it for their
    * own work.
    */
-  addWork(rounds: number): void {
-    this.workDone += rounds
+  addWork(iterations: number): void {
+    this.workDone += iterations
     if (this.workDone < this.#nextCheckAt) return
     this.#nextCheckAt = this.workDone + workPerCheck
     this.#check()

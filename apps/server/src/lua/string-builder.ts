@@ -4,13 +4,13 @@ import { type Lua, luaBytesMax, outOfMemory, writeText } from './lua.js'
 /**
  * The initial buffer of every builder. Sharing it is safe because no script code runs while a string is being built.
  */
-const firstBytes = Buffer.allocUnsafeSlow(4096)
+const initialBuffer = Buffer.allocUnsafeSlow(4096)
 
 /** Builds a Lua string, and charges the work and size against the script's time and memory limits. */
 export class StringBuilder {
   length = 0
   readonly #lua: Lua
-  #bytes = firstBytes
+  #bytes = initialBuffer
 
   constructor(lua: Lua) {
     this.#lua = lua

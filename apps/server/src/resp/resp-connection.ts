@@ -88,7 +88,7 @@ export class RespConnection implements SessionLink {
    */
   #yields = false
   /** Whether a command has had no response from its leader since the client last received all its replies. */
-  #hasMissedLeader = false
+  #hasLeaderTimedOut = false
   /** Whether the latest read filled the buffer, which means that more of a pipeline is probably coming. */
   #wasReadFull = false
 
@@ -298,7 +298,7 @@ export class RespConnection implements SessionLink {
         if (grouped > 0) i += grouped - 1
         if (pending !== undefined) {
           parser.rewind(batch.ends[i]!)
-          this.#waitReading(this.#finishAsync(pending))
+          this.#waitWithoutPausing(this.#finishAsync(pending))
           return
         }
         if (session.closeAfterReply || this.#ended) {
@@ -340,7 +340,7 @@ export class RespConnection implements SessionLink {
     this.#compact()
     const wait = this.#output.emit()
     // Keep reading during an fsync or a write stall, so that new commands get their true arrival time.
-    if (wait !== undefined) this.#waitReading(wait)
+    if (wait !== undefined) this.#waitWithoutPausing(wait)
     else if (moreIsReady && ran > 0) this.#wait(nextTurn())
   }
 
@@ -393,7 +393,7 @@ export class RespConnection implements SessionLink {
           const pending = this.#dispatch(i, true)
           if (pending !== undefined) {
             parser.rewind(batch.ends[i]!)
-            this.#waitReading(this.#finishAsync(pending))
+            this.#waitWithoutPausing(this.#finishAsync(pending))
             return
           }
           if (session.closeAfterReply || this.#ended) {
@@ -561,7 +561,8 @@ export class RespConnection implements SessionLink {
     wait = this.#output.emit() ?? wait
     if (wait !== undefined) this.#wait(wait)
     // A write stall counts towards the latency of the next commands, but not towards their deadlines.
-    else if (pause !== undefined) this.#waitReading(pause.then(() => this.#arrivals.answered(this.#node.monotonic())))
+    else if (pause !== undefined)
+      this.#waitWithoutPausing(pause.then(() => this.#arrivals.answered(this.#node.monotonic())))
     else if (this.#yields) this.#wait(nextTurn())
     else this.#resume()
   }
@@ -586,7 +587,7 @@ export class RespConnection implements SessionLink {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
-    this.#hasMissedLeader = true
+    this.#hasLeaderTimedOut = true
     // Once `hasTimedOutAgain` is set, commands are rejected immediately. Those rejections must not extend the backlog
     // period, or a busy client would never be served again.
     if (partitions === undefined || arrivals.hasTimedOutAgain) return
@@ -633,14 +634,14 @@ export class RespConnection implements SessionLink {
 
   #wait(until: Promise<void>): void {
     this.#socket.pause()
-    this.#waitReading(until)
+    this.#waitWithoutPausing(until)
   }
 
   /**
    * Suspends commands until `until` resolves. The socket keeps reading, to record when further commands arrive and to
    * detect a disconnect.
    */
-  #waitReading(until: Promise<void>): void {
+  #waitWithoutPausing(until: Promise<void>): void {
     this.#waiting = true
     until.then(
       () => this.#resume(),
@@ -674,7 +675,7 @@ export class RespConnection implements SessionLink {
     if (buffered !== undefined) {
       this.#receive(buffered, buffered.length)
       if (!this.#waiting && !this.#ended) this.#wait(nextTurn())
-    } else if (this.isClosing || (this.#hasMissedLeader && this.#shouldDisconnect())) this.#end()
+    } else if (this.isClosing || (this.#hasLeaderTimedOut && this.#shouldDisconnect())) this.#end()
     else this.#resumeSocket()
   }
 
@@ -686,7 +687,7 @@ export class RespConnection implements SessionLink {
   #shouldDisconnect(): boolean {
     const { isClusterClient, lastCommand, transaction } = this.session
     if (this.#received.end > 0 || this.#wasReadFull || transaction !== undefined) return false
-    this.#hasMissedLeader = false
+    this.#hasLeaderTimedOut = false
     return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isInMinority === true
   }
 

@@ -1,14 +1,14 @@
 import { networkInterfaces } from 'node:os'
 import { type Address, addressFrom, addressText, type ClientAddresses, type ClientPorts } from '@caskade/cluster'
 import { isLoopback } from '../config/loopback.js'
-import { isAnyHost, type NodeConfig, peerAddress } from '../config/node-config.js'
+import { isWildcardHost, type NodeConfig, peerAddress } from '../config/node-config.js'
 
 export type OpenedPorts = Readonly<Record<keyof ClientPorts, number>>
 
 /** Returns the address at which other nodes reach this node. Port 0 stands for whichever port the node listens on. */
 export function advertisedToPeers({ advertise, peerHost, peerPort = 0 }: NodeConfig): Address {
   if (advertise !== undefined) return peerAddress(advertise, 'advertise', peerPort)
-  return { host: isAnyHost(peerHost) ? addressOfMachine(peerHost) : peerHost, port: peerPort }
+  return { host: isWildcardHost(peerHost) ? addressOfMachine(peerHost) : peerHost, port: peerPort }
 }
 
 /** Returns this machine's first external IP address, preferring IPv4, or 127.0.0.1 if there is none. */
@@ -25,7 +25,7 @@ function addressOfMachine(anyHost: string): string {
  */
 export function advertisedToClients(config: NodeConfig, ports: OpenedPorts & { tls?: OpenedPorts }): ClientAddresses {
   const peers = advertisedToPeers(config)
-  const hostOf = (listener: string) => (isAnyHost(listener) && !isLoopback(peers.host) ? peers.host : listener)
+  const hostOf = (listener: string) => (isWildcardHost(listener) && !isLoopback(peers.host) ? peers.host : listener)
   const [resp, http] = [hostOf(config.respHost), hostOf(config.httpHost)]
   const plain = advertised(config, '', { resp, http, clusterClient: resp }, ports)
   if (ports.tls === undefined) return plain
@@ -72,5 +72,5 @@ export function asSeenAt(localHost: string, addresses: ClientAddresses): ClientA
 /** Replaces a wildcard host in one address with `localHost`, the address at which a client reached this machine. */
 export function addressSeenAt(localHost: string, address: string): string {
   const { host, port } = addressFrom(address)!
-  return isAnyHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : address
+  return isWildcardHost(host) ? addressText({ host: localHost.replace(/^::ffff:/, ''), port }) : address
 }

@@ -58,7 +58,7 @@ interface WalkResponse {
 
 const pollMsMax = 100
 /** Time after which the evictor gives up on an unresponsive leader. */
-const silenceMsMax = 5000
+const unresponsiveMsMax = 5000
 const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
 
 /**
@@ -133,7 +133,7 @@ export class ClusterEviction implements EvictionTarget {
     const walkAt = async ([leader, partitions]: [number, number[]]): Promise<(Census | Error)[]> => {
       const request: RemoteWalkRequest = { about: 'eviction-walk', asker: node.member, id, order, partitions }
       const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
-      for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + silenceMsMax; ) {
+      for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax; ) {
         const response = await this.#partitions.callMember<WalkResponse>(leader, request)
         if (response !== undefined) respondedAtMs = runtime.nowMs()
         const { census, error } = response ?? {}

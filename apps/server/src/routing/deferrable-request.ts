@@ -13,13 +13,13 @@ export interface DeferrableRequest {
  * Time after which the responder must finish sorting in one turn. In release 0.2, writes can arrive faster than
  * incremental sorting handles them.
  */
-const sortingMs = 15_000
+const incrementalSortMsMax = 15_000
 
-export async function whenSorted<T>(
+export async function retryUntilSorted<T>(
   runtime: Runtime,
   send: (canWait: boolean) => T | null | Promise<T | null>,
 ): Promise<T> {
-  for (const untilMs = runtime.nowMs() + sortingMs; ; await runtime.sleep(1)) {
+  for (const untilMs = runtime.nowMs() + incrementalSortMsMax; ; await runtime.sleep(1)) {
     const response = await send(runtime.nowMs() < untilMs)
     if (response !== null) return response
   }

@@ -4,7 +4,7 @@ import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, w
 import { type ClusterClock, clockOffsetMaxMs } from '@caskade/cluster/internal'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import { every } from '@caskade/engine/internal'
-import { hasOwnClusterSecret, peerSecretOf } from '../config/cluster-secret.js'
+import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
 import { settingNamed } from '../config/settings.js'
@@ -102,7 +102,7 @@ export async function openRecords(
     if (hasOthers || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     log.warn({ event: 'peer-port-taken', port: config.peerPort }, 'other nodes cannot join this one')
     const opened = await openStandalone()
-    return ownsPeerPort(config) ? watchingPeerPort(opened, config, deps, log) : opened
+    return ownsPeerPort(config) ? withPeerPortWatch(opened, config, deps, log) : opened
   }
 }
 
@@ -151,7 +151,7 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
  * Listens on a peer port that was in use at startup, as soon as the port is free. The previous holder may be a member
  * that is shutting down. Its cluster must be able to reach this node, so that this node learns that it is a stranger.
  */
-function watchingPeerPort(
+function withPeerPortWatch(
   opened: OpenRecords,
   config: NodeConfig,
   { stranger }: StartupDeps,
@@ -232,7 +232,8 @@ async function openPartitions(
     signal: config.signal,
     stranger,
     valueBytesMax: config.valueBytesMax,
-    staysAlone: (catalog) => (catalog?.users?.length && !hasOwnClusterSecret(config) ? sharedSecretProblem : undefined),
+    staysAlone: (catalog) =>
+      catalog?.users?.length && !requiresClusterSecret(config) ? sharedSecretProblem : undefined,
     etcd: config.etcd,
     secret: peerSecretOf(config),
     listen: { host: config.peerHost, port: config.peerPort! },

@@ -17,7 +17,7 @@ export const laneState = { notRun: 0, done: 1, unknown: 2 } as const
 /** Maximum size of a reply that is stored in the lane's record, which every replica writes to disk. */
 const storedReplyBytesMax = 64 << 10
 /** Maximum number of free lanes that are pooled per partition. */
-const freeMax = 1024
+const freeLanesMax = 1024
 const serialBytes = 8
 const tooLateReply = Buffer.from('-ERR its node has given up this command\r\n')
 
@@ -45,7 +45,7 @@ export class ReplyLanes {
   /** Returns a lane to the pool. Call it only when its command's outcome will not be queried again. */
   release(partition: number, { lane }: LaneToken): void {
     this.#free[partition] ??= []
-    if (this.#free[partition].length < freeMax) this.#free[partition].push(lane)
+    if (this.#free[partition].length < freeLanesMax) this.#free[partition].push(lane)
   }
 
   /**

@@ -45,21 +45,21 @@ export class Traffic {
     this.#operations += this.#interval
     // Sample less often if the load has risen.
     if (this.#operations >= 2 * samplesTarget * this.#interval) this.#interval *= 4
-    this.#skip()
+    this.#scheduleNextSample()
   }
 
   /**
    * Picks a random distance to the next sample. A fixed distance could always hit the same key of a client that repeats
    * a command sequence.
    */
-  #skip(): void {
+  #scheduleNextSample(): void {
     this.#untilSample = (1 + this.#runtime.random() * (2 * this.#interval - 1)) | 0
   }
 
   takeKeys(): KeySample[] {
     this.#interval = Math.max(1, Math.round(this.#operations / samplesTarget))
     this.#operations = 0
-    this.#skip()
+    this.#scheduleNextSample()
     return this.#keys.splice(0)
   }
 }

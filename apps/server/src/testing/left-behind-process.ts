@@ -19,7 +19,7 @@ createHook({
   destroy: (id) => timers.delete(id),
 }).enable()
 
-async function held() {
+async function openResources() {
   // Wait a few event loop turns, because Node reports closed handles and cleared timers with a delay.
   for (let turn = 0; turn < 10; turn++) await setImmediate()
   return {
@@ -40,9 +40,9 @@ function send(port: number, text: string): Promise<unknown> {
 
 // Start and close one cluster before taking the baseline, because Node permanently opens a descriptor at its first
 // `listen`.
-const listeners = (await held()).listeners
+const listeners = (await openResources()).listeners
 await (await createTestCluster()).close()
-const before = { ...(await held()), listeners }
+const before = { ...(await openResources()), listeners }
 
 const cluster = await createTestCluster({ nodes: 3, config: { keyspaceEvents: 'KEA' } })
 await cluster.kill(2)
@@ -53,9 +53,9 @@ for (const path of ['/page/events', '/api/v1/cluster'])
   await send(cluster.node(1).server.http.port, `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`)
 cluster.partition(1, { silent: true })
 for (const command of ['MSET a 2 b 3', 'WAIT 5 0', 'PUBLISH c 2']) send(cluster.port, `${command}\r\n`).catch(() => {})
-const during = await held()
+const during = await openResources()
 await cluster.close()
-const after = await held()
+const after = await openResources()
 
 await createTestCluster()
 process.stdout.write(JSON.stringify({ before, during, after }), () => process.exit())

@@ -35,7 +35,7 @@ export async function testNode(config: Partial<NodeConfig> = {}): Promise<TestNo
 /**
  * Like `testNode`, but returns the node of a three-node cluster that leads no partition, and so forwards all commands.
  */
-async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<TestNode> {
+async function forwardingNode(config: Partial<NodeConfig> = {}): Promise<TestNode> {
   const cluster = await createTestCluster(config)
   onTestFinished(() => cluster.close())
   const node = cluster.nodes[2]!
@@ -45,7 +45,7 @@ async function nodeThatLeadsNothing(config: Partial<NodeConfig> = {}): Promise<T
 /** Cases for `describe.each` that run a test on a standalone node, and on a cluster node that forwards all commands. */
 export const deployments = [
   { where: 'at a node alone', testNode },
-  { where: 'at a node that leads nothing', testNode: nodeThatLeadsNothing },
+  { where: 'at a node that leads nothing', testNode: forwardingNode },
 ]
 
 /** Sends the chunks, and resolves to everything that the node sends until it closes the connection. */

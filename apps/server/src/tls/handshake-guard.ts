@@ -36,17 +36,18 @@ export function guardHandshakes(
   refused: (reason: string, fields: { address?: string; port?: number; code: string }) => void,
 ): void {
   const pending = new Set<Socket>()
-  const callers = new WeakMap<Socket, { address?: string; port?: number }>()
+  const remoteAddresses = new WeakMap<Socket, { address?: string; port?: number }>()
   const refuse = (socket: TLSSocket, code: string) => {
     // Do not report resets, which health checks cause by connecting without a handshake.
-    if (code !== 'ECONNRESET' && code !== 'EPIPE') refused(reasonOf(code), { ...callers.get(tcpOf(socket)), code })
+    if (code !== 'ECONNRESET' && code !== 'EPIPE')
+      refused(reasonOf(code), { ...remoteAddresses.get(tcpOf(socket)), code })
     socket.destroy()
   }
   server.prependListener('connection', (socket: Socket) => {
     const [oldest] = pending
     if (pending.size >= handshakesMax && pending.delete(oldest!)) oldest!.destroy()
     pending.add(socket)
-    callers.set(socket, { address: socket.remoteAddress, port: socket.localPort })
+    remoteAddresses.set(socket, { address: socket.remoteAddress, port: socket.localPort })
     socket.once('close', () => pending.delete(socket))
   })
   server.prependListener('secureConnection', (socket: TLSSocket) => {

@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { addressFrom, type ClientPorts } from '@caskade/cluster'
 import { isLoopback } from '../config/loopback.js'
-import { isAnyHost, type NodeConfig } from '../config/node-config.js'
+import { isWildcardHost, type NodeConfig } from '../config/node-config.js'
 
 /** A warning about the security of a node's connections, for the startup log and `caskade doctor`. */
 export interface TransitWarning {
@@ -87,7 +87,7 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
 function hostNamesWarning(certificate: X509Certificate, advertised: ClientPorts): TransitWarning | undefined {
   const hosts = new Set(Object.values(advertised).map((address) => addressFrom(address)!.host))
   const isNamed = (host: string) => (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
-  const missing = [...hosts].filter((host) => !isAnyHost(host) && !isNamed(host))
+  const missing = [...hosts].filter((host) => !isWildcardHost(host) && !isNamed(host))
   if (missing.length === 0) return undefined
   return warning(
     `The certificate does not name ${missing.join(' or ')}, where clients are sent.`,

@@ -1,4 +1,4 @@
 /* `@caskade/backup/testing`: the functions that need no files or threads, for the simulator. Not published. */
-export { listWindows } from '../base-listing.js'
+export { scanWindows } from '../base-listing.js'
 export { loadCommands } from '../load-commands.js'
 export { mergeWindow } from '../record-merge.js'

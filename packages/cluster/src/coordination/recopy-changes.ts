@@ -57,15 +57,15 @@ export function markOut(topology: Topology, { members, dead, full = [], atMs }: 
   const target = inRingOrder(next.members, next.target).map((replicas, partition) =>
     next.target[partition] === topology.target[partition] ? topology.target[partition]! : replicas,
   )
-  return withLivingVoters(withTarget(next, target), dead)
+  return withLiveVoters(withTarget(next, target), dead)
 }
 
-function withLivingVoters(topology: Topology, dead: readonly MemberNumber[]): Topology {
+function withLiveVoters(topology: Topology, dead: readonly MemberNumber[]): Topology {
   const eligible = voterCandidates(topology).filter(
     ({ number }) => topology.voters.includes(number) || !dead.includes(number),
   )
-  const livingFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
-  const voters = chooseVoters(eligible, livingFirst, topology)
+  const liveFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
+  const voters = chooseVoters(eligible, liveFirst, topology)
   // With fewer than three voters, leave the decision to `renewVoters`.
   return voters.length < 3 ? topology : { ...topology, voters }
 }

@@ -358,7 +358,7 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
       !learnersOf(topology, partition, view).every((each) => isCaughtUp(partition, each))
     )
       continue
-    if (remove !== undefined && remove !== self && isNeeded(partition, owners, remove, view)) continue
+    if (remove !== undefined && remove !== self && isNeededForQuorum(partition, owners, remove, view)) continue
     if (add !== undefined) {
       // Add the new replica before removing a dead one. With only two replicas, a survivor would continue alone and
       // hold the only copy of new writes.
@@ -379,7 +379,7 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
  * Whether removing `replica` would block writes, because it is caught up and the remaining replicas have no caught-up
  * majority.
  */
-function isNeeded(
+function isNeededForQuorum(
   partition: number,
   replicas: readonly MemberNumber[],
   replica: MemberNumber,

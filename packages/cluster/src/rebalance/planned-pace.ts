@@ -1,5 +1,5 @@
 /** The minimum pace, as a multiple of the base rate. It lets moves finish even in a cluster that is always slow. */
-const shareMin = 1 / 32
+const paceMin = 1 / 32
 /** Re-replication for a member that is marked out may exceed a configured rate limit by this factor. */
 const recopyFactor = 4
 /**
@@ -147,9 +147,9 @@ export class PlannedPace {
       this.#previousAtMs = nowMs
     }
     const limit = urgency === 'recopy' ? recopyFactor : 1
-    const floor = this.hasClients && urgency === 'planned' ? shareMin : 1
+    const floor = this.hasClients && urgency === 'planned' ? paceMin : 1
     this.#allowed = Math.max(floor, this.#config.isPassUnlimited ? this.#allowed : Math.min(limit, this.#allowed))
-    this.#isAtFloor = this.#allowed <= shareMin * fastest || this.#allowed === floor
+    this.#isAtFloor = this.#allowed <= paceMin * fastest || this.#allowed === floor
     this.share = this.hasClients ? this.#allowed : Math.max(limit, this.#allowed)
     this.pullShare = Math.max(1, this.#allowed)
   }

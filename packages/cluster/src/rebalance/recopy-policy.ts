@@ -163,8 +163,9 @@ function planInOrder(
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
       // A missing report counts as a hold only once the member is due, because the first reports take a moment to
       // arrive.
-      const silent = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
-      if (silent !== undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: silent }
+      const unreported = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
+      if (unreported !== undefined && wait === 0)
+        return { member, phase: 'held', brake: 'no-report', brakeNode: unreported }
       planned = { ...planned, target }
       const maintenanceMs = (outages?.maintenanceUntilMs ?? 0) - view.wallMs
       return { member, phase: maintenanceMs > 0 ? 'maintenance' : 'waiting', inMs: Math.max(wait, maintenanceMs) }

@@ -26,7 +26,7 @@ const proposalTimeoutMs = 3000
 /**
  * Minimum duration of a hold before it is logged. Brief holds are normal while liveness changes and reports propagate.
  */
-const heldMs = 5000
+const holdLogDelayMs = 5000
 
 export interface RecopyDeps {
   readonly self: MemberNumber
@@ -156,7 +156,7 @@ export class Recopy implements ColdReceiver {
     this.#logsAtMs = new Map()
     for (const { phase, inMs, progress, ...details } of this.statuses) {
       const name = `${details.member} ${phase} ${details.brake} ${Math.floor(10 * (progress ?? 0))}`
-      const atMs = before.get(name) ?? nowMs + (phase === 'held' ? heldMs : 0)
+      const atMs = before.get(name) ?? nowMs + (phase === 'held' ? holdLogDelayMs : 0)
       this.#logsAtMs.set(name, nowMs < atMs ? atMs : Number.POSITIVE_INFINITY)
       if (nowMs < atMs) continue
       this.#deps.event(`recopy-${phase}`, {

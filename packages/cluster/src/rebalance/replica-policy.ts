@@ -3,7 +3,7 @@ import type { Member, Topology } from '../port/topology.js'
 import type { LivenessView } from './partition-config-policy.js'
 
 /** How long a member that is being removed must be dead before it is given up. The delay allows for a restart. */
-const restartMs = 120_000
+const giveUpAfterMs = 120_000
 
 const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefined =>
   members.find((member) => member.number === number)
@@ -13,7 +13,7 @@ const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefin
  */
 export function isGivenUp(topology: Topology, { deadForMs }: LivenessView, number: MemberNumber): boolean {
   const state = memberOf(topology, number)?.state ?? 'removed'
-  return state === 'removed' || (state === 'leaving' && (deadForMs(number) ?? 0) >= restartMs)
+  return state === 'removed' || (state === 'leaving' && (deadForMs(number) ?? 0) >= giveUpAfterMs)
 }
 
 /**

@@ -8,6 +8,6 @@ export const addressText = ({ host, port }: Address): string => `${host.includes
 
 /** Parses `HOST:PORT` or `[IPV6]:PORT`. Returns `undefined` if the text has neither form. */
 export function addressFrom(text: string): Address | undefined {
-  const deps = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text)
-  return deps === null ? undefined : { host: deps[1] ?? deps[2]!, port: Number(deps[3]) }
+  const match = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(text)
+  return match === null ? undefined : { host: match[1] ?? match[2]!, port: Number(match[3]) }
 }

@@ -60,7 +60,7 @@ export class ClusterCatalog {
     const { revision } = this
     if (revision === 0) return
     const confirmed = new Set<MemberNumber>()
-    const missing = () => this.#livingOthers.filter((member) => !confirmed.has(member))
+    const missing = () => this.#livePeers.filter((member) => !confirmed.has(member))
     const confirm = async (member: MemberNumber) => {
       if (((await this.#revisionAt(member)) ?? 0) >= revision) confirmed.add(member)
     }
@@ -72,7 +72,7 @@ export class ClusterCatalog {
 
   async catchUp(): Promise<void> {
     const node = this.#node
-    const peers = this.#livingOthers
+    const peers = this.#livePeers
     const responses = await Promise.all(peers.map((member) => this.#revisionAt(member)))
     const others = responses.filter((revision) => revision !== undefined)
     const hasNewest = await this.#until(catchUpMs, () => this.revision >= Math.max(0, ...others))
@@ -92,7 +92,7 @@ export class ClusterCatalog {
     return revisionRequest.equals(request) ? Buffer.from(String(this.revision)) : undefined
   }
 
-  get #livingOthers(): MemberNumber[] {
+  get #livePeers(): MemberNumber[] {
     return this.#node.strong?.livingOthers ?? []
   }
 

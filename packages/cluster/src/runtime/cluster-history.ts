@@ -163,7 +163,7 @@ export class ClusterHistory implements StoreHistory {
       const since = Math.max(latest, historyEnd ?? 0)
       return {
         ...catalog,
-        history: this.#times.areKept
+        history: this.#times.hasTimelines
           ? emptyHistoryAt(history, since, newTimelineId(this.#node.runtime))
           : { ...history, since },
       }

@@ -44,14 +44,14 @@ export class HistoryTimes {
     this.#records = records
   }
 
-  get areKept(): boolean {
+  get hasTimelines(): boolean {
     return protocolOf(this.#node.topology ?? {}) >= gates.timelines.protocol
   }
 
   /** The catalog's history settings, or `undefined` if the history is not active or the protocol has no timelines. */
   get #history(): CatalogHistory | undefined {
     const history = this.#catalog.value?.history
-    return history?.since && this.areKept ? history : undefined
+    return history?.since && this.hasTimelines ? history : undefined
   }
 
   /**
@@ -154,14 +154,14 @@ export class HistoryTimes {
 
   #report(): TimeReport {
     const { member, strong, now } = this.#node
-    const { found, hasNoted } = strong!.times
+    const { found, hasSavedTimeFloor } = strong!.times
     return {
       member,
       found,
       startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
       // A saved time floor counts too, because only a process in the newest timeline asks others to save one.
-      isInTimeline: this.#isInTimeline || hasNoted,
+      isInTimeline: this.#isInTimeline || hasSavedTimeFloor,
       ownId: this.#ownId,
       revision: this.#catalog.revision,
     }

@@ -75,7 +75,7 @@ export class EngineReplicaStore implements ReplicaStore {
   #diskLsn = 0
   #markedClosed = false
   /** The `mustReachDisk` metadata that this process has written, or removed (`undefined`), for `rewriteMeta`. */
-  readonly #written = new Map<string, Uint8Array | undefined>()
+  readonly #criticalMeta = new Map<string, Uint8Array | undefined>()
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
     if (!store.capabilities.ordered) throw new RangeError('the store of a node must be ordered: use the LSM store')
@@ -258,12 +258,12 @@ export class EngineReplicaStore implements ReplicaStore {
     this.putReserved(metaPartition, latin1(name), bytes)
     if (this.#options.mustReachDisk?.(name) !== true) return
     this.#diskLsn = this.#lsn
-    this.#written.set(name, Uint8Array.from(bytes))
+    this.#criticalMeta.set(name, Uint8Array.from(bytes))
   }
 
   removeMeta(name: string): void {
     this.remove(metaPartition, latin1(name))
-    if (this.#options.mustReachDisk?.(name) === true) this.#written.set(name, undefined)
+    if (this.#options.mustReachDisk?.(name) === true) this.#criticalMeta.set(name, undefined)
   }
 
   /**
@@ -271,7 +271,7 @@ export class EngineReplicaStore implements ReplicaStore {
    * records and hints may be lost with the corrupt part, but the node's votes must not be.
    */
   rewriteMeta(): void {
-    for (const [name, bytes] of this.#written)
+    for (const [name, bytes] of this.#criticalMeta)
       if (bytes === undefined) this.#store.deleteFrom(this.#key, 0, this.#compose(metaPartition, latin1(name)))
       else this.putReserved(metaPartition, latin1(name), bytes)
   }

@@ -233,7 +233,7 @@ export class CheckedPartition {
     const baseTerm = journal.termAt(base)!
     const isDamaged = members.some(wasDamaged)
     if (isDamaged && base > 0 && this.#committed[base]?.term !== baseTerm)
-      this.#beginAnew(baseTerm, base, members[leader - 1]!.store.contents(this.number))
+      this.#resetToLeaderRecords(baseTerm, base, members[leader - 1]!.store.contents(this.number))
     // Skip trailing empty entries, which leaders that never served may have appended.
     let end = after
     while (journal.entry(end)?.writes.length === 0 && !this.#isCommitted(end, journal.entry(end)!)) end--
@@ -271,7 +271,7 @@ export class CheckedPartition {
    * Resets the expected state to the leader's records, because after corruption the leader continues with whatever it
    * has.
    */
-  #beginAnew(term: number, number: number, records: Record<string, string>): void {
+  #resetToLeaderRecords(term: number, number: number, records: Record<string, string>): void {
     this.#losses.push({ term, end: 0 })
     // Timestamp reservations may be lost too.
     this.#time = 0

@@ -28,7 +28,7 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
     for (let jump = 0; jump < 2; jump++) {
       // Jump further in each round, because the partition keeps the timestamp that it reached in the previous round.
       const byMs = random.pick([6000, 60_000]) * 4 ** round
-      for (const member of members) member.backMs -= byMs
+      for (const member of members) member.clockSetBackMs -= byMs
       for (let writes = 1 + random.below(2); writes > 0; writes--) {
         history.write(leader)
         history.work(random.below(4), owners)
@@ -37,7 +37,7 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
     for (const { storage } of members) if (random.chance(0.8)) storage.completeSync()
     history.work(random.below(6), owners)
     for (const member of members) {
-      member.backMs = 0
+      member.clockSetBackMs = 0
       history.restartMachine(member.number, 0)
       member.storage.syncsImmediately = true
     }

@@ -42,7 +42,7 @@ export interface Member {
   /** The member is paused until this time: it neither runs nor receives messages. */
   pausedUntilMs: number
   /** How far the member's wall clock is set back. Negative if the clock is ahead. */
-  backMs: number
+  clockSetBackMs: number
   /** The member's copy of the topology, by partition. It survives restarts. */
   readonly knownConfigs: Map<
     number,
@@ -82,7 +82,7 @@ export abstract class StrongCluster {
       const storage = new ModelJournalStorage()
       const store = new ModelStrongStore(storage)
       store.onApply = (partition, number, entry) => this.#of(partition).checkApplied(i + 1, number, entry)
-      const clock = { rate, boot: 0, startedAtMs: 0, pausedUntilMs: 0, backMs: 0 }
+      const clock = { rate, boot: 0, startedAtMs: 0, pausedUntilMs: 0, clockSetBackMs: 0 }
       const member = { number: i + 1, storage, store, ...clock, knownConfigs: new Map() }
       this.members.push(member as unknown as Member)
       this.start(this.members.at(-1)!)
@@ -107,10 +107,10 @@ export abstract class StrongCluster {
     return this.members[number - 1]!
   }
 
-  clock({ number, rate, startedAtMs, backMs }: Member): Now {
+  clock({ number, rate, startedAtMs, clockSetBackMs }: Member): Now {
     return {
       monotonicMs: (this.nowMs - startedAtMs) * rate,
-      wallMs: 1_800_000_000_000 + number * this.#clockSkewMs + this.nowMs * rate - backMs,
+      wallMs: 1_800_000_000_000 + number * this.#clockSkewMs + this.nowMs * rate - clockSetBackMs,
     }
   }
 

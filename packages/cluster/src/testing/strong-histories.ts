@@ -474,7 +474,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.write(1)
     history.work(20, [1, 2, 3])
     for (const member of history.members) {
-      member.backMs = 5000
+      member.clockSetBackMs = 5000
       history.restartMachine(member.number, 0)
       member.storage.syncsImmediately = true
     }
@@ -487,11 +487,11 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     const member = history.member(1)
     member.storage.syncsImmediately = false
     // The member's clock is 20 seconds ahead until the power loss.
-    member.backMs = -20_000
+    member.clockSetBackMs = -20_000
     history.write(1)
     history.work(5, [1])
     history.restartMachine(1, 0)
-    member.backMs = 0
+    member.clockSetBackMs = 0
     member.storage.syncsImmediately = true
     history.appoint(1)
     history.work(20, [1])

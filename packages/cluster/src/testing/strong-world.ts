@@ -60,7 +60,7 @@ export class StrongWorld extends StrongCluster {
   #withoutTopology: MemberNumber = 0
   readonly #repeatPercent: number
   /** The member that will crash after receiving its next message, before its turn ends, or 0 for none. */
-  #ending: MemberNumber = 0
+  #crashingMember: MemberNumber = 0
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
 
@@ -201,7 +201,7 @@ export class StrongWorld extends StrongCluster {
   // Time
 
   #restart(member: Member): void {
-    this.#ending = 0
+    this.#crashingMember = 0
     // Free the disk, because a real node waits for free space before it starts.
     member.storage.isFull = false
     // The restarted node may read an older topology than it knew before.
@@ -214,7 +214,7 @@ export class StrongWorld extends StrongCluster {
   /** Simulates a power loss and restart, which may also set the member's clock back. */
   #losePower(member: Member): void {
     this.loseUnsynced(member, this.random.next(), this.random.next())
-    if (this.random.chance(0.3)) member.backMs += this.random.below(1000)
+    if (this.random.chance(0.3)) member.clockSetBackMs += this.random.below(1000)
     this.#restart(member)
   }
 
@@ -229,7 +229,7 @@ export class StrongWorld extends StrongCluster {
         if (member.pausedUntilMs > this.nowMs) this.#net.push({ ...message, atMs: member.pausedUntilMs })
         else {
           member.node.receive(message.from, message.messages, this.clock(member))
-          if (member.number === this.#ending) this.#restart(member)
+          if (member.number === this.#crashingMember) this.#restart(member)
         }
       }
       for (const member of this.members) {
@@ -258,7 +258,7 @@ export class StrongWorld extends StrongCluster {
     else if (kind === 'appoint') this.#failOver()
     else if (kind === 'restart') {
       if (random.chance(0.5)) this.#restart(member)
-      else this.#ending = member.number
+      else this.#crashingMember = member.number
     } else if (kind === 'lose') this.#losePower(member)
     else if (kind === 'damage') {
       if (random.chance(0.5)) this.loseUnsynced(member, random.next(), random.next())
@@ -302,7 +302,7 @@ export class StrongWorld extends StrongCluster {
     this.#lossPercent = 0
     this.#delayMaxMs = 2
     this.#reconnect()
-    this.#ending = 0
+    this.#crashingMember = 0
     for (const member of this.members) member.pausedUntilMs = 0
     for (const { storage, store } of this.members) {
       storage.syncsImmediately = true

@@ -1,7 +1,7 @@
 import { viewOf } from '../bytes/bytes.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
-import { LogChanges, type LogPart } from '../log/log-changes.js'
+import { type ChangeLogSegment, LogChanges } from '../log/log-changes.js'
 import type { ManifestState } from '../manifest/manifest-state.js'
 import type { DataFile } from './data-file.js'
 import type { FileTable } from './file-table.js'
@@ -12,7 +12,7 @@ import type { KeydirLog } from './keydir-log.js'
  * keep the write order.
  */
 export function bitcaskChanges(storage: Storage, state: ManifestState, files: FileTable, log: KeydirLog): LogChanges {
-  const logPartOf = (file: DataFile): LogPart => ({
+  const logPartOf = (file: DataFile): ChangeLogSegment => ({
     number: file.number,
     smallestSequence: file.summary.smallestSequence,
     largestSequence: file.summary.largestSequence,

@@ -107,7 +107,7 @@ class SlotEntries {
 
   /** Returns the slot's live entries in the keydir's format. The result is valid until the next call. */
   newest(): Uint32Array {
-    this.#hideOlder()
+    this.#markOlderAsTombstones()
     const words = this.#words
     const packed = this.#packed
     let length = 0
@@ -124,7 +124,7 @@ class SlotEntries {
   }
 
   /** Marks all but the newest entry of each key as tombstones, so that `newest` skips them. */
-  #hideOlder(): void {
+  #markOlderAsTombstones(): void {
     const words = this.#words
     let capacity = 128
     while (capacity < 2 * this.#count) capacity *= 2

@@ -116,7 +116,7 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   readonly finishOwed: StoreFeatures['finishOwed'] = async (tableBytesIn) => {
-    if (this.#canPersist) await this.history.trimIfOwed(tableBytesIn)
+    if (this.#canPersist) await this.history.trimIfOverdue(tableBytesIn)
   }
 
   get value(): Catalog | undefined {

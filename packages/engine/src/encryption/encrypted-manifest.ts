@@ -9,9 +9,9 @@ import {
   partOverhead,
   type Secrets,
 } from './encrypted-file-format.js'
-import { manifestGate } from './encrypted-names.js'
+import { encryptedManifestPrefix } from './encrypted-names.js'
 
-const partsStart = manifestGate.length + headerBytes
+const partsStart = encryptedManifestPrefix.length + headerBytes
 
 /** Writes an encrypted manifest. Each `append` call becomes one encrypted part. */
 export class EncryptedManifestWriter implements AppendFile {
@@ -32,7 +32,7 @@ export class EncryptedManifestWriter implements AppendFile {
   append(bytes: Uint8Array): void {
     const at = this.#file.length === 0 ? partsStart : 0
     const stored = new Uint8Array(at + bytes.length + partOverhead)
-    if (at > 0) stored.set(Buffer.concat([manifestGate, this.#header]))
+    if (at > 0) stored.set(Buffer.concat([encryptedManifestPrefix, this.#header]))
     this.#cipher.seal(this.length, bytes, 0, bytes.length, stored, at)
     this.#file.append(stored)
     this.length += bytes.length
@@ -62,7 +62,10 @@ export function decryptManifest(file: ReadFile, header: OpenedHeader | undefined
   const view = viewOf(stored)
   const plain = new Uint8Array(stored.length)
   let [end, at] = [0, 0]
-  if (header?.isIntact === true && Buffer.compare(stored.subarray(0, manifestGate.length), manifestGate) === 0)
+  if (
+    header?.isIntact === true &&
+    Buffer.compare(stored.subarray(0, encryptedManifestPrefix.length), encryptedManifestPrefix) === 0
+  )
     for (at = partsStart; at + partOverhead <= stored.length; ) {
       const length = view.getUint32(at + 4, true)
       if (at + length + partOverhead > stored.length || !header.cipher.open(end, length, stored, at, plain, end)) break

@@ -29,7 +29,7 @@ export function encryptableFileOf(path: string): EncryptableFile | undefined {
  * The plaintext prefix of an encrypted manifest: a manifest header with a very high version, which makes releases
  * without encryption reject the store.
  */
-export const manifestGate = encodeManifestHeader(encryptedManifestVersion)
+export const encryptedManifestPrefix = encodeManifestHeader(encryptedManifestVersion)
 
 export interface FileStart {
   /** The bytes at the offset where an encrypted file has its header. */
@@ -39,13 +39,15 @@ export interface FileStart {
 }
 
 export function readStart(file: ReadFile, { kind }: EncryptableFile): FileStart {
-  const at = kind === 'manifest' ? manifestGate.length : 0
+  const at = kind === 'manifest' ? encryptedManifestPrefix.length : 0
   const bytes = Buffer.alloc(at + headerBytes)
   file.read(bytes, 0, Math.min(bytes.length, file.size), 0)
   const header = bytes.subarray(at)
   const hasPlainMagic = /^(?:CSKDLOG|CASKSST|CSKDMAN)/.test(bytes.toString('latin1', 0, 7))
-  // A crash may have truncated an encrypted manifest in the middle of `manifestGate`.
-  const hasGate = file.size < manifestGate.length || bytes.subarray(0, manifestGate.length).equals(manifestGate)
+  // A crash may have truncated an encrypted manifest in the middle of `encryptedManifestPrefix`.
+  const hasGate =
+    file.size < encryptedManifestPrefix.length ||
+    bytes.subarray(0, encryptedManifestPrefix.length).equals(encryptedManifestPrefix)
   return { header, isPlain: hasPlainMagic && !hasGate && keyIdsIn(header).length === 0 }
 }
 

@@ -48,7 +48,7 @@ export class NodeAppendFile implements AppendFile {
     try {
       this.#file.write(bytes, 0, bytes.length, this.#length)
     } catch (error) {
-      this.#cutTail()
+      this.#truncateTail()
       throw error
     }
     this.#length += bytes.length
@@ -69,7 +69,7 @@ export class NodeAppendFile implements AppendFile {
   /**
    * Truncates the partial data of a failed write. If truncation fails too, the next append still starts at `length`.
    */
-  #cutTail(): void {
+  #truncateTail(): void {
     try {
       this.#file.truncate(this.#length)
     } catch {

@@ -274,7 +274,7 @@ class NodeSegmentFile implements SegmentFile {
     this.#writable()
     if (this.#mapping === undefined) this.#file.write(this.bytes, start, end, start)
     else this.#file.checkWritable()
-    if (end > this.#nextHuge - hugeDecisionLeadBytes) this.#beginHuge(end)
+    if (end > this.#nextHuge - hugeDecisionLeadBytes) this.#adviseNextHugePage(end)
   }
 
   /**
@@ -282,7 +282,7 @@ class NodeSegmentFile implements SegmentFile {
    * synced file gets none, because each fsync writes the entire huge page. Unallocated space gets none either, because
    * the disk may be full.
    */
-  #beginHuge(written: number): void {
+  #adviseNextHugePage(written: number): void {
     const start = Math.max(this.#nextHuge, Math.ceil(written / hugeBytes) * hugeBytes)
     this.#nextHuge = start + hugeBytes
     const nowMs = performance.now()
@@ -303,12 +303,12 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   sync(): void {
-    this.#writeBack()
+    this.#msyncIfNeeded()
     this.#file.sync()
   }
 
   async syncLater(): Promise<void> {
-    this.#writeBack()
+    this.#msyncIfNeeded()
     await this.#file.syncLater()
   }
 
@@ -338,7 +338,7 @@ class NodeSegmentFile implements SegmentFile {
    * Calls msync before an fsync, as POSIX requires for mapped writes. Linux needs no msync, because its fdatasync
    * covers them.
    */
-  #writeBack(): void {
+  #msyncIfNeeded(): void {
     this.#isSynced = true
     if (process.platform === 'linux') return
     try {

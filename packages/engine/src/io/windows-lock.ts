@@ -6,7 +6,7 @@ import { readHolder, writeHolder } from './file-lock.js'
 import type { LockMode, StorageLock } from './storage.js'
 
 /** libuv's UV_FS_O_EXLOCK flag, which Node passes through. It opens the file with sharing mode 0 (exclusive). */
-const unshared = 0x1000_0000
+const exclusiveOpenFlag = 0x1000_0000
 
 /** The exclusive locks that this thread holds, keyed by lock file path. */
 const held = new Map<string, StorageLock>()
@@ -21,7 +21,7 @@ const held = new Map<string, StorageLock>()
 export function lockFileOnWindows(path: string, mode: LockMode): StorageLock {
   const { O_RDWR, O_RDONLY, O_CREAT } = fs.constants
   if (mode === 'shared' && !fs.existsSync(path)) return { release: () => {} }
-  const file = openUnlessBusy(path, mode === 'shared' ? O_RDONLY : O_RDWR | O_CREAT | unshared)
+  const file = openUnlessBusy(path, mode === 'shared' ? O_RDONLY : O_RDWR | O_CREAT | exclusiveOpenFlag)
   if (file === undefined) throw new LockedError(dirname(path), undefined)
   const second = openUnlessBusy(path, O_RDONLY)
   second?.close()

@@ -15,7 +15,7 @@ export interface ChangeSource {
 }
 
 /** One segment of the log: its range of sequence numbers, and a way to open it. */
-export interface LogPart {
+export interface ChangeLogSegment {
   number: number
   smallestSequence: number
   largestSequence: number
@@ -32,14 +32,18 @@ export interface LogPart {
  */
 export class LogChanges {
   readonly #log: ChangeSource
-  readonly #newestFirst: () => Iterable<LogPart>
+  readonly #newestFirst: () => Iterable<ChangeLogSegment>
   /** Where the last iteration stopped, so that the next one can resume there without rescanning the segment. */
   #stopped = { number: 0, offset: framesStart, sequence: 0 }
   readonly #feed: ChangeFeed
   readonly #sequenceJump: SequenceJump | undefined
 
   /** `newestFirst` lists the log's readable segments, newest first. */
-  constructor(log: ChangeSource, sequenceJump: SequenceJump | undefined, newestFirst: () => Iterable<LogPart>) {
+  constructor(
+    log: ChangeSource,
+    sequenceJump: SequenceJump | undefined,
+    newestFirst: () => Iterable<ChangeLogSegment>,
+  ) {
     this.#log = log
     this.#sequenceJump = sequenceJump
     this.#newestFirst = newestFirst
@@ -96,7 +100,7 @@ export class LogChanges {
    * Returns the segment with the first write after `sequence`, or `undefined` if there is no such write yet. Throws
    * `TooOldError` if that write is not retained.
    */
-  #partAfter(sequence: number): LogPart | undefined {
+  #partAfter(sequence: number): ChangeLogSegment | undefined {
     let oldest = this.#log.sequence
     if (sequence >= oldest) return undefined
     for (const part of this.#newestFirst()) {
@@ -108,7 +112,7 @@ export class LogChanges {
     throw new TooOldError(sequence, oldest)
   }
 
-  #positionIn(part: LogPart, sequence: number): FramePosition {
+  #positionIn(part: ChangeLogSegment, sequence: number): FramePosition {
     const { number, offset, sequence: stoppedAt } = this.#stopped
     return { offset: number === part.number && stoppedAt <= sequence ? offset : framesStart }
   }

@@ -143,7 +143,7 @@ export function recordBytes(keyLength: number, valueLength: number, flags: numbe
 }
 
 /** Writes the header of a frame whose payload is complete. The frame is valid once the checksum is written. */
-export function sealFrame(
+export function finishFrame(
   view: DataView,
   bytes: Uint8Array,
   salt: number,

@@ -17,7 +17,7 @@ export interface FrameWalk {
  * Offset from which the WebAssembly kernel takes over. JavaScript walks a shorter segment faster than that kernel can
  * start.
  */
-const kernelFrom = 32 << 10
+const kernelBytesMin = 32 << 10
 
 /**
  * Visits the records of all valid frames in order, up to the first invalid frame, the seal or `limit`. Throws if a
@@ -63,7 +63,7 @@ export function walkFrames(
       } else if (!walkTo(windows.end + 1)) return walk
     }
   }
-  if (walkTo(kernelFrom) && withKernel(walkWindows) === undefined) walkTo(limit)
+  if (walkTo(kernelBytesMin) && withKernel(walkWindows) === undefined) walkTo(limit)
   return walk
 }
 

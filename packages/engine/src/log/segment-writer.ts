@@ -6,6 +6,7 @@ import { nextAllocation } from './allocation-policy.js'
 import type { RecordFields } from './record.js'
 import {
   align8,
+  finishFrame,
   flagsAt,
   frameHeaderBytes,
   framesStart,
@@ -14,7 +15,6 @@ import {
   recordBytes,
   recordHeaderBytes,
   sealBytes,
-  sealFrame,
   sequenceHighAt,
   sequenceLowAt,
   stampHighAt,
@@ -171,7 +171,7 @@ export class SegmentWriter implements SegmentBytes {
     for (let padding = position + keyLength + valueLength; padding < end; padding++) bytes[padding] = 0
 
     if (this.#frameStart === 0) {
-      sealFrame(view, bytes, this.salt, start, end, 1)
+      finishFrame(view, bytes, this.salt, start, end, 1)
       this.file.commit(start, end)
       this.#end = align8(end)
     } else {
@@ -239,7 +239,7 @@ export class SegmentWriter implements SegmentBytes {
   commitFrame(): void {
     const start = this.#frameStart
     if (this.#frameRecords > 0) {
-      sealFrame(this.view, this.bytes, this.salt, start, this.#end, this.#frameRecords)
+      finishFrame(this.view, this.bytes, this.salt, start, this.#end, this.#frameRecords)
       this.file.commit(start, this.#end)
       this.#end = align8(this.#end)
     } else this.#end = start
@@ -262,7 +262,7 @@ export class SegmentWriter implements SegmentBytes {
   seal(): void {
     if (this.#sealed) return
     const end = this.#end + frameHeaderBytes
-    sealFrame(this.view, this.bytes, this.salt, this.#end, end, 0)
+    finishFrame(this.view, this.bytes, this.salt, this.#end, end, 0)
     this.file.commit(this.#end, end)
     // Include the seal in `end`, so that the next fsync covers it. If the seal were lost, recovery would see a gap
     // before later segments.
@@ -275,7 +275,7 @@ export class SegmentWriter implements SegmentBytes {
    */
   sealIn(file: SegmentFile): void {
     const end = this.#end + frameHeaderBytes
-    sealFrame(viewOf(file.bytes), file.bytes, this.salt, this.#end, end, 0)
+    finishFrame(viewOf(file.bytes), file.bytes, this.salt, this.#end, end, 0)
     file.commit(this.#end, end)
     this.#sealed = true
   }

@@ -7,7 +7,7 @@ const delayMsMax = 1000
 const delayMsAtHalf = 12
 
 /** Returns the headroom below which writers are throttled: a third of the disk, and at most 512 MiB. */
-const slowedBytesOn = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
+const throttledHeadroomBytes = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
 
 /**
  * Returns a writer's pause in milliseconds per MiB. `headroomBytes` is the free space left before puts are rejected.
@@ -16,7 +16,7 @@ const slowedBytesOn = ({ total }: DiskBytes): number => Math.min(total / 3, 512 
  */
 export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number {
   if (headroomBytes <= 0) return delayMsMax
-  return Math.min(Math.max(delayMsAtHalf * (slowedBytesOn(disk) / headroomBytes - 1), 0), delayMsMax)
+  return Math.min(Math.max(delayMsAtHalf * (throttledHeadroomBytes(disk) / headroomBytes - 1), 0), delayMsMax)
 }
 
 /**

@@ -1,6 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
 import type { Storage } from '../io/storage.js'
-import { LogChanges, type LogPart } from '../log/log-changes.js'
+import { type ChangeLogSegment, LogChanges } from '../log/log-changes.js'
 import { segmentPath } from '../manifest/file-names.js'
 import type { ManifestState } from '../manifest/manifest-state.js'
 import type { Memtable } from './memtable/memtable.js'
@@ -43,7 +43,7 @@ export function chooseSegmentsToDrop(
   return retained.slice(0, lastDropped + 1).map(({ number }) => number)
 }
 
-function memtablePart(memtable: Memtable): LogPart {
+function memtablePart(memtable: Memtable): ChangeLogSegment {
   const { number, smallestSequence, largestSequence, bytes, view, salt, file } = memtable
   const open = () => {
     memtable.retain()

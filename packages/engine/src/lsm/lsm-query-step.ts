@@ -60,7 +60,7 @@ export class LsmQueryStep {
       if (error instanceof CorruptionError) return undefined
       throw error
     }
-    return this.#join(limit, range.bytesMax, sink)
+    return this.#readRecords(limit, range.bytesMax, sink)
   }
 
   #isFull(limit: number): boolean {
@@ -96,7 +96,7 @@ export class LsmQueryStep {
     return true
   }
 
-  #join(limit: number, bytesMax: number, sink: QueryStepSink): QueryStepResult | undefined {
+  #readRecords(limit: number, bytesMax: number, sink: QueryStepSink): QueryStepResult | undefined {
     const keys = this.#keys
     const bounds = this.#bounds
     const mayWait = this.#loader.isNeeded

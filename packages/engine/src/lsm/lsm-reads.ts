@@ -287,7 +287,7 @@ export class LsmReads {
     } catch (error) {
       const noneDeleted = version.rangeTombstones.isEmpty && this.#log.rangeTombstones.isEmpty
       if (noneDeleted || !(error instanceof CorruptionError)) throw error
-      return this.#findPastDamage(keptCopy(source, start, end), sequenceMax) ? this.#foundRecord : undefined
+      return this.#findByScan(keptCopy(source, start, end), sequenceMax) ? this.#foundRecord : undefined
     }
   }
 
@@ -295,7 +295,7 @@ export class LsmReads {
    * Retries a lookup that has hit a corrupt block, using a scan. The scan can skip that block if the key was never in
    * it (a Bloom filter false positive) or has since been deleted.
    */
-  #findPastDamage(key: Uint8Array, sequenceMax: number): boolean {
+  #findByScan(key: Uint8Array, sequenceMax: number): boolean {
     const scan = this.#openScan({ lower: key, upper: successor(key) }, { limit: 1 }, sequenceMax, (record) =>
       record.copyEntry(false),
     )

@@ -590,7 +590,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         if (!this.canRetry(error)) return this.sync()
       }
     }
-    await this.#drain()
+    await this.#whenObsoleteRemoved()
   }
 
   async #compactAroundDerived(): Promise<void> {
@@ -599,7 +599,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /** Resolves when all obsolete files have been deleted. */
-  async #drain(): Promise<void> {
+  async #whenObsoleteRemoved(): Promise<void> {
     await this.#versionSet.whenDroppedClosed()
     await this.live.drain()
   }
@@ -667,7 +667,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     await this.flushForCompaction(options)
     const range = { lower: options.gte, upper: options.lt }
     await abortable(this.background.compactRanges([range], { ...options, rebuildsDictionaries: true }), options)
-    await this.#drain()
+    await this.#whenObsoleteRemoved()
   }
 
   protected override reclaim(): void {
@@ -709,7 +709,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         signal.throwIfAborted()
       }
       endReset = this.catalog.beginReset()
-      await this.#flushBefore(signal)
+      await this.#flushBeforeIngest(signal)
       // Call `beforeFlush` at least once, because the caller's journal may record the ingest itself. Nothing may be
       // written between the last check and the installation.
       do {
@@ -725,12 +725,12 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       endReset?.()
     }
     this.background.schedule()
-    await this.#drain()
+    await this.#whenObsoleteRemoved()
     return sequence
   }
 
   /** Flushes and fsyncs as many older records as possible ahead of `#installIngested`, which blocks writers. */
-  async #flushBefore(signal: AbortSignal): Promise<void> {
+  async #flushBeforeIngest(signal: AbortSignal): Promise<void> {
     for (let rounds = 0; rounds < 3 && !this.log.active.isEmpty; rounds++) {
       this.log.rotate()
       await this.background.flushed()

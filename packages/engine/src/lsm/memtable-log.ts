@@ -44,11 +44,11 @@ export class MemtableLog extends SegmentLog<Memtable> {
   /** Sequence of the last deletion since the store was opened, or 0. */
   lastDeletion = 0
   /** The store's sequence at the time of the last scan. */
-  #scannedAt = -Infinity
+  #lastScanSequence = -Infinity
   /** The sequence at which a put performs the next sort step, or `Infinity` if none is planned. */
-  #sortAt = Infinity
+  #nextSortSequence = Infinity
   /** The sequence after which puts stop sorting ahead. */
-  #sortUntil = 0
+  #sortUntilSequence = 0
   #entrySortRequests = 0
 
   constructor(
@@ -90,7 +90,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     stamp: number,
   ): number {
     const bytes = frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
-    if (this.sequence >= this.#sortAt) this.#sortForScans()
+    if (this.sequence >= this.#nextSortSequence) this.#sortForScans()
     if (this.active.indexEntries.unsorted >= writesPerSort) this.#sortIndexEntries()
     if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
     const sequence = this.nextSequence
@@ -132,20 +132,20 @@ export class MemtableLog extends SegmentLog<Memtable> {
    */
   recordScan(): void {
     const { sequence } = this
-    const gap = sequence - this.#scannedAt
-    this.#scannedAt = sequence
+    const gap = sequence - this.#lastScanSequence
+    this.#lastScanSequence = sequence
     if (gap <= scanGapMax) this.sortDuring(2 * gap)
   }
 
   /** Makes the writer sort ahead during the next `writes` writes, at twice the rate at which it adds records. */
   sortDuring(writes: number = scanGapMax): void {
-    this.#sortUntil = Math.max(this.#sortUntil, this.sequence + writes)
+    this.#sortUntilSequence = Math.max(this.#sortUntilSequence, this.sequence + writes)
     this.#planSort()
   }
 
   #planSort(): void {
     const next = this.sequence + writesPerSort
-    this.#sortAt = next <= this.#sortUntil ? next : Infinity
+    this.#nextSortSequence = next <= this.#sortUntilSequence ? next : Infinity
   }
 
   #sortForScans(): void {

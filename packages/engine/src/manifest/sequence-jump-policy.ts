@@ -19,9 +19,9 @@ const sequencesPerMs = 512
  * Cap on the time-based sequence number, reached in 2041. It leaves 2^45 numbers free, even if the clock was set far
  * ahead.
  */
-const byTimeMax = 2 ** 48 - 2 ** 45
+const timeSequenceMax = 2 ** 48 - 2 ** 45
 /** Extra jump when writes may have been lost. It exceeds the number of writes that a power loss can drop. */
-const gap = 2 ** 24
+const lostWritesMax = 2 ** 24
 
 export interface SequenceJumpInputs {
   /** Sequence number of the newest recovered write. */
@@ -44,13 +44,13 @@ export function chooseSequenceJump(
   const { sequence, isNew, hasCrashed, nowMs, random } = inputs
   if (isNew) return { from: 0, to: 0, atMs: nowMs, skipped: 0 }
   const highest = Math.max(sequence, last?.to ?? 0)
-  const byTime = Math.min(Math.floor(nowMs - epochMs) * sequencesPerMs, byTimeMax)
+  const byTime = Math.min(Math.floor(nowMs - epochMs) * sequencesPerMs, timeSequenceMax)
   const isClockBack = nowMs <= (last?.atMs ?? 0)
   let to = Math.max(highest, byTime)
   if (hasCrashed || isClockBack || mayBeBehind === true) {
-    to += gap
+    to += lostWritesMax
     // Add a random offset if the clock cannot distinguish two copies of the store.
-    if (isClockBack || byTime <= highest || byTime === byTimeMax) to += random % gap
+    if (isClockBack || byTime <= highest || byTime === timeSequenceMax) to += random % lostWritesMax
   }
   return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
 }

@@ -410,7 +410,7 @@ export class StoredRecordLog implements RecordLog {
       throw uncertainError(error)
     }
     try {
-      this.#listSynced()
+      this.#recordSyncedSegments()
     } catch (error) {
       // The segments stay in the chain, so the next sync retries, or the next open replays them.
       this.#warn('segments-not-listed', error)
@@ -422,7 +422,7 @@ export class StoredRecordLog implements RecordLog {
    * Records the end offsets of sealed, fsynced segments in the manifest, and removes them from the chain. The next open
    * need not replay them.
    */
-  #listSynced(): void {
+  #recordSyncedSegments(): void {
     const synced = this.#chain.sealed.filter(({ syncedEnd, end }) => syncedEnd === end)
     if (synced.length === 0) return
     this.#live.apply({ addSegments: synced.map(({ number, salt, end }) => ({ number, salt, end })) })

@@ -99,7 +99,7 @@ async function crashEverywhere(
    * Runs a step, sometimes with little disk space, few file descriptors or another open snapshot. A rejected step is
    * retried without the limits.
    */
-  const runShort = async (run: WorkloadStep['run']) => {
+  const runWithShortages = async (run: WorkloadStep['run']) => {
     if (random.chance(0.3)) storage.totalBytes = storage.usedBytes + random.below(40 << 10)
     if (random.chance(0.3)) storage.openFilesMax = storage.openFiles + random.below(4)
     if (random.chance(0.3)) store.snapshot()
@@ -117,7 +117,7 @@ async function crashEverywhere(
   let store = await backend.open(storage, { ...small, durability }, later)
   for (const { run, syncs, acknowledged } of workload) {
     started++
-    await runShort(run)
+    await runWithShortages(run)
     finished = started
     if (syncs || (acknowledged && durability === 'sync')) syncedSteps = started
     await checkCrashes()

@@ -6,7 +6,7 @@ import { until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText, countText } from '../../number-text.js'
-import { type DeferrableRequest, whenSorted } from '../../routing/deferrable-request.js'
+import { type DeferrableRequest, retryUntilSorted } from '../../routing/deferrable-request.js'
 import { becomingMemberError } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { requireGate } from '../../routing/protocol-gate.js'
@@ -184,7 +184,7 @@ export class Members {
 
   async #bytesOfAllNodes(): Promise<number> {
     const partitions = this.#partitions
-    return whenSorted(partitions.runtime, async (canWait) => {
+    return retryUntilSorted(partitions.runtime, async (canWait) => {
       const request: SizeRequest = { about: 'size', canWait }
       const others = await partitions.callOthers<number | null>(request)
       const all = [estimatedBytes(partitions.node.records, request), ...others]

@@ -1,6 +1,6 @@
 import { type CopyReading, type CopyVerdict, judgeCopies, type ScrubRange } from '@caskade/cluster'
 import type { Runtime } from '@caskade/engine/internal'
-import { type CallNode, expiryMarginMs, type ScrubCalls, type Timed } from './scrub-handlers.js'
+import { type CallNode, expiryMarginMs, type ScrubCalls, type TimedResponse } from './scrub-handlers.js'
 
 export interface ReplicaComparisonOptions {
   readonly callNode: CallNode
@@ -33,7 +33,7 @@ const recordsPerStep = 1000
  */
 const sortingStepsMax = 10_000
 /** Maximum number of times to reread a partition's replicas while one of them lags behind. */
-const readingsMax = 20
+const rereadsMax = 20
 
 type Digests = NonNullable<ScrubCalls['digests'][1]['answer']>
 
@@ -127,7 +127,7 @@ export class ReplicaComparison {
     if (partitions.length === 0) return verdicts
     const configs = this.#options.partitionConfigs()
     const firstReadings = await this.#readings(range, partitions, configs)
-    for (let undecided = partitions, tries = 0; undecided.length > 0 && tries < readingsMax; tries++) {
+    for (let undecided = partitions, tries = 0; undecided.length > 0 && tries < rereadsMax; tries++) {
       // Back off before rereading, because a follower learns the latest commit index only after a delay.
       if (tries > 0) await this.#options.runtime.sleep(10 * tries)
       const secondReadings = await this.#readings(range, undecided, configs)
@@ -170,7 +170,7 @@ export class ReplicaComparison {
    * Repeats the call until the node has sorted its memtable and returns a result. Returns `undefined` if the node does
    * not respond.
    */
-  async #callUntilSorted<Result>(node: number, call: (canWait: boolean) => Promise<Timed<Result> | undefined>) {
+  async #callUntilSorted<Result>(node: number, call: (canWait: boolean) => Promise<TimedResponse<Result> | undefined>) {
     for (let steps = 0; ; steps++) {
       const timed = await call(steps < sortingStepsMax)
       this.#workedMs.set(node, (this.#workedMs.get(node) ?? 0) + (timed?.ms ?? 0))

@@ -18,9 +18,9 @@ export interface ScrubCalls {
   /** Starts the file check with this id unless it has already started, and returns its progress. */
   files: [{ id: string; isPaced: boolean }, FileProgress]
   health: [object, HealingStatus]
-  digests: [RangeRequest & { recordsMax: number }, Timed<RangeDigests & { unreadable: number[] }>]
+  digests: [RangeRequest & { recordsMax: number }, TimedResponse<RangeDigests & { unreadable: number[] }>]
   /** Returns the fingerprints of the records in a range. Partitions that the node cannot currently read are omitted. */
-  marks: [RangeRequest & { partitions: number[] }, Timed<{ readings: [partition: number, CopyReading][] }>]
+  marks: [RangeRequest & { partitions: number[] }, TimedResponse<{ readings: [partition: number, CopyReading][] }>]
   /** Starts the multi-master bucket comparison with this id unless it has already started, and returns its progress. */
   buckets: [{ id: string }, ReplicaScrubProgress]
   /**
@@ -51,7 +51,7 @@ interface RangeRequest {
 }
 
 /** A response with the time that the node spent on it (`ms`). If `answer` is absent, the request must be repeated. */
-export interface Timed<Result> {
+export interface TimedResponse<Result> {
   readonly ms: number
   readonly answer?: Result
 }
@@ -171,7 +171,7 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   #read<Result>(
     canWait: boolean,
     read: (strong: NonNullable<Partitions['node']['strong']>, partitions: Partitions) => Result,
-  ): Timed<Result> | undefined {
+  ): TimedResponse<Result> | undefined {
     const partitions = this.#partitions
     const strong = partitions?.node.strong
     if (partitions === undefined || strong === undefined) return undefined

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { forgetScrubbedKey, ScrubSchedule } from './scrub-schedule.js'
+import { removeScrubResumeKey, ScrubSchedule } from './scrub-schedule.js'
 
 test('beside encrypted files, the notes do not have the key up to which a scrub has come', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-scrub-'))
@@ -19,6 +19,6 @@ test('beside encrypted files, the notes do not have the key up to which a scrub 
   const withoutKey = await stored(false)
   expect(withoutKey).not.toContain('known-key')
   expect(await stored(true)).toContain('known-key')
-  await forgetScrubbedKey(path)
+  await removeScrubResumeKey(path)
   expect(readFileSync(path, 'utf8')).toBe(withoutKey)
 })

@@ -10,7 +10,7 @@ async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
 }
 
 /** Removes the last compared key from the scrub state file, if the file has one. */
-export async function forgetScrubbedKey(path: string): Promise<void> {
+export async function removeScrubResumeKey(path: string): Promise<void> {
   const notes = decodeScrubNotes(await readFile(path, 'utf8').catch(() => ''))
   if (notes?.after !== undefined) await writeNotes(path, { ...notes, after: undefined })
 }

@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RowReader } from './csv-rows.js'
 import { openText } from './input-text.js'
-import { itemSplitter, withoutBlanks } from './json-items.js'
+import { itemSplitter, withoutWhitespace } from './json-items.js'
 
 const chunksOf = (bytes: Buffer, size: number) =>
   Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => bytes.subarray(i * size, (i + 1) * size))
@@ -33,7 +33,7 @@ test('the items of JSON, with their lines', () => {
           ...splitter.finish(),
         ]
         assert.deepEqual(
-          items.map((item) => ('bytes' in item ? String(withoutBlanks(item.bytes)) : item)),
+          items.map((item) => ('bytes' in item ? String(withoutWhitespace(item.bytes)) : item)),
           compact,
         )
         for (const { line, column } of items) assert.equal([...file.split('\n')[line - 1]!][Number(column) - 1], '{')

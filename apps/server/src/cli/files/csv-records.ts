@@ -4,7 +4,7 @@ import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/jso
 import { columnOf, type Header, possibleHeaders } from './csv-header.js'
 import { type BrokenRow, type Row, RowReader } from './csv-rows.js'
 import type { InputText } from './input-text.js'
-import { withoutBlanks } from './json-items.js'
+import { withoutWhitespace } from './json-items.js'
 import {
   type BadLine,
   causeOf,
@@ -37,7 +37,7 @@ function checkedJson(text: string, at: number): string {
   } catch (error) {
     throw error instanceof JsonSyntaxError ? new RecordError(at, `the cell is not JSON: ${causeOf(error)}`) : error
   }
-  return text.includes('\n') ? withoutBlanks(scanner.bytes).toString() : text
+  return text.includes('\n') ? withoutWhitespace(scanner.bytes).toString() : text
 }
 
 function valueMembers(text: string, encoding: string, at: number, encodingAt: number): JsonMember[] {

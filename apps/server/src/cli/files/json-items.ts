@@ -55,7 +55,7 @@ const fatal = (line: number, column: number, cause: string): BadLine => ({
 })
 const tooLong = (bytesMax: number) =>
   `the record is longer than ${bytesText(bytesMax)}, which no value of the node needs (setting value-bytes-max)`
-const isBlank = (byte: number) => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09
+const isWhitespace = (byte: number) => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09
 
 /** Splits NDJSON, in which each non-blank line is an item. */
 class LineSplitter implements ItemSplitter {
@@ -77,7 +77,7 @@ class LineSplitter implements ItemSplitter {
       const line = this.#line++
       // Concatenated files can have a byte order mark at the start of each part.
       if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) bytes = bytes.subarray(3)
-      if (!bytes.every(isBlank)) yield { bytes, line, column: 1 }
+      if (!bytes.every(isWhitespace)) yield { bytes, line, column: 1 }
     }
     this.#partial.add(chunk.subarray(from))
     if (this.#partial.length > this.#bytesMax) yield fatal(this.#line, 1, tooLong(this.#bytesMax))
@@ -144,7 +144,7 @@ class BracketSplitter implements ItemSplitter {
 
   #consumeSeparator(byte: number): boolean {
     this.#count(byte)
-    if (byte !== (this.#isInArray ? 0x5d : 0x5b)) return byte === 0x2c || isBlank(byte)
+    if (byte !== (this.#isInArray ? 0x5d : 0x5b)) return byte === 0x2c || isWhitespace(byte)
     this.#isInArray = !this.#isInArray
     return true
   }
@@ -169,12 +169,12 @@ class BracketSplitter implements ItemSplitter {
 }
 
 /** Removes the whitespace between the tokens of valid JSON. */
-export function withoutBlanks(json: Buffer): Buffer {
+export function withoutWhitespace(json: Buffer): Buffer {
   const kept = Buffer.allocUnsafe(json.length)
   let length = 0
   for (let at = 0, isInString = false; at < json.length; at++) {
     const byte = json[at]!
-    if (isInString || !isBlank(byte)) kept[length++] = byte
+    if (isInString || !isWhitespace(byte)) kept[length++] = byte
     if (byte === 0x22) isInString = !isInString
     else if (byte === 0x5c) kept[length++] = json[++at]!
   }

@@ -5,7 +5,7 @@ import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/jso
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
 import type { InputText } from './input-text.js'
-import { itemSplitter, type JsonItem, withoutBlanks } from './json-items.js'
+import { itemSplitter, type JsonItem, withoutWhitespace } from './json-items.js'
 import {
   type BadLine,
   causeOf,
@@ -31,7 +31,7 @@ import {
  * and line ends.
  */
 function oneLine(json: Buffer): string {
-  return (json.includes(0x0a) || json.includes(0x0d) ? withoutBlanks(json) : json).toString()
+  return (json.includes(0x0a) || json.includes(0x0d) ? withoutWhitespace(json) : json).toString()
 }
 
 function eachMember(bytes: Buffer, onMember: (name: string, start: number, end: number) => void): void {
@@ -63,9 +63,9 @@ export function membersOf(bytes: Buffer): JsonMember[] {
 function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
   const members = new Map<string, JsonMember>()
   eachMember(bytes, (name, at, end) => {
-    const isWanted = fields.some((field) => field.startsWith(name))
-    if (isWanted || members.size < membersMax)
-      members.set(name, { name, json: isWanted ? oneLine(bytes.subarray(at, end)) : '', at })
+    const isSelected = fields.some((field) => field.startsWith(name))
+    if (isSelected || members.size < membersMax)
+      members.set(name, { name, json: isSelected ? oneLine(bytes.subarray(at, end)) : '', at })
   })
   return [...members.values()]
 }

@@ -33,7 +33,7 @@ export interface Master {
 }
 
 /** RESP framing overhead per argument: its length prefix and two line ends. */
-const frameBytes = 15
+const argumentOverheadBytes = 15
 
 /**
  * Applies a `Follower`'s batches to the node. Each transaction also stores the stream position after its writes, so a
@@ -100,7 +100,7 @@ export class WriteApplier {
     const { length } = write.argv
     return (
       length > argumentsMax ||
-      bytesOf(write) + frameBytes * length > Math.max(queryBytesMax, 2 * this.#rules.valueBytesMax)
+      bytesOf(write) + argumentOverheadBytes * length > Math.max(queryBytesMax, 2 * this.#rules.valueBytesMax)
     )
   }
 

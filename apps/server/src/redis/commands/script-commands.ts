@@ -71,7 +71,7 @@ interface SubcommandResult {
  * Builds the handlers of a SCRIPT subcommand that applies to all nodes. Inside MULTI, the reply does not wait for the
  * other nodes.
  */
-const atAllNodes = (start: (session: Session, args: CommandArguments) => SubcommandResult) => ({
+const onAllNodes = (start: (session: Session, args: CommandArguments) => SubcommandResult) => ({
   run: (session: Session, args: CommandArguments, out: ReplyWriter) => start(session, args).reply(out),
   runInCluster: (session: Session, args: CommandArguments) => start(session, args).clusterReply,
 })
@@ -141,7 +141,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '2.6.0',
         complexity: 'O(N) with N being the length in bytes of the script body.',
         summary: 'Keep a script for EVALSHA, without running it',
-        ...atAllNodes(load),
+        ...onAllNodes(load),
       },
       {
         name: 'exists',
@@ -151,7 +151,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         since: '2.6.0',
         complexity: 'O(N) with N being the number of scripts to check.',
         summary: 'Tell for each script whether it is known',
-        ...atAllNodes(exists),
+        ...onAllNodes(exists),
       },
       {
         name: 'flush',
@@ -162,7 +162,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         complexity: 'O(1)',
         summary: 'Forget all scripts',
         isAudited: true,
-        ...atAllNodes(flush),
+        ...onAllNodes(flush),
       },
       {
         name: 'kill',
@@ -173,7 +173,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         complexity: 'O(1)',
         summary: 'End the scripts that take long',
         isAudited: true,
-        ...atAllNodes(kill),
+        ...onAllNodes(kill),
       },
       {
         name: 'help',

@@ -412,8 +412,8 @@ function incrbyfloat(context: CommandContext, args: CommandArguments, out: Reply
 }
 
 function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const a = owned(context, args, 1)
-  const b = owned(context, args, 2)
+  const a = readOwnedString(context, args, 1)
+  const b = readOwnedString(context, args, 2)
   let lengthOnly = false
   let indexes = false
   let withLengths = false
@@ -468,7 +468,7 @@ function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   }
 }
 
-function owned(context: CommandContext, args: CommandArguments, index: number): Uint8Array {
+function readOwnedString(context: CommandContext, args: CommandArguments, index: number): Uint8Array {
   const record = lookupString(context, args, index)
   return record === undefined ? Buffer.alloc(0) : ownValue(record)
 }

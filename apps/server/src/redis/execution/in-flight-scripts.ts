@@ -49,7 +49,7 @@ export class InFlightScripts implements Asker {
    */
   readonly #pendingCounts = new Map<number, number>()
   /** Partitions in which a response has left a script unfinished. */
-  readonly #unsettled = new Set<number>()
+  readonly #needsRecovery = new Set<number>()
   /** Partitions in which a script's outcome has been uncertain since the scripts were last sent. */
   readonly #interrupted = new Set<number>()
 
@@ -96,8 +96,8 @@ export class InFlightScripts implements Asker {
     const { partition } = script
     const pendingCount = this.#pendingCounts.get(partition)! - 1
     this.#pendingCounts.set(partition, pendingCount)
-    if (script.state !== 'over') this.#unsettled.add(partition)
-    if (pendingCount === 0 && this.#unsettled.has(partition)) queueMicrotask(() => this.#resume(partition))
+    if (script.state !== 'over') this.#needsRecovery.add(partition)
+    if (pendingCount === 0 && this.#needsRecovery.has(partition)) queueMicrotask(() => this.#resume(partition))
   }
 
   /**

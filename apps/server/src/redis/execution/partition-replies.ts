@@ -74,7 +74,7 @@ export class PartitionReplies implements Asker {
   /** Commands that were split across partitions, by the slot of their merged reply. */
   readonly #splits = new Map<number, SplitCommand>()
   /** Slots whose replies CLIENT REPLY suppresses. */
-  readonly #silent = new Set<number>()
+  readonly #suppressedSlots = new Set<number>()
   /** Keys of the transactions in flight: see `reserve`. */
   readonly #reserved = new Set<string>()
   #pendingCount = 0
@@ -148,7 +148,7 @@ export class PartitionReplies implements Asker {
     this.#bounds[4 * slot + 2] = 0
     this.#bounds[4 * slot + 3] = 0
     this.#pendingCount++
-    if (isSilent) this.#silent.add(slot)
+    if (isSilent) this.#suppressedSlots.add(slot)
     this.#chargeBytes(bytes)
     return slot
   }
@@ -258,7 +258,7 @@ export class PartitionReplies implements Asker {
         replies.fill(empty, split.first, last)
       }
       if (out.hasErrorAt(start)) errors?.failedAt(slot, out.bytes, start)
-      if (this.#silent.size > 0 && this.#silent.has(slot)) out.length = start
+      if (this.#suppressedSlots.size > 0 && this.#suppressedSlots.has(slot)) out.length = start
       written()
     }
     this.#writeHeld(heldAt, this.#held?.length ?? 0)
@@ -287,7 +287,7 @@ export class PartitionReplies implements Asker {
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
     if (this.lastByKey.size > 0) this.lastByKey.clear()
-    if (this.#silent.size > 0) this.#silent.clear()
+    if (this.#suppressedSlots.size > 0) this.#suppressedSlots.clear()
   }
 }
 

@@ -57,7 +57,7 @@ export class ScriptCache {
   /** Scripts that have used undeclared keys of other partitions, and therefore run as transactions. */
   readonly spanning = new Set<Script>()
   bytes = 0
-  readonly #notLoaded = new Set<Script>()
+  readonly #evictFirst = new Set<Script>()
   /**
    * Direct-mapped cache of the scripts that `named` has found, indexed by a hash of the first digits of their SHA-1.
    */
@@ -77,21 +77,21 @@ export class ScriptCache {
   add(script: Script, isLoaded: boolean): void {
     const known = this.bySha.get(script.sha)
     if (known !== undefined) {
-      if (isLoaded) this.#notLoaded.delete(known)
+      if (isLoaded) this.#evictFirst.delete(known)
       return
     }
     this.bytes += script.source.length
     while (this.bySha.size >= scriptsMax || this.bytes > bytesMax) {
-      const [oldest] = this.#notLoaded.size > 0 ? this.#notLoaded : this.bySha.values()
+      const [oldest] = this.#evictFirst.size > 0 ? this.#evictFirst : this.bySha.values()
       this.bySha.delete(oldest!.sha)
       this.bySource.delete(oldest!.source)
-      this.#notLoaded.delete(oldest!)
+      this.#evictFirst.delete(oldest!)
       this.spanning.delete(oldest!)
       this.#recent.fill(undefined)
       this.bytes -= oldest!.source.length
     }
     this.bySha.set(script.sha, script)
     this.bySource.set(script.source, script)
-    if (!isLoaded) this.#notLoaded.add(script)
+    if (!isLoaded) this.#evictFirst.add(script)
   }
 }

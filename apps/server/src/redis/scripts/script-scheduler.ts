@@ -81,7 +81,7 @@ export class ScriptScheduler {
   #ranMs = 0
   #stalledMs = 0
   /** Whether the latest attempt did enough work to call `check`. */
-  #hasWorked = false
+  #calledCheck = false
   /** End of the pause after a long attempt. Until then, only first attempts run. */
   #pauseEndsAt = 0
   #deadline = 0
@@ -102,7 +102,7 @@ export class ScriptScheduler {
    */
   readonly check = (): void => {
     const now = this.#options.monotonic()
-    this.#hasWorked = true
+    this.#calledCheck = true
     if (now <= this.#deadline) return
     this.#deadline += this.#waitedMs(now)
     if (now > this.#deadline || ++this.#extensions > extensionsMax) throw attemptTimeout
@@ -133,7 +133,7 @@ export class ScriptScheduler {
    * is capped.
    */
   #chargeFor(elapsedMs: number): number {
-    const workedMs = this.#hasWorked ? this.#ranMs : 0
+    const workedMs = this.#calledCheck ? this.#ranMs : 0
     return workedMs + Math.min(elapsedMs - workedMs, stallShareMax * this.#options.limitMs())
   }
 
@@ -215,7 +215,7 @@ export class ScriptScheduler {
     this.#deadline = start + allowedMs
     this.#extensions = 0
     this.#stalledMs = 0
-    this.#hasWorked = false
+    this.#calledCheck = false
     try {
       attempt()
       return true

@@ -12,7 +12,7 @@ interface Parameter {
   name: string
   get: () => string
   /** Whether CONFIG SET accepts the current value of this otherwise immutable parameter. */
-  keepable?: boolean
+  acceptsCurrentValue?: boolean
   set?: NumberSetter | Setter
 }
 
@@ -61,7 +61,7 @@ const encodingLimits = {
   'stream-node-max-entries': 100,
 }
 
-function withoutEffect(name: string, first: number): Parameter {
+function ignoredParameter(name: string, first: number): Parameter {
   let value = first
   const apply = (next: number) => {
     value = next
@@ -93,7 +93,7 @@ export class ConfigParameters {
     eviction: { readonly settings: EvictionSettings },
   ) {
     const fixed = (name: string, value: string): Parameter => ({ name, get: () => value })
-    const kept = (name: string, value: string): Parameter => ({ ...fixed(name, value), keepable: true })
+    const kept = (name: string, value: string): Parameter => ({ ...fixed(name, value), acceptsCurrentValue: true })
     const limit = (name: string, key: keyof RespLimits, unit: number, min: number): Parameter => ({
       name,
       get: () => String(Math.round(limits[key] / unit)),
@@ -128,7 +128,7 @@ export class ConfigParameters {
         },
       },
       fixed('io-threads', '1'),
-      ...Object.entries(encodingLimits).map(([name, value]) => withoutEffect(name, value)),
+      ...Object.entries(encodingLimits).map(([name, value]) => ignoredParameter(name, value)),
       fixed('proto-max-bulk-len', String(valueBytesMax)),
       fixed('dir', directory),
       { name: 'port', get: () => String(address().port) },
@@ -218,7 +218,7 @@ export class ConfigParameters {
       if (parameter === undefined) return `Unknown option or number of arguments for CONFIG SET - '${given}'`
       const refusal = (reason: string) => `CONFIG SET failed (possibly related to argument '${given}') - ${reason}`
       const { set } = parameter
-      if (parameter.keepable && text === parameter.get()) continue
+      if (parameter.acceptsCurrentValue && text === parameter.get()) continue
       if (set === undefined) return refusal("can't set immutable config")
       if (seen.has(parameter.name)) return refusal('duplicate parameter')
       seen.add(parameter.name)

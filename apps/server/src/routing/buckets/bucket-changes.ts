@@ -54,28 +54,28 @@ export class BucketChanges {
 
   /** Creates the bucket, or alters it if it exists. */
   async put(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
-    const current = await this.#settled(prefix)
+    const current = await this.#finishPendingChange(prefix)
     if (current !== undefined) await this.#alter(current, settings)
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {
         // Another client may have created the same bucket concurrently. In that case, alter the bucket.
-        const other = error.code === 'CASKADE_BUCKET_EXISTS' ? await this.#settled(prefix) : undefined
+        const other = error.code === 'CASKADE_BUCKET_EXISTS' ? await this.#finishPendingChange(prefix) : undefined
         if (other === undefined) throw error
         await this.#alter(other, settings)
       })
-    const bucket = this.#named(prefix)
+    const bucket = this.#bucketWithPrefix(prefix)
     if (bucket?.state !== 'active') throw bucketChangingError({ prefix })
     await this.#awaitPropagation()
     return bucket
   }
 
   async delete(prefix: string): Promise<void> {
-    const bucket = await this.#settled(prefix)
+    const bucket = await this.#finishPendingChange(prefix)
     if (bucket === undefined) throw noSuchBucket(prefix)
     // Check for keys before blocking requests, so that the usual failure, a non-empty bucket, disturbs no client.
     if (isMultiMaster(bucket)) await this.#refuseMultiMasterKeys(bucket, true)
     await this.#step({ step: 'delete', prefix })
-    if ((await this.#settled(prefix)) !== undefined) throw bucketChangingError(bucket)
+    if ((await this.#finishPendingChange(prefix)) !== undefined) throw bucketChangingError(bucket)
     await this.#awaitPropagation()
   }
 
@@ -86,7 +86,7 @@ export class BucketChanges {
     const pending = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
     if (pending.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
-      await Promise.allSettled(pending.map(({ prefix }) => this.#settled(prefix)))
+      await Promise.allSettled(pending.map(({ prefix }) => this.#finishPendingChange(prefix)))
       this.#cancelTimer = undefined
       this.onTopology()
     })
@@ -97,7 +97,7 @@ export class BucketChanges {
     this.#cancelTimer?.()
   }
 
-  #named(prefix: string): KeyBucket | undefined {
+  #bucketWithPrefix(prefix: string): KeyBucket | undefined {
     return this.#partitions.buckets?.named(prefix)
   }
 
@@ -112,7 +112,7 @@ export class BucketChanges {
       throw new RequestError('CASKADE_BAD_REQUEST', `a bucket makes this node a cluster, and ${aloneReason}`)
     await this.#partitions.node.beginCluster()
     await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
-    await this.#settled(prefix)
+    await this.#finishPendingChange(prefix)
   }
 
   #refuseIndexed(prefix: string): void {
@@ -139,14 +139,14 @@ export class BucketChanges {
    * Finishes any pending creation or deletion of the bucket, then returns the bucket if it exists. Throws the reason if
    * the change was rolled back.
    */
-  async #settled(prefix: string): Promise<KeyBucket | undefined> {
-    const bucket = this.#named(prefix)
+  async #finishPendingChange(prefix: string): Promise<KeyBucket | undefined> {
+    const bucket = this.#bucketWithPrefix(prefix)
     if (!isMultiMaster(bucket) || bucket.state === 'active') return bucket
     const { since } = bucket
     const finishing = this.#finishing.get(since) ?? this.#finish(bucket).finally(() => this.#finishing.delete(since))
     this.#finishing.set(since, finishing)
     await finishing
-    return this.#named(prefix)
+    return this.#bucketWithPrefix(prefix)
   }
 
   async #finish(bucket: MultiMasterBucket): Promise<void> {
@@ -159,7 +159,7 @@ export class BucketChanges {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
       await this.#awaitPropagation()
       // Report the error, unless another node has committed the change in the meantime.
-      if ((this.#named(prefix) === undefined) === isNew) throw error
+      if ((this.#bucketWithPrefix(prefix) === undefined) === isNew) throw error
       return
     }
     await this.#step({ step: 'end', prefix, since, stays: isNew })

@@ -2,7 +2,7 @@ import { BucketRecords, clientKeyOf, type KeyPage, storedKey } from '@caskade/cl
 import { CaskadeError } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { type DeferrableRequest, whenSorted } from '../deferrable-request.js'
+import { type DeferrableRequest, retryUntilSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
 
 /** A peer request for a page of a multi-master bucket's keys. `prefix` and `after` are base64. */
@@ -85,11 +85,11 @@ export class BucketKeys {
       const request: BucketKeysRequest = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
       const others = partitions.livingOthers
       const remote = others.map((other) =>
-        whenSorted(partitions.runtime, (canWait) =>
+        retryUntilSorted(partitions.runtime, (canWait) =>
           partitions.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
         ),
       )
-      const local = whenSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
+      const local = retryUntilSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
       const responses = await Promise.all([...remote, local])
       const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
       const isEnough = node.topology!.claim.every((_, partition) => {

@@ -11,7 +11,7 @@ import type {
 } from '@caskade/cluster/internal'
 import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import { type DeferrableRequest, whenSorted } from '../deferrable-request.js'
+import { type DeferrableRequest, retryUntilSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
 import { tooFewReplicas } from './bucket-keys.js'
 import type { ReadOptions } from './multi-master.js'
@@ -38,7 +38,7 @@ const concurrentReadsMax = 64
 const retryMs = 20
 const timeoutMsMin = 1000
 /** Time after a failed request during which a member is queried only if no other replica can be used. */
-const avoidedMs = 5000
+const failedMemberBackoffMs = 5000
 /** Maximum factor by which the number of partitions per scan grows while scans return few keys. */
 const widthGrowthFactor = 4
 
@@ -136,7 +136,8 @@ export class BucketPages {
     const beganMs = runtime.nowMs()
     const host: QuorumScanHost = {
       wallMs: () => node.records.clock.now(),
-      hasFailed: (member) => runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + avoidedMs,
+      hasFailed: (member) =>
+        runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + failedMemberBackoffMs,
     }
     // Yield to the event loop, so that other clients are served even if no peer is awaited.
     await runtime.nextTurn()
@@ -159,7 +160,7 @@ export class BucketPages {
 
   async #send({ member, request, onResponse }: ScanCall, timeoutMs: number): Promise<void> {
     const partitions = this.#partitions
-    const response = await whenSorted(partitions.runtime, (canWait) =>
+    const response = await retryUntilSorted(partitions.runtime, (canWait) =>
       partitions.callMember<Parameters<typeof onResponse>[0] | null>(
         member,
         { ...request, canWait } as BucketScanRequest,

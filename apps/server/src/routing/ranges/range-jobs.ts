@@ -58,7 +58,7 @@ interface JobState extends Pick<RangeJob, 'confirm'> {
 const pollMsMax = 20
 const retryMs = 50
 /** Time after which a subtask is abandoned if its leader does not respond. */
-const silenceMsMax = 5000
+const unresponsiveMsMax = 5000
 /** Number of request timeouts for which a writing job retries a failing partition. A count retries for one timeout. */
 const writeTimeouts = 6
 /** A long job retries a failing partition for as long as the job has already run, up to this limit. */
@@ -209,7 +209,7 @@ export class RangeJobs implements SubtaskHost {
     let handle = firstHandle
     const beganMs = runtime.nowMs()
     let respondedAtMs = beganMs
-    while (state.isWanted() && isAlive() && runtime.nowMs() < respondedAtMs + silenceMsMax) {
+    while (state.isWanted() && isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax) {
       const poll: SubtaskPoll = { about: 'range-poll', handle }
       const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
       const response = await (isLocal

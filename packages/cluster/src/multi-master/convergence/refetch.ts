@@ -39,7 +39,7 @@ export class Refetch {
    * Partitions that were refetched without a dead replica. `mayMissWrites` is set if that replica may hold the only
    * copy of an acknowledged write.
    */
-  readonly #behind = new Map<number, { readonly replicaEpoch: number; readonly mayMissWrites: boolean }>()
+  readonly #skippedReplicas = new Map<number, { readonly replicaEpoch: number; readonly mayMissWrites: boolean }>()
   /** The dead replica that each partition's refetch is waiting for. */
   readonly #awaited = new Map<number, MemberNumber>()
   readonly #discarding = new Map<number, { after: Uint8Array | undefined; ranges: number }>()
@@ -56,7 +56,7 @@ export class Refetch {
   get wakeAtMs(): number {
     if (this.#discarding.size > 0) return 0
     const hasWork =
-      this.#repair.trees.unreadable.size + this.#deps.local.watermarks.incomplete.size + this.#behind.size > 0
+      this.#repair.trees.unreadable.size + this.#deps.local.watermarks.incomplete.size + this.#skippedReplicas.size > 0
     return hasWork ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
   }
 
@@ -72,7 +72,7 @@ export class Refetch {
 
   /** Number of partitions in which this process has detected a possible loss of acknowledged writes. */
   get partitionsWithLosses(): number {
-    const withMissingWrites = [...this.#behind]
+    const withMissingWrites = [...this.#skippedReplicas]
       .filter(([, { mayMissWrites }]) => mayMissWrites)
       .map(([partition]) => partition)
     return new Set([...this.#lost, ...withMissingWrites]).size
@@ -130,7 +130,7 @@ export class Refetch {
     if (this.#isPaused) return
     const { incomplete } = this.#deps.local.watermarks
     const { unreadable } = this.#repair.trees
-    for (const partition of new Set([...unreadable, ...incomplete, ...this.#behind.keys()])) {
+    for (const partition of new Set([...unreadable, ...incomplete, ...this.#skippedReplicas.keys()])) {
       if (this.#pulling.has(partition) || this.#discarding.has(partition)) continue
       if (unreadable.has(partition) || incomplete.has(partition)) this.#begin(partition)
       else this.#catchUp(partition)
@@ -141,16 +141,16 @@ export class Refetch {
     const { local, routes } = this.#deps
     const { trees, pulls, epoch } = this.#repair
     if (!local.watermarks.incomplete.has(partition) && !this.#mayDiscard(partition)) return
-    const living = pulls.sourcesOf(partition).filter(({ member }) => this.#isAlive(member))
+    const liveSources = pulls.sourcesOf(partition).filter(({ member }) => this.#isAlive(member))
     // Before protocol 9, replicas do not report whether they are intact, so the refetch waits for every dead replica.
     const dead =
       protocolOf(routes.topology) >= gates.refetchWithoutDead.protocol
-        ? this.#awaitedReplica(partition, living, new Set())
+        ? this.#awaitedReplica(partition, liveSources, new Set())
         : this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member
     // Wait if the refetch needs a dead replica. Until the refetch has begun, only the corrupt keys are unavailable on
     // this node.
     if (dead !== undefined) this.#awaited.set(partition, dead)
-    else if (!trees.unreadable.has(partition)) this.#pull(partition, living)
+    else if (!trees.unreadable.has(partition)) this.#pull(partition, liveSources)
     else
       storeErrorOf(() => {
         // Persist the mark first. The store makes writes durable in order, so a crash cannot keep the discard and lose
@@ -240,7 +240,7 @@ export class Refetch {
     })
     const missing = this.#repair.pulls.sourcesOf(partition).find(({ member }) => isMissing(member))
     if (missing !== undefined)
-      this.#behind.set(partition, { replicaEpoch: routes.replicaEpochOf(partition), mayMissWrites })
+      this.#skippedReplicas.set(partition, { replicaEpoch: routes.replicaEpochOf(partition), mayMissWrites })
     else if (mayMissWrites) this.#lost.add(partition)
     if (!mayMissWrites) return
     const reason =
@@ -255,10 +255,10 @@ export class Refetch {
    * repair rounds deliver its writes instead.
    */
   #catchUp(partition: number): void {
-    const behind = this.#behind.get(partition)!
+    const behind = this.#skippedReplicas.get(partition)!
     if (behind.replicaEpoch !== this.#deps.routes.replicaEpochOf(partition)) {
       if (behind.mayMissWrites) this.#lost.add(partition)
-      this.#behind.delete(partition)
+      this.#skippedReplicas.delete(partition)
       return
     }
     const from = this.#repair.pulls.sourcesOf(partition)
@@ -266,7 +266,7 @@ export class Refetch {
     this.#pulling.add(partition)
     this.#repair.pulls.pull(partition, from, 'repair', (isComplete) => {
       this.#pulling.delete(partition)
-      if (isComplete) this.#behind.delete(partition)
+      if (isComplete) this.#skippedReplicas.delete(partition)
     })
   }
 

@@ -46,7 +46,7 @@ export class Repair implements ColdReceiver {
   readonly #deps: MultiMasterDeps
   readonly #send: SendCold
   /** Partitions that remain to be scanned for corruption. */
-  #unread: number[] = []
+  #unscanned: number[] = []
 
   constructor(deps: MultiMasterDeps, hints: HintStore, epoch: MintingEpoch, messenger: Messenger, send: SendCold) {
     const { watermarks } = deps.local
@@ -86,7 +86,7 @@ export class Repair implements ColdReceiver {
 
   get wakeAtMs(): number {
     // Wake immediately while any scan is running, because scans advance by one page per turn.
-    if (this.trees.isBuilding || this.#unread.length > 0 || this.collection.cursors.size > 0) return 0
+    if (this.trees.isBuilding || this.#unscanned.length > 0 || this.collection.cursors.size > 0) return 0
     let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
     return Math.min(atMs, this.poll.table.wakeAtMs, this.#hidden.wakeAtMs)
@@ -94,7 +94,7 @@ export class Repair implements ColdReceiver {
 
   onTimer(now: Now): void {
     if (this.trees.isBuilding) this.trees.build()
-    else if (this.#unread.length > 0) this.trees.rebuild(this.#unread.pop()!)
+    else if (this.#unscanned.length > 0) this.trees.rebuild(this.#unscanned.pop()!)
     else if (this.collection.cursors.size > 0) this.collection.step()
     this.#drop.onTimer(now)
     this.#refetch.onTimer(now)
@@ -107,7 +107,7 @@ export class Repair implements ColdReceiver {
 
   /** Scans all partitions after the store has reported a corrupt block. Partitions that fail to read are refetched. */
   findDamage(): void {
-    this.#unread = [...this.#deps.routes.topology.claim.keys()]
+    this.#unscanned = [...this.#deps.routes.topology.claim.keys()]
   }
 
   /**
@@ -153,7 +153,7 @@ export class Repair implements ColdReceiver {
   }
 
   get isHealing(): boolean {
-    return this.#unread.length > 0 || this.trees.isBuilding || this.damagedPartitions > 0
+    return this.#unscanned.length > 0 || this.trees.isBuilding || this.damagedPartitions > 0
   }
 
   adopt(): void {

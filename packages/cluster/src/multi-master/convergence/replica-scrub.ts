@@ -57,14 +57,14 @@ export class ReplicaScrub {
     this.progress.isDone = this.#partition >= this.#deps.routes.topology.partitions
     if (this.progress.isDone) return
     const from = this.#sources()
-    const living = from.filter(({ member }) => isAlive(this.#deps, member))
+    const liveSources = from.filter(({ member }) => isAlive(this.#deps, member))
     // Reset the count, because a retry finds the undecided keys again.
     this.#findings.undecided = 0
     const onDone = (isComplete: boolean): void => {
-      if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && living.length === from.length)
+      if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && liveSources.length === from.length)
       else this.wakeAtMs = monotonicMs + retryMs
     }
-    this.#pulls.pull(this.#partition, living, 'scrub', onDone, this.#findings)
+    this.#pulls.pull(this.#partition, liveSources, 'scrub', onDone, this.#findings)
   }
 
   /** Returns the replicas to compare with. The target of a move is skipped, and compares nothing if it is this node. */

@@ -149,7 +149,7 @@ export class GetCoordinator {
     let bestRank = Number.POSITIVE_INFINITY
     for (let i = 0; i < members.length; i++) {
       if (!(candidates & (1 << i))) continue
-      const rank = peers.suspicionOf(members[i]!) * 1e6 + (peers.of(members[i]!)?.scoreMs ?? 0)
+      const rank = peers.suspicionOf(members[i]!) * 1e6 + (peers.of(members[i]!)?.latencyMs ?? 0)
       if (rank >= bestRank) continue
       best = 1 << i
       bestRank = rank

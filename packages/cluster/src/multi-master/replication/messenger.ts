@@ -89,7 +89,7 @@ export class Messenger {
     this.#nextPingAtMs = now.monotonicMs + config.resendIntervalMs
     for (const peer of peers.all) {
       if (peer === undefined) continue
-      peer.scoreMs *= 0.95
+      peer.latencyMs *= 0.95
       if (peer.isUnresponsive && peers.suspicionOf(peer.member) !== suspicion.dead)
         this.#end(this.#begin(peer.member, messageType.ping, 0, 0))
     }

@@ -8,7 +8,7 @@ export class Peer {
   readonly member: MemberNumber
   readonly queue: PeerQueue
   /** Moving average of the peer's read latency, in milliseconds. */
-  scoreMs = 0
+  latencyMs = 0
   /**
    * Whether the peer has disconnected or stopped replying. This is known seconds before the failure detector suspects
    * it. Requests prefer other replicas until it replies again.
@@ -35,7 +35,7 @@ export class Peer {
   }
 
   recordLatency(ms: number): void {
-    this.scoreMs += (ms - this.scoreMs) / 8
+    this.latencyMs += (ms - this.latencyMs) / 8
   }
 }
 

@@ -10,13 +10,13 @@ function varint(value: bigint): number[] {
 }
 
 export function encodeMessage(fields: Fields): Buffer {
-  const deps = Object.entries(fields).flatMap(([field, value]) => {
+  const chunks = Object.entries(fields).flatMap(([field, value]) => {
     const head = (type: bigint, number: bigint) => Buffer.of(...varint((BigInt(field) << 3n) | type), ...varint(number))
     if (typeof value === 'bigint') return [head(numberType, value)]
     const bytes = typeof value === 'string' || value instanceof Uint8Array ? Buffer.from(value) : encodeMessage(value)
     return [head(bytesType, BigInt(bytes.length)), bytes]
   })
-  return Buffer.concat(deps)
+  return Buffer.concat(chunks)
 }
 
 /** A decoded message. Absent fields read as 0 or empty, and a repeated field reads as its last value. */

@@ -129,13 +129,13 @@ export class CommandRouter implements PendingCommandHost {
   /**
    * Caches, per partition, that a local command would overtake no other. Cleared when a command waits or is rejected.
    */
-  readonly #isFree: boolean[] = []
+  readonly #canRunLocally: boolean[] = []
   readonly #sent = new SentCommands()
   readonly #forwarded = new ForwardedCommand()
   readonly #response = new CommandResponse()
   #lastId = 0
   /** When deadlines were last checked. */
-  #expiredAtMs = Number.NEGATIVE_INFINITY
+  #deadlinesCheckedAtMs = Number.NEGATIVE_INFINITY
   /** Reusable `Command` objects. See `Command.isPooled`. */
   readonly #pool: Command[] = []
   /** Commands held back by `holdBack`, keyed by `clientInPartition`. */
@@ -146,7 +146,7 @@ export class CommandRouter implements PendingCommandHost {
   /** For each leader whose send queue was full, the time of the next attempt to send. */
   readonly #fullUntilMs = new Map<MemberNumber, number>()
   /** Whether commands are waiting only because this turn's message is full. */
-  #hasMore = false
+  #isMessageFull = false
   #leaderOf: (partition: number) => MemberNumber = () => 0
   /** Estimated memory of all unanswered commands. */
   #bytes = 0
@@ -253,21 +253,23 @@ export class CommandRouter implements PendingCommandHost {
   #enqueue(route: Route): void {
     if (!route.isQueued) this.#waiting.push(route)
     route.isQueued = true
-    this.#setFree(route.partition, false)
+    this.#setCanRunLocally(route.partition, false)
   }
 
   /** Whether a local command may run in the partition now without overtaking another command. */
-  #isNext(partition: number): boolean {
-    if (this.#isFree[partition] !== true)
-      this.#setFree(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
+  #isNextInOrder(partition: number): boolean {
+    if (this.#canRunLocally[partition] !== true)
+      this.#setCanRunLocally(partition, this.#routeAt(partition, false).isFreeFor(this.#self))
     return (
-      this.#isFree[partition] === true && !this.#pendingCommands.holdsIn(partition) && !this.#holdsBackIn(partition)
+      this.#canRunLocally[partition] === true &&
+      !this.#pendingCommands.holdsIn(partition) &&
+      !this.#holdsBackIn(partition)
     )
   }
 
-  #setFree(partition: number, isFree: boolean): void {
-    while (this.#isFree.length < partition) this.#isFree.push(false)
-    this.#isFree[partition] = isFree
+  #setCanRunLocally(partition: number, isFree: boolean): void {
+    while (this.#canRunLocally.length < partition) this.#canRunLocally.push(false)
+    this.#canRunLocally[partition] = isFree
   }
 
   /**
@@ -275,12 +277,12 @@ export class CommandRouter implements PendingCommandHost {
    * `StrongPartitions.readNow`.
    */
   readNow(partition: number, source: Uint8Array, start: number, end: number, now: Now): PartitionStore | undefined {
-    return this.#isNext(partition) ? this.#strong.readNow(partition, source, start, end, now) : undefined
+    return this.#isNextInOrder(partition) ? this.#strong.readNow(partition, source, start, end, now) : undefined
   }
 
   /** Begins a command that runs locally where it is parsed. See `StrongPartitions.beginHere`. */
   beginHere(partition: number, now: Now): CommandView | undefined {
-    if (this.#leaderOf(partition) !== this.#self || !this.#isNext(partition)) return undefined
+    if (this.#leaderOf(partition) !== this.#self || !this.#isNextInOrder(partition)) return undefined
     this.now = now
     return this.#pendingCommands.begin(partition)
   }
@@ -472,7 +474,7 @@ export class CommandRouter implements PendingCommandHost {
 
   #refuse(route: Route): void {
     route.isRefused = true
-    this.#setFree(route.partition, false)
+    this.#setCanRunLocally(route.partition, false)
     route.retryAtMs = this.now.monotonicMs + retryMs
   }
 
@@ -538,9 +540,9 @@ export class CommandRouter implements PendingCommandHost {
    */
   tick(now: Now): void {
     this.now = now
-    this.#hasMore = false
-    if (now.monotonicMs - this.#expiredAtMs >= retryMs) {
-      this.#expiredAtMs = now.monotonicMs
+    this.#isMessageFull = false
+    if (now.monotonicMs - this.#deadlinesCheckedAtMs >= retryMs) {
+      this.#deadlinesCheckedAtMs = now.monotonicMs
       this.#expire()
       this.#pendingCommands.runAllHeld()
     }
@@ -622,7 +624,7 @@ export class CommandRouter implements PendingCommandHost {
     for (; count < route.waiting.length && bytes < bodyBytes && !isLong(route.waiting[count]!); count++)
       bytes += route.waiting[count]!.end - route.waiting[count]!.start
     if (count < route.waiting.length) {
-      this.#hasMore = true
+      this.#isMessageFull = true
       if (count === 0 && isLong(route.waiting[0]!)) this.#markLarge(route.waiting[0]!)
     }
     return count
@@ -673,7 +675,7 @@ export class CommandRouter implements PendingCommandHost {
 
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
-    if (this.#hasMore) return 0
+    if (this.#isMessageFull) return 0
     const { loadedAtMs, holdsAny } = this.#pendingCommands
     if (loadedAtMs !== undefined) return loadedAtMs
     return this.#waiting.length > 0 ||

@@ -87,9 +87,9 @@ export class PendingCommands {
   /** The waiting commands of each partition. */
   readonly #held = new Map<number, HeldCommands>()
   #heldBytes = 0
-  /** Partitions in which commands wait for a disk read. They are retried at `#loadedAtMs`. */
+  /** Partitions in which commands wait for a disk read. They are retried at `#diskRetryAtMs`. */
   readonly #loading = new Set<number>()
-  #loadedAtMs = 0
+  #diskRetryAtMs = 0
 
   constructor(strong: StrongNode, run: RunCommand, responses: ResponseOutbox, host: PendingCommandHost) {
     this.#strong = strong
@@ -193,7 +193,7 @@ export class PendingCommands {
       this.#hold(pending)
       return
     }
-    if (store.isHandedBack) this.#refuseLater(pending)
+    if (store.isHandedBack) this.#rejectLaterCommands(pending)
     const hasLongReply = pending.command === undefined && reply.length > forwardedBytesMax
     // An oversized reply or entry would not fit into a message. Transaction steps check the size of their writes
     // themselves.
@@ -215,7 +215,7 @@ export class PendingCommands {
   #tooLong(store: CommandView, pending: PendingCommand): void {
     if (pending.isStep || !this.#host.hasLargeCommands) return void this.#reject(pending, 'too long')
     store.isHandedBack = true
-    this.#refuseLater(pending)
+    this.#rejectLaterCommands(pending)
     this.#finish(pending, 'large')
   }
 
@@ -279,7 +279,7 @@ export class PendingCommands {
   }
 
   /** Rejects the sender's later commands on this route. The sender resends them once it has all responses. */
-  #refuseLater(pending: PendingCommand): void {
+  #rejectLaterCommands(pending: PendingCommand): void {
     if (pending.command !== undefined) this.#host.refuseAfter(pending.command)
     else this.#refusedOf(pending.from).add(routeNumber(pending))
   }
@@ -320,12 +320,12 @@ export class PendingCommands {
 
   /** The time at which `runLoaded` should be called next, or `undefined` if no command waits for the disk. */
   get loadedAtMs(): number | undefined {
-    return this.#loading.size > 0 ? this.#loadedAtMs : undefined
+    return this.#loading.size > 0 ? this.#diskRetryAtMs : undefined
   }
 
   runLoaded(now: Now): void {
-    if (this.#loading.size > 0 && now.monotonicMs >= this.#loadedAtMs) {
-      this.#loadedAtMs = now.monotonicMs + diskRetryMs
+    if (this.#loading.size > 0 && now.monotonicMs >= this.#diskRetryAtMs) {
+      this.#diskRetryAtMs = now.monotonicMs + diskRetryMs
       const partitions = [...this.#loading]
       this.#loading.clear()
       for (const partition of partitions) this.#runHeld(partition)
@@ -393,7 +393,7 @@ export class PendingCommands {
    * Whether the command's route has had a rejection. The sender then sends nothing on that route until it has all
    * responses, so the command must not keep waiting for a lock.
    */
-  #blocksRoute(pending: PendingCommand): boolean {
+  #isRouteRefused(pending: PendingCommand): boolean {
     const { command, from } = pending
     return command === undefined ? this.#refusedOf(from).has(routeNumber(pending)) : this.#host.isRefused(command)
   }
@@ -425,7 +425,7 @@ export class PendingCommands {
         handedBack.some(({ from, client }) => from === pending.from && client === pending.client)
       )
         this.#reject(pending, 'elsewhere')
-      else if (this.#blocksRoute(pending)) this.#reject(pending, 'elsewhere')
+      else if (this.#isRouteRefused(pending)) this.#reject(pending, 'elsewhere')
       else if (pending.heldUntilMs <= this.#host.now.monotonicMs) this.#reject(pending, 'locked')
       else if (pending.lock !== undefined && store.isOpen(pending.lock)) this.#hold(pending)
       else if (this.#isBehindHeldCommand(pending) || (resumed++ >= resumedMax && !pending.isStep)) this.#hold(pending)

@@ -86,7 +86,7 @@ export class BlockSender {
   readonly #ring: EntryRing
   readonly #queues: FollowerQueue[] = []
   /** For each packed partition, the queues of its followers. Partitions with the same followers share one list. */
-  readonly #groupOf: (readonly FollowerQueue[])[] = []
+  readonly #queuesByPartition: (readonly FollowerQueue[])[] = []
   readonly #groups: (readonly FollowerQueue[])[] = []
   readonly #writer = new ByteWriter()
   /**
@@ -123,7 +123,7 @@ export class BlockSender {
       return
     }
     const serial = this.#data.appendPacked(entry, id, deadlineMs)
-    const queues = this.#groupOf[entry.partition]!
+    const queues = this.#queuesByPartition[entry.partition]!
     if (queues.length === 0) this.#ackedSerials.push(serial)
     let added = 0
     for (let i = 0; i < queues.length; i++) if (this.#addTo(queues[i]!, entry, serial, 0)) added++
@@ -149,8 +149,9 @@ export class BlockSender {
     for (const { member, window } of progress)
       if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
         return false
-    while (this.#groupOf.length <= partition) this.#groupOf.push(none)
-    if (!matchesProgress(this.#groupOf[partition]!, progress)) this.#groupOf[partition] = this.#groupFor(progress)
+    while (this.#queuesByPartition.length <= partition) this.#queuesByPartition.push(none)
+    if (!matchesProgress(this.#queuesByPartition[partition]!, progress))
+      this.#queuesByPartition[partition] = this.#groupFor(progress)
     table.numbers[partition * lineLength + column.packedTerm] = term
     return true
   }
@@ -331,7 +332,7 @@ export class BlockSender {
         leaderState !== undefined && this.#leaderRole.quorumMatchIndex(this.#replicaOf(serial), leaderState) >= number
       )
     }
-    const queues = this.#groupOf[partition]!
+    const queues = this.#queuesByPartition[partition]!
     let copies = 1
     for (let i = 0; i < queues.length; i++) if (queues[i]!.window.hasMatched(partition, number)) copies++
     return 2 * copies > queues.length + 1

@@ -189,11 +189,11 @@ export class LeaderRole {
     if (this.#view.hasWritten) return false
     const { table, leases, now } = this.#deps
     const untilMs = table.numbers[replica.partition * lineLength + column.readsUntilMs]!
-    const isFree =
+    const canAnswer =
       leases.leaseClockMs(now) < untilMs ||
       this.#canReadNow(replica) ||
       this.#canAnswerNow(replica, replica.leaderState!)
-    return this.#view.lastReadIndex <= replica.commit && isFree
+    return this.#view.lastReadIndex <= replica.commit && canAnswer
   }
 
   /**
@@ -331,10 +331,10 @@ export class LeaderRole {
   recordRoundTrip(member: MemberNumber, ms: number): boolean {
     const { now, config } = this.#deps
     const window = this.#windowOf(member)
-    const wasSilent = now.monotonicMs - window.heartbeatAckedAtMs > config.leaseMs
+    const wasUnresponsive = now.monotonicMs - window.heartbeatAckedAtMs > config.leaseMs
     window.responseTimeMs = 2 * ms
     window.heartbeatAckedAtMs = now.monotonicMs
-    return wasSilent
+    return wasUnresponsive
   }
 
   #progressOf(replica: Replica, leaderState: LeaderState, member: MemberNumber): Progress {
@@ -366,21 +366,21 @@ export class LeaderRole {
     // this leader has reported possible losses.
     const boot = commit < leaderState.termStartIndex ? 0 : (this.#boots.get(member) ?? 0)
     const isCaughtUp = progress.matchIndex === journal.last && progress.applied === commit && progress.boot >= boot
-    const isSilent = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
-    const timeoutAtMs = isSilent
+    const isUnresponsive = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
+    const timeoutAtMs = isUnresponsive
       ? progress.sentAtMs + probeIntervalFactor * config.retryMs
       : this.#timeoutAtMs(replica, progress)
     const hasTimedOut = !isCaughtUp && now.monotonicMs >= timeoutAtMs
     if (hasTimedOut) progress.timeouts++
     const probesFirst =
-      hasTimedOut && !isSilent && progress.timeouts <= timeoutsMax && hasMuchInFlight(replica, progress)
+      hasTimedOut && !isUnresponsive && progress.timeouts <= timeoutsMax && hasMuchInFlight(replica, progress)
     if (hasTimedOut && !probesFirst) {
       progress.inFlightBytes = 0
       // A probe resends only the newest entry, which is probably all that is missing. Otherwise the follower's
       // rejection reveals its position. Older entries would not work, because a follower ignores entries that it has
       // trimmed.
       const probes = progress.timeouts > timeoutsMax || progress.matchIndex === -1
-      if (isSilent) progress.nextIndex = journal.last + 1
+      if (isUnresponsive) progress.nextIndex = journal.last + 1
       else progress.nextIndex = probes ? Math.max(journal.last, journal.base + 1) : progress.matchIndex + 1
     }
     const isNewLearner =
@@ -499,8 +499,8 @@ export class LeaderRole {
     if (sentAtMs === Number.NEGATIVE_INFINITY) return sentAtMs
     const { retryMs, leaseMs } = this.#deps.config
     // While the follower acknowledges no heartbeats, each timeout is twice as long as the previous one.
-    const silentMs = sentAtMs - window.heartbeatAckedAtMs - leaseMs / 4
-    const slowMs = Math.min(Math.max(window.responseTimeMs, silentMs), probeIntervalFactor * retryMs)
+    const unresponsiveMs = sentAtMs - window.heartbeatAckedAtMs - leaseMs / 4
+    const slowMs = Math.min(Math.max(window.responseTimeMs, unresponsiveMs), probeIntervalFactor * retryMs)
     // A follower with all entries only needs the commit index, which the next entry will probably carry, so wait
     // longer.
     return sentAtMs + Math.max((matchIndex === journal.last ? commitDelayFactor : 1) * retryMs, slowMs)

@@ -73,7 +73,7 @@ export class Locks {
   readonly #open = new Map<string, TransactionRecord>()
   readonly #cursor = new WriteCursor()
   /** Released locks, each with the index of the releasing entry. They are kept until that entry is applied. */
-  readonly #ended: { readonly record: TransactionRecord; readonly number: number }[] = []
+  readonly #releasedLocks: { readonly record: TransactionRecord; readonly number: number }[] = []
   /** The lock that most recently blocked an attempt to lock `everyKey`. */
   #everyKeyBlocker: TransactionRecord | undefined
 
@@ -136,7 +136,7 @@ export class Locks {
    * applied index.
    */
   trackEntry(entry: Entry, number: number, applied: number, nowMs: number): void {
-    while (this.#ended.length > 0 && this.#ended[0]!.number <= applied) this.#ended.shift()
+    while (this.#releasedLocks.length > 0 && this.#releasedLocks[0]!.number <= applied) this.#releasedLocks.shift()
     const cursor = this.#cursor.beginEntry(entry)
     while (cursor.next()) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
@@ -182,7 +182,7 @@ export class Locks {
     this.#open.delete(name)
     for (const key of record.keys) if (this.#byKey.get(key) === record) this.#byKey.delete(key)
     this.hasLockedKeys = this.#byKey.size > 0
-    if (record.keys.length > 0) this.#ended.push({ record, number })
+    if (record.keys.length > 0) this.#releasedLocks.push({ record, number })
   }
 
   /**
@@ -192,7 +192,7 @@ export class Locks {
   mayMissTransaction(beforeMs: number, applied: number): boolean {
     const isEarlier = ({ sinceMs, wasLoaded, isEarly }: TransactionRecord) =>
       !isEarly && (wasLoaded || sinceMs <= beforeMs)
-    const isMissing = this.#ended.some(({ record, number }) => number > applied && isEarlier(record))
+    const isMissing = this.#releasedLocks.some(({ record, number }) => number > applied && isEarlier(record))
     return isMissing || (this.hasLockedKeys && this.findFirst(isEarlier) !== undefined)
   }
 }

@@ -31,18 +31,18 @@ const isPage = (source: Uint8Array, start: number, end: number): boolean =>
 export class PendingWrites {
   readonly #byKey = new Map<string, PendingWrite>()
   /** Index of the last entry whose ordinary keys have been added. */
-  #added = 0
+  #keysIndexedUpTo = 0
   /**
    * Index of the last entry whose collection pages have been added. Pages are indexed separately, because most commands
    * find them in the page cache.
    */
-  #addedPages = 0
+  #pagesIndexedUpTo = 0
 
   find({ journal, commit }: Replica, source: Uint8Array, start: number, end: number): PendingWrite | undefined {
     if (journal.last === commit) return undefined
     const wantsPage = isPage(source, start, end)
     for (
-      let number = Math.max(wantsPage ? this.#addedPages : this.#added, commit) + 1;
+      let number = Math.max(wantsPage ? this.#pagesIndexedUpTo : this.#keysIndexedUpTo, commit) + 1;
       number <= journal.last;
       number++
     ) {
@@ -52,16 +52,16 @@ export class PendingWrites {
         if (isPage(writes, cursor.keyStart, cursor.keyEnd) === wantsPage)
           this.#byKey.set(keyText(writes, cursor.keyStart, cursor.keyEnd), { number, version, writes, at })
     }
-    if (wantsPage) this.#addedPages = journal.last
-    else this.#added = journal.last
+    if (wantsPage) this.#pagesIndexedUpTo = journal.last
+    else this.#keysIndexedUpTo = journal.last
     return this.#byKey.get(keyText(source, start, end))
   }
 
   /** Removes the writes of an entry that has been committed and applied. */
   remove(number: number, entry: Entry): void {
-    if (number > this.#added && number > this.#addedPages) return
+    if (number > this.#keysIndexedUpTo && number > this.#pagesIndexedUpTo) return
     for (cursor.beginEntry(entry); cursor.next(); ) {
-      if (number > this.#addedPages && isPage(cursor.bytes, cursor.keyStart, cursor.keyEnd)) continue
+      if (number > this.#pagesIndexedUpTo && isPage(cursor.bytes, cursor.keyStart, cursor.keyEnd)) continue
       const text = keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd)
       if (this.#byKey.get(text)?.number === number) this.#byKey.delete(text)
     }

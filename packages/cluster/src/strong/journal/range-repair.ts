@@ -175,11 +175,11 @@ export class RangeRepair {
   #sourceOf(replica: Replica, { sourceIndex, merged }: PartitionRepair): MemberNumber | undefined {
     const { self, membership } = this.#deps
     const { journal, unrepaired } = replica
-    const living = this.#othersOf(replica).filter((member) => !membership.isDead(member))
+    const liveSources = this.#othersOf(replica).filter((member) => !membership.isDead(member))
     const isMissingRange = (member: MemberNumber): boolean => (merged.get(member) ?? '') > unrepaired[0]!.gte
     const isOwnSource =
-      journal.last === 0 || (journal.base === 0 && replica.leaderState?.isLeading && living.every(isMissingRange))
-    return isOwnSource ? self : living[sourceIndex % living.length]
+      journal.last === 0 || (journal.base === 0 && replica.leaderState?.isLeading && liveSources.every(isMissingRange))
+    return isOwnSource ? self : liveSources[sourceIndex % liveSources.length]
   }
 
   #sendRequests(): void {

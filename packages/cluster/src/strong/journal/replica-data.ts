@@ -39,12 +39,12 @@ export class ReplicaData {
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
   /** The checkpoint in progress: the applied entries that become `lastSynced` once the store is fsynced up to `lsn`. */
-  #saving: { readonly lsn: number; readonly applied: Map<Replica, EntryId> } | undefined
+  #pendingCheckpoint: { readonly lsn: number; readonly applied: Map<Replica, EntryId> } | undefined
   /**
    * LSN of the last checkpoint's state records. The log may be trimmed once they are fsynced. 0 if no checkpoint is
    * waiting.
    */
-  #savedLsn = 0
+  #checkpointLsn = 0
   readonly #backlog: Backlog
   /** Offset to trim the log to, once the backlog has copied the entries that other replicas need. */
   #trimOffset: number | undefined
@@ -484,15 +484,15 @@ export class ReplicaData {
     // at the same time.
     const bytesMax = config.checkpointBytes * (1 - (self % 4) / 16)
     if (this.#trimOffset !== undefined) this.#trim(this.#trimOffset)
-    else if (this.#savedLsn > 0) this.#beginTrim()
-    else if (this.#saving !== undefined) this.#finishCheckpoint(this.#saving)
+    else if (this.#checkpointLsn > 0) this.#beginTrim()
+    else if (this.#pendingCheckpoint !== undefined) this.#finishCheckpoint(this.#pendingCheckpoint)
     else if (this.#isDropDue || storage.written - this.#checkpointMarks.at(-1)!.written > bytesMax) {
       if (this.#isDropDue) this.#beginDrop()
       const applied = new Map<Replica, EntryId>()
       for (const replica of this.#replicas)
         if (replica !== undefined && !replica.partial)
           applied.set(replica, { number: replica.commit, term: replica.journal.termAt(replica.commit)! })
-      this.#saving = { lsn: store.ticket, applied }
+      this.#pendingCheckpoint = { lsn: store.ticket, applied }
       this.#backlog.prepare()
       store.sync()
     }
@@ -501,7 +501,7 @@ export class ReplicaData {
   #finishCheckpoint({ lsn, applied }: { readonly lsn: number; readonly applied: Map<Replica, EntryId> }): void {
     const { store, storage } = this.#deps
     if (store.durableTicket < lsn) return
-    this.#saving = undefined
+    this.#pendingCheckpoint = undefined
     const offset = storage.lsn
     for (const replica of this.#replicas) {
       if (replica === undefined) continue
@@ -518,7 +518,7 @@ export class ReplicaData {
     // Exclude the checkpoint's own records from the count, because they could be enough to trigger the next checkpoint.
     this.#checkpointMarks.push({ offset, written: storage.written })
     storage.rewriteMetadata()
-    this.#savedLsn = storage.lsn
+    this.#checkpointLsn = storage.lsn
     storage.sync()
   }
 
@@ -538,8 +538,8 @@ export class ReplicaData {
 
   #beginTrim(): void {
     const { storage, config } = this.#deps
-    if (storage.syncedLsn < this.#savedLsn) return
-    this.#savedLsn = 0
+    if (storage.syncedLsn < this.#checkpointLsn) return
+    this.#checkpointLsn = 0
     const kept = this.#checkpointMarks.findLastIndex(({ written }) => storage.written - written >= config.keptBytes)
     if (kept < 0) return
     this.#checkpointMarks.splice(0, kept)

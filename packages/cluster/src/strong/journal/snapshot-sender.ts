@@ -52,12 +52,12 @@ export class SnapshotSender implements PassReader {
   #index = 0
   #isRead = false
   /** Index of the last entry added to the chunks. */
-  #added: number
+  #addedIndex: number
   readonly #replica: Replica
   /** The resume point from which this snapshot continues, if any. */
-  readonly #resumed: ResumePoint | undefined
+  readonly #resumedFrom: ResumePoint | undefined
   /** The resume point that the receiver will reach with all chunks built so far. */
-  #reached: Omit<ResumePoint, 'newest'> | undefined
+  #reachedPoint: Omit<ResumePoint, 'newest'> | undefined
   /** The key after which the scan began. */
   #beganAfter: Uint8Array = new Uint8Array()
   #last: { readonly end: EntryId; readonly entries: readonly Entry[] } | undefined
@@ -75,14 +75,14 @@ export class SnapshotSender implements PassReader {
   ) {
     const { partition, commit, journal } = replica
     this.#replica = replica
-    this.#resumed = resume !== undefined && canResume(replica, resume) ? resume : undefined
-    this.#reached = this.#resumed
-    this.#chunks = [{ writes: new Uint8Array(), resume: this.#resumed }]
+    this.#resumedFrom = resume !== undefined && canResume(replica, resume) ? resume : undefined
+    this.#reachedPoint = this.#resumedFrom
+    this.#chunks = [{ writes: new Uint8Array(), resume: this.#resumedFrom }]
     this.wake = wake
     this.partition = partition
     this.id = id
     this.from = { number: commit, term: journal.termAt(commit)! }
-    this.#added = this.#resumed?.added ?? commit
+    this.#addedIndex = this.#resumedFrom?.added ?? commit
     this.#chunkBytes = chunkBytes
     // Vary the size of the first chunk. Partitions fill their chunks equally fast, and would otherwise all send at the
     // same moment.
@@ -109,7 +109,7 @@ export class SnapshotSender implements PassReader {
   }
 
   visit({ keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp }: BorrowedEntry): void {
-    const resumed = this.#resumed
+    const resumed = this.#resumedFrom
     if (resumed !== undefined && isWithin(keyBytes.subarray(keyStart, keyEnd), resumed.after, resumed.upTo)) return
     this.#builder.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
     if (this.#builder.length < this.#nextBytes) return
@@ -118,13 +118,13 @@ export class SnapshotSender implements PassReader {
   }
 
   get retainedKeys(): RetainedKeys | undefined {
-    return this.#resumed
+    return this.#resumedFrom
   }
 
   /** Queues the chunk being built. `key` is the key of its last record, if that record came from the scan. */
   #endChunk(key?: Uint8Array): void {
     const { commit, journal } = this.#replica
-    const reached = this.#reached
+    const reached = this.#reachedPoint
     const resume = reached && { ...reached, newest: { number: commit, term: journal.termAt(commit)! } }
     this.#chunks.push({ writes: this.#builder.take(), resume })
     this.#nextBytes = this.#chunkBytes
@@ -136,7 +136,7 @@ export class SnapshotSender implements PassReader {
       key !== undefined &&
       !isWithin(key, after, upTo) &&
       (compareBytes(upTo, began) === 0 || isWithin(upTo, began, key))
-    this.#reached = { after, upTo: isNext ? new Uint8Array(key) : upTo, added: this.#added }
+    this.#reachedPoint = { after, upTo: isNext ? new Uint8Array(key) : upTo, added: this.#addedIndex }
   }
 
   end(): void {
@@ -150,15 +150,15 @@ export class SnapshotSender implements PassReader {
    */
   addNewEntries(): boolean {
     const { journal, commit } = this.#replica
-    if (journal.base > this.#added) return false
+    if (journal.base > this.#addedIndex) return false
     while (this.#last === undefined && this.isReady) {
-      while (this.#added < commit && this.#builder.length < this.#chunkBytes) {
-        const { writes, time } = journal.entry(this.#added + 1)!
-        this.#added++
+      while (this.#addedIndex < commit && this.#builder.length < this.#chunkBytes) {
+        const { writes, time } = journal.entry(this.#addedIndex + 1)!
+        this.#addedIndex++
         this.#builder.addEntry(writes, time)
         this.#passes.bulk.recordWritten(writes.length)
       }
-      if (this.#isRead && this.#added === commit) {
+      if (this.#isRead && this.#addedIndex === commit) {
         const entries = mayHaveUncommittedWrites(this.#replica)
           ? journal.entriesAfter(commit, Number.POSITIVE_INFINITY)
           : []
@@ -191,7 +191,7 @@ export class SnapshotSender implements PassReader {
     this.#visitedBefore = this.#passes.visited
     const after = this.#passes.join(this)
     this.#beganAfter = after
-    if (!mayHaveUncommittedWrites(this.#replica)) this.#reached ??= { after, upTo: after, added: this.from.number }
+    if (!mayHaveUncommittedWrites(this.#replica)) this.#reachedPoint ??= { after, upTo: after, added: this.from.number }
   }
 }
 

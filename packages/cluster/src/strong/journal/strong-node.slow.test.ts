@@ -633,7 +633,7 @@ describe('what has expired at a leader stays so at the next one', () => {
 
   test('if its clock is behind', () => {
     const { history, first, second, readAt } = withRecord()
-    second.backMs = 5000
+    second.clockSetBackMs = 5000
     history.work(299, [1, 2, 3])
     expect(readAt(first)).toBeDefined()
     history.work(1, [1, 2, 3])
@@ -646,9 +646,9 @@ describe('what has expired at a leader stays so at the next one', () => {
   test('if the clock of the leader was ahead for a moment', () => {
     const { history, first, second, readAt } = withRecord()
     history.work(10, [1, 2, 3])
-    first.backMs = -5000
+    first.clockSetBackMs = -5000
     readAt(first)
-    first.backMs = 0
+    first.clockSetBackMs = 0
     history.work(50, [1, 2, 3])
     expect(readAt(first)).toBeUndefined()
     history.appoint(2)
@@ -659,7 +659,7 @@ describe('what has expired at a leader stays so at the next one', () => {
   test.each([false, true])('if only the leader itself can tell how late it was (after a start: %s)', (hasRestarted) => {
     const { history, first, second, readAt } = withRecord()
     history.work(10, [1, 2, 3])
-    second.backMs = 5000
+    second.clockSetBackMs = 5000
     history.work(290, [1, 3])
     expect(readAt(first)).toBeUndefined()
     if (hasRestarted) history.start(first)

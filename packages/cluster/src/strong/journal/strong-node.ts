@@ -600,12 +600,12 @@ export class StrongNode {
    *
    * - `found`: each partition's time on disk at startup (see `TimeReport`).
    * - `latest`: the highest hybrid time of any applied entry or leader heartbeat.
-   * - `hasNoted`: whether this process has saved a time floor.
+   * - `hasSavedTimeFloor`: whether this process has saved a time floor.
    */
-  get times(): { readonly found: readonly number[]; readonly latest: number; readonly hasNoted: boolean } {
+  get times(): { readonly found: readonly number[]; readonly latest: number; readonly hasSavedTimeFloor: boolean } {
     const applied = Array.from(this.#allReplicas(), ({ appliedTime }) => appliedTime)
     const latest = Math.max(this.#deps.leases.latestTime, ...applied)
-    return { found: this.#startupTimes, latest, hasNoted: this.closedTime.hasSavedTimeFloor }
+    return { found: this.#startupTimes, latest, hasSavedTimeFloor: this.closedTime.hasSavedTimeFloor }
   }
 
   /** Returns the hybrid time that the partition has reached on this node, which may be ahead of the clock. */

@@ -52,14 +52,14 @@ export class HistoryReader {
   readonly #replies: PageReplies
   readonly #list = new WriteListBuilder()
   /** Requests that wait for the next time floor round. */
-  #next: QueuedPageRequest[] = []
+  #nextRound: QueuedPageRequest[] = []
   /** Requests of the current time floor round. */
-  #waiting: QueuedPageRequest[] = []
+  #currentRound: QueuedPageRequest[] = []
   /**
    * Requests that need a scan, and wait while the store sorts its memtable incrementally. They do not delay the next
    * round.
    */
-  readonly #sorting: QueuedPageRequest[] = []
+  readonly #awaitingSort: QueuedPageRequest[] = []
   #roundEndsAtMs = 0
   #pages: { readonly queued: QueuedPageRequest; readonly response: PageResponse; readonly lsn: number }[] = []
 
@@ -71,7 +71,7 @@ export class HistoryReader {
   }
 
   enqueue(from: MemberNumber, request: PageRequest, { monotonicMs }: Now): void {
-    this.#next.push({ from, request, receivedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
+    this.#nextRound.push({ from, request, receivedAtMs: monotonicMs, deadlineMs: monotonicMs + request.remainingMs })
     this.wakeAtMs = 0
   }
 
@@ -80,9 +80,9 @@ export class HistoryReader {
    * round's messages.
    */
   beginRound(now: Now): void {
-    if (this.#next.length === 0 || this.#waiting.length > 0) return
-    this.#waiting = this.#next
-    this.#next = []
+    if (this.#nextRound.length === 0 || this.#currentRound.length > 0) return
+    this.#currentRound = this.#nextRound
+    this.#nextRound = []
     this.#roundEndsAtMs = now.monotonicMs + roundMsMax
     this.#strong.requestTimeFloor(now)
   }
@@ -93,7 +93,7 @@ export class HistoryReader {
     const { monotonicMs } = now
     const isOver = this.#strong.closedTime.isRoundComplete || monotonicMs >= this.#roundEndsAtMs
     // Read at most one page per turn, and only when no response is unsent, to bound memory.
-    for (const queue of isOver ? [this.#sorting, this.#waiting] : [this.#sorting]) {
+    for (const queue of isOver ? [this.#awaitingSort, this.#currentRound] : [this.#awaitingSort]) {
       const queued = this.#pages.length === 0 ? queue.shift() : undefined
       if (queued !== undefined && queued.deadlineMs > monotonicMs) this.#attempt(queued, now)
     }
@@ -102,9 +102,11 @@ export class HistoryReader {
         queued.deadlineMs > monotonicMs &&
         !(this.#strong.isSynced(lsn) && this.#replies.respond(queued.from, response)),
     )
-    const hasWork = this.#sorting.length > 0 || (this.#waiting.length > 0 ? isOver : this.#next.length > 0)
+    const hasWork =
+      this.#awaitingSort.length > 0 || (this.#currentRound.length > 0 ? isOver : this.#nextRound.length > 0)
     const canContinue = this.#pages.length === 0 && hasWork
-    const isIdle = this.#pages.length + this.#waiting.length + this.#next.length + this.#sorting.length === 0
+    const isIdle =
+      this.#pages.length + this.#currentRound.length + this.#nextRound.length + this.#awaitingSort.length === 0
     this.wakeAtMs = isIdle ? Number.POSITIVE_INFINITY : monotonicMs + (canContinue ? 1 : 10)
   }
 
@@ -150,8 +152,8 @@ export class HistoryReader {
       const entries = time - from < recentMax ? strong.entriesFrom(ledPartitions, from, journalBytesMax) : undefined
       if (entries !== undefined) cut = this.#takeFromEntries(entries, range.after, time, range.bytesMax)
       else if (!this.#store.records.prepareScan()) {
-        this.#sorting.push(queued)
-        extendDeadlines(this.#sorting, this.#replies, monotonicMs)
+        this.#awaitingSort.push(queued)
+        extendDeadlines(this.#awaitingSort, this.#replies, monotonicMs)
         return
       } else cut = this.#scan(wanted, range.after, closed, range.bytesMax)
     }

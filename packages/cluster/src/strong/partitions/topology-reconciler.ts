@@ -89,7 +89,7 @@ export class TopologyReconciler {
   /** Per partition, the term in which this node cannot lead, and the replica that can. */
   readonly #unfit = new Map<number, { readonly term: number; readonly better: MemberNumber }>()
   /** Partitions that this node leads, and whose new learners have not been passed to the `StrongNode` yet. */
-  readonly #unadopted = new Set<number>()
+  readonly #deferredLearnerPartitions = new Set<number>()
   /**
    * Partitions whose learners are postponed during re-replication, so that partitions with fewer replicas go first. See
    * `postponedBy`.
@@ -196,8 +196,9 @@ export class TopologyReconciler {
       this.changed(now)
     }
     this.#postpone(now)
-    for (const partition of [...this.#unadopted].slice(0, this.pace.learners)) this.#adoptPartition(partition, now)
-    const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#unadopted.size > 0
+    for (const partition of [...this.#deferredLearnerPartitions].slice(0, this.pace.learners))
+      this.#adoptPartition(partition, now)
+    const isSoon = now.monotonicMs - this.#changedAtMs < soonMs || this.#deferredLearnerPartitions.size > 0
     this.#reconcilesAtMs = now.monotonicMs + (isSoon ? reconcileEveryMs : reconcileIdleMs)
     this.#setPace(now)
     if (this.#planner.isProposing) return
@@ -232,14 +233,14 @@ export class TopologyReconciler {
         this.#adoptPartition(partition, now)
       else if (before!.target[partition] === target[partition]) continue
       else if (this.pace.hasClients && rows[partition]!.at(-1)!.leader === this.#options.self)
-        this.#unadopted.add(partition)
+        this.#deferredLearnerPartitions.add(partition)
       else this.#adoptPartition(partition, now)
   }
 
   #adoptPartition(partition: number, now: Now): void {
     const { self } = this.#options
     const configs = this.#topology.rows[partition]!
-    this.#unadopted.delete(partition)
+    this.#deferredLearnerPartitions.delete(partition)
     const learners = this.#postponed.has(partition) ? [] : learnersOf(this.#topology, partition, this.view)
     if (isReplicaIn(configs, self) || learners.includes(self) || this.#node().status(partition) !== undefined)
       this.#node().adopt(partition, configs, learners, now)
@@ -253,7 +254,7 @@ export class TopologyReconciler {
     const before = this.#postponed
     if (!this.#isRecopying && before.size === 0) return
     this.#postponed = this.#isRecopying ? postponedBy(this.#topology, this.view) : new Set()
-    for (const partition of before) if (!this.#postponed.has(partition)) this.#unadopted.add(partition)
+    for (const partition of before) if (!this.#postponed.has(partition)) this.#deferredLearnerPartitions.add(partition)
     for (const partition of this.#postponed) if (!before.has(partition)) this.#adoptPartition(partition, now)
   }
 

@@ -102,12 +102,12 @@ class LargeStore implements PartitionStore {
   readonly #fetched: FetchedRecords
   readonly #bytesMax: number
   /** Undo log: for each write, the previous value in `written`. */
-  readonly #replaced: [name: string, record: BorrowedRecord | null | undefined][] = []
-  /** The sorted keys of the first `#sortedCount` writes in `#replaced`, excluding pages. */
+  readonly #undoLog: [name: string, record: BorrowedRecord | null | undefined][] = []
+  /** The sorted keys of the first `#sortedCount` writes in `#undoLog`, excluding pages. */
   readonly #sorted: Uint8Array[] = []
   #sortedCount = 0
   readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
-  #awaited: number
+  #immediateLocksLeft: number
   /** Estimated memory of the writes, plus the records that were read without locks. */
   #writtenBytes = 0
 
@@ -118,7 +118,7 @@ class LargeStore implements PartitionStore {
     this.#version = job.version
     this.#fetched = fetched
     this.listed = listed
-    this.#awaited = plan.awaited
+    this.#immediateLocksLeft = plan.awaited
     this.#guesses = plan.readsGuesses ? new Map() : undefined
     this.#bytesMax = bytesMax
   }
@@ -137,7 +137,7 @@ class LargeStore implements PartitionStore {
     if (fetched.has(name)) return
     if (isPageKey(key)) {
       if (!isWrite) fetched.fetchPage(key)
-    } else if (this.#awaited-- > 0) fetched.fetchKeys([Buffer.from(key)])
+    } else if (this.#immediateLocksLeft-- > 0) fetched.fetchKeys([Buffer.from(key)])
     else if (this.#guesses === undefined || isWrite || this.#guesses.has(name)) this.missing.add(name)
     else this.#guess(name, Buffer.from(key))
   }
@@ -168,14 +168,14 @@ class LargeStore implements PartitionStore {
   /** Returns the sorted keys that this run has written. The result may include keys whose writes were rolled back. */
   unappliedKeys(): Uint8Array[] {
     const sorted = this.#sorted
-    const names = this.#replaced.slice(this.#sortedCount).map(([name]) => name)
+    const names = this.#undoLog.slice(this.#sortedCount).map(([name]) => name)
     for (const name of names.sort()) {
       const key = Buffer.from(name, 'latin1')
       if (isPageKey(key)) continue
       const at = firstIndex(sorted, (other) => compareBytes(other, key) < 0)
       if (at === sorted.length || !key.equals(sorted[at]!)) sorted.splice(at, 0, key)
     }
-    this.#sortedCount = this.#replaced.length
+    this.#sortedCount = this.#undoLog.length
     return sorted
   }
 
@@ -210,19 +210,19 @@ class LargeStore implements PartitionStore {
     const name = keyText(key, 0, key.length)
     this.#need(name, key, true)
     this.#writtenBytes += writeBytes + key.length + (record?.valueEnd ?? 0)
-    this.#replaced.push([name, this.written.get(name)])
+    this.#undoLog.push([name, this.written.get(name)])
     this.written.set(name, record)
     return this.#version
   }
 
   atomic<T>(apply: () => T): T {
-    const { length } = this.#replaced
+    const { length } = this.#undoLog
     try {
       return apply()
     } catch (error) {
-      if (this.#replaced.length > length) this.batches.rollBack()
+      if (this.#undoLog.length > length) this.batches.rollBack()
       this.#sortedCount = Math.min(this.#sortedCount, length)
-      for (const [name, record] of this.#replaced.splice(length).reverse()) {
+      for (const [name, record] of this.#undoLog.splice(length).reverse()) {
         if (record === undefined) this.written.delete(name)
         else this.written.set(name, record)
       }

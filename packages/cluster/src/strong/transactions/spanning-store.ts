@@ -51,7 +51,7 @@ export class SpanningStore implements PartitionStore {
   readonly #usedAtHome: string[] = []
   readonly #fetched = new Map<string, FetchedKey>()
   /** Undo log: for each write to a fetched key, the previous state of that key. */
-  readonly #replaced: [name: string, fetched: FetchedKey | undefined][] = []
+  readonly #undoLog: [name: string, fetched: FetchedKey | undefined][] = []
 
   constructor(home: CommandView, fetched: readonly FetchedKeys[]) {
     this.#home = home
@@ -148,7 +148,7 @@ export class SpanningStore implements PartitionStore {
    */
   partitionWrites(stamp: number): PartitionWrites[] {
     const partitionWrites: PartitionWrites[] = []
-    if (this.#replaced.length === 0) return partitionWrites
+    if (this.#undoLog.length === 0) return partitionWrites
     const all = [...this.#fetched.values()]
       .filter(({ isWritten }) => isWritten)
       .sort((a, b) => a.partition - b.partition)
@@ -235,7 +235,7 @@ export class SpanningStore implements PartitionStore {
   }
 
   #write(name: string, fetched: FetchedKey, record: BorrowedRecord | undefined): void {
-    this.#replaced.push([name, this.#fetched.get(name)])
+    this.#undoLog.push([name, this.#fetched.get(name)])
     this.#fetched.set(name, { ...fetched, record, isWritten: true })
   }
 
@@ -253,11 +253,11 @@ export class SpanningStore implements PartitionStore {
   }
 
   atomic<T>(apply: () => T): T {
-    const { length } = this.#replaced
+    const { length } = this.#undoLog
     try {
       return this.#home.atomic(apply)
     } catch (error) {
-      for (const [name, fetched] of this.#replaced.splice(length).reverse()) {
+      for (const [name, fetched] of this.#undoLog.splice(length).reverse()) {
         if (fetched === undefined) this.#fetched.delete(name)
         else this.#fetched.set(name, fetched)
       }

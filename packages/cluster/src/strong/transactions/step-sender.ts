@@ -41,35 +41,35 @@ export class StepSender implements Asker {
   now: Now
   readonly #self: MemberNumber
   readonly #router: CommandRouter
-  #number: number
+  #lastAttemptNumber: number
   /** Callbacks of the unanswered steps, indexed by reply slot. */
   readonly #callbacks: (StepCallback | undefined)[] = []
   readonly #freeReplySlots: number[] = []
   /** Actions to run in the next `tick`. */
   #actions: (() => void)[] = []
   /** Outcome records that can be removed, by home partition. */
-  readonly #forgotten = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
+  readonly #outcomesToForget = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
   /**
    * The latest time that a home has reported when rejecting an attempt. It corrects `limitMs` if this node's clock
    * lags.
    */
-  #latestMs = 0
+  #latestHomeTimeMs = 0
 
   /** `boot` is the node's boot number, which rises with each start. */
   constructor(self: MemberNumber, boot: number, router: CommandRouter, now: Now) {
     this.#self = self
-    this.#number = boot * 2 ** 32
+    this.#lastAttemptNumber = boot * 2 ** 32
     this.#router = router
     this.now = now
   }
 
   newId(): AttemptId {
-    return attemptId(this.#self, ++this.#number)
+    return attemptId(this.#self, ++this.#lastAttemptNumber)
   }
 
   /** The limit of an attempt that begins now: the time on the home's clock from which the attempt can no longer run. */
   get limitMs(): number {
-    return Math.floor(Math.max(this.now.wallMs, this.#latestMs)) + attemptTimeoutMs
+    return Math.floor(Math.max(this.now.wallMs, this.#latestHomeTimeMs)) + attemptTimeoutMs
   }
 
   /** Returns the value for a step's `after` field: `time` if the history is on, and otherwise `undefined`. */
@@ -84,8 +84,8 @@ export class StepSender implements Asker {
   send(partition: number, step: TransactionStep, deadlineMs: number, callback: StepCallback): void {
     const replySlot = this.#freeReplySlots.pop() ?? this.#callbacks.length
     this.#callbacks[replySlot] = callback
-    const forgotten = step.kind === 'read' ? undefined : this.#forgotten.get(partition)
-    if (forgotten !== undefined) this.#forgotten.delete(partition)
+    const forgotten = step.kind === 'read' ? undefined : this.#outcomesToForget.get(partition)
+    if (forgotten !== undefined) this.#outcomesToForget.delete(partition)
     const bytes = writeStep(step, forgotten?.ids)
     this.#router.submit(new Command(this, replySlot, partition, bytes, true, deadlineMs, true), this.now)
   }
@@ -95,7 +95,7 @@ export class StepSender implements Asker {
     this.#callbacks[replySlot] = undefined
     this.#freeReplySlots.push(replySlot)
     const { result, payload } = readResult(reply)
-    if (result === 'aborted') this.#latestMs = Math.max(this.#latestMs, readTime(payload))
+    if (result === 'aborted') this.#latestHomeTimeMs = Math.max(this.#latestHomeTimeMs, readTime(payload))
     this.later(() => callback(outcome, reply, version))
   }
 
@@ -158,15 +158,15 @@ export class StepSender implements Asker {
 
   /** Schedules the removal of an outcome record, with the next step for its home or after `afterMs` (rule 6). */
   forget(home: number, id: AttemptId, afterMs: number): void {
-    const others = this.#forgotten.get(home)
-    if (others === undefined) this.#forgotten.set(home, { ids: [id], atMs: this.now.monotonicMs + afterMs })
+    const others = this.#outcomesToForget.get(home)
+    if (others === undefined) this.#outcomesToForget.set(home, { ids: [id], atMs: this.now.monotonicMs + afterMs })
     else others.ids.push(id)
   }
 
   /** Sends `forget` steps for the outcome records whose removal was not piggybacked on another step in time. */
   sendForgotten(): void {
     const { monotonicMs } = this.now
-    for (const [home, { atMs }] of this.#forgotten)
+    for (const [home, { atMs }] of this.#outcomesToForget)
       if (atMs <= monotonicMs) this.send(home, { kind: 'forget' }, monotonicMs + cleanupTimeoutMs, () => {})
   }
 }

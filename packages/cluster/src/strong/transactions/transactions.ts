@@ -190,7 +190,7 @@ export class Transactions {
   #bytes = 0
   #sweepsAtMs = 0
   /** The next partition to sweep. */
-  #next = 0
+  #nextSweptPartition = 0
   #jitterSeed: number
 
   constructor(options: TransactionsOptions) {
@@ -555,9 +555,13 @@ export class Transactions {
     for (const partition of [...this.resets]) this.#reset(partition)
     this.steps.sendForgotten()
     for (let count = Math.ceil(this.#partitions / sweepSteps); count > 0; count--) {
-      for (const record of this.#strong.openTransactions(this.#next, resolveAfterMs, resolveAfterMs + forgetDelayMs))
+      for (const record of this.#strong.openTransactions(
+        this.#nextSweptPartition,
+        resolveAfterMs,
+        resolveAfterMs + forgetDelayMs,
+      ))
         this.#resolveAbandoned(record)
-      this.#next = (this.#next + 1) % this.#partitions
+      this.#nextSweptPartition = (this.#nextSweptPartition + 1) % this.#partitions
     }
   }
 

@@ -22,7 +22,7 @@ export type VisitMember = (member: TreeCursor, score: number) => boolean
 export type SetOperation = (sources: readonly MemberSource[], aggregate: Aggregate, visit: VisitMember) => void
 
 /** If a tree has more than this many members per lookup, each lookup searches the tree instead of scanning forward. */
-const searchedRatio = 16
+const seekRatio = 16
 
 const zeroForNaN = (value: number): number => (Number.isNaN(value) ? 0 : value)
 
@@ -44,7 +44,7 @@ class MemberReader {
     this.cursor = tree.cursorAt(0)
     this.sourceIndex = sourceIndex
     this.#weight = weight
-    this.#isSearched = tree.count > searchedRatio * lookups
+    this.#isSearched = tree.count > seekRatio * lookups
     this.next()
   }
 
@@ -87,7 +87,7 @@ const compareReaders = (a: MemberReader, b: MemberReader): number =>
  * Returns the index of the smaller child of a heap node. The index is past the end of the heap if the node has no
  * children.
  */
-function firstChild(heap: readonly MemberReader[], parent: number): number {
+function smallerChild(heap: readonly MemberReader[], parent: number): number {
   const child = 2 * parent + 1
   return child + 1 < heap.length && compareReaders(heap[child + 1]!, heap[child]!) < 0 ? child + 1 : child
 }
@@ -100,7 +100,7 @@ export const union: SetOperation = (sources, aggregate, visit) => {
   let score = 0
   for (let isRepeated = false; heap.length > 0; ) {
     let reader = heap[0]!
-    let child = firstChild(heap, 0)
+    let child = smallerChild(heap, 0)
     score = isRepeated ? aggregate(score, zeroForNaN(reader.score)) : zeroForNaN(reader.score)
     isRepeated = child < heap.length && compare(reader.cursor, heap[child]!.cursor) === 0
     if (!isRepeated && visit(reader.cursor, score)) return
@@ -108,10 +108,10 @@ export const union: SetOperation = (sources, aggregate, visit) => {
     if (!reader.hasMember) {
       reader = heap.pop()!
       if (heap.length === 0) return
-      child = firstChild(heap, 0)
+      child = smallerChild(heap, 0)
     }
     let at = 0
-    for (; child < heap.length && compareReaders(heap[child]!, reader) < 0; child = firstChild(heap, at)) {
+    for (; child < heap.length && compareReaders(heap[child]!, reader) < 0; child = smallerChild(heap, at)) {
       heap[at] = heap[child]!
       at = child
     }

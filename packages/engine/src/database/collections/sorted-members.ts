@@ -8,8 +8,8 @@ import type { Tree } from './tree.js'
 import type { TreeCursor } from './tree-cursor.js'
 
 /** If more than one in this many members are removed, the tree by name is rebuilt instead of edited. */
-const rebuiltShare = 8
-const rebuiltCountMin = 32
+const rebuildRatio = 8
+const rebuildCountMin = 32
 
 /** Scratch buffer for a key of the tree by score: the encoded score, then the member. */
 const scoreKey = new Scratch()
@@ -117,7 +117,7 @@ export class SortedMembers {
     const { byName, byScore, size } = this
     if (count <= 0) return
     if (count === size) byName.tree.deleteAt(0, size)
-    else if (count > Math.max(rebuiltCountMin, size / rebuiltShare) && byName.tree.headBytes === 0)
+    else if (count > Math.max(rebuildCountMin, size / rebuildRatio) && byName.tree.headBytes === 0)
       this.#keepNamesOutside(byScore.at(rank).key, byScore.at(rank + count - 1).key)
     else {
       const cursor = byScore.show(rank)

@@ -1,4 +1,4 @@
-import { settleLayout } from '../../object-layout.js'
+import { primeObjectLayout } from '../../object-layout.js'
 import { childBefore, copyOf, countBefore, damagedCollection, noPage, type TreeRoot } from './collection-format.js'
 import { boundsOf } from './page-split.js'
 import type { Pages } from './pages.js'
@@ -48,8 +48,8 @@ export class Tree {
     this.#pages = pages
     this.cursor = new TreeEditor(root, pages, isCounted)
     if (!isLayoutSettled) {
-      settleLayout(() => new TreeCursor(root, pages))
-      settleLayout(() => new TreeEditor(root, pages, isCounted))
+      primeObjectLayout(() => new TreeCursor(root, pages))
+      primeObjectLayout(() => new TreeEditor(root, pages, isCounted))
       isLayoutSettled = true
     }
   }

@@ -9,12 +9,12 @@ import { IndexWrites } from '../indexes/index-writes.js'
 import {
   asDeletion,
   asRange,
+  encodeWrite,
   endOfWrite,
   historyHeaderBytes,
   newHistoryKey,
   writeHeaderBytesMax,
   writeHistoryKey,
-  writeWrite,
 } from './history-format.js'
 import { commitWritesMax } from './timeline-format.js'
 
@@ -103,7 +103,7 @@ export class DerivedWrites {
     if (this.catalog?.history === undefined) return
     if (keySource[keyStart] === 0 && tag !== asRange && !isRecorded(keySource, keyStart, keyEnd)) return
     this.#ensureCapacity(writeHeaderBytesMax + keyEnd - keyStart + valueEnd - valueStart)
-    this.#length = writeWrite(
+    this.#length = encodeWrite(
       this.#bytes,
       this.#length,
       keySource,

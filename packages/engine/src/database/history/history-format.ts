@@ -119,7 +119,7 @@ export const asRange = -2
  * Encodes one write into `target` at `start`, and returns the end offset. A `version` of 0 stands for the commit's
  * timestamp.
  */
-export function writeWrite(
+export function encodeWrite(
   target: Uint8Array,
   start: number,
   keySource: Uint8Array,
@@ -225,7 +225,7 @@ export function encodeHistoryPage({ id, changes, end, latest, isNewest }: Histor
     if (type === 'reset') continue
     const kind = type === 'put' ? tag : type === 'delete' ? asDeletion : asRange
     const explicitVersion = version === time ? 0 : version
-    at = writeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, explicitVersion)
+    at = encodeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, explicitVersion)
   }
   return bytes.subarray(0, at)
 }

@@ -87,16 +87,19 @@ export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: 
 /**
  * Minimum excess for which an open waits for a trim. A smaller excess is within the estimation error of `bytesAfter`.
  */
-const owedBytesMin = 64 << 10
+const overdueBytesMin = 64 << 10
 
 /**
  * Returns whether opening the store should wait for a trim, because over an eighth of the history is too old or exceeds
  * `bytesMax`.
  */
-export function owesTrim(history: CatalogHistory, { nowMs, bytesAfter }: Omit<RetentionInputs, 'isDiskFull'>): boolean {
+export function isTrimOverdue(
+  history: CatalogHistory,
+  { nowMs, bytesAfter }: Omit<RetentionInputs, 'isDiskFull'>,
+): boolean {
   const bytes = bytesAfter(history.since)
   const recent = mayNeedTrim(history, nowMs, 0) ? bytesAfter(hybridTimeOf(nowMs - history.keepMs)) : bytes
-  return bytes - Math.min(recent, history.bytesMax) > Math.max(bytes / 8, owedBytesMin)
+  return bytes - Math.min(recent, history.bytesMax) > Math.max(bytes / 8, overdueBytesMin)
 }
 
 /**

@@ -17,7 +17,7 @@ import {
   newHistoryKey,
   writeHistoryKey,
 } from './history-format.js'
-import { checkHistorySettings, historyOff, historyStatusOf, owesTrim, withHistory } from './history-policy.js'
+import { checkHistorySettings, historyOff, historyStatusOf, isTrimOverdue, withHistory } from './history-policy.js'
 import { ChangeList, HistorySpace } from './history-records.js'
 import { RecentCommits } from './recent-commits.js'
 import { cursorAfter } from './timeline-format.js'
@@ -205,10 +205,10 @@ export class StoredHistory implements StoreHistory {
    * Trims the history immediately if it is far beyond its limits. A short-lived process would otherwise exit before the
    * trimmer runs.
    */
-  async trimIfOwed(bytesIn: (range: KeyInterval) => number): Promise<void> {
+  async trimIfOverdue(bytesIn: (range: KeyInterval) => number): Promise<void> {
     const history = this.#env.catalog?.history
     const bytesAfter = (time: number) => bytesIn({ lower: historyKeyAfter(endOfTime(time)), upper: historyKeys.lt })
-    if (history !== undefined && owesTrim(history, { nowMs: this.#host.store.clock.now(), bytesAfter }))
+    if (history !== undefined && isTrimOverdue(history, { nowMs: this.#host.store.clock.now(), bytesAfter }))
       await this.#env.tasks.runOnce(this.#trimmer.name, 'full', this.#trim)
   }
 

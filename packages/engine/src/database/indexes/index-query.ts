@@ -129,7 +129,7 @@ export class IndexRange {
       .some((values) => gte <= values && values < lt)
   }
 
-  get #name(): string {
+  get #cursorPurpose(): string {
     this.#exactRange ??= this.isInexact ? rangeOf(this.#query, Infinity) : this.#range
     return `${this.#query.reverse === true} ${this.#exactRange.gte.length} ${this.#exactRange.gte}${this.#exactRange.lt}`
   }
@@ -139,11 +139,11 @@ export class IndexRange {
    * rebuilt.
    */
   cursorAfter(last: Uint8Array): string {
-    return encodeCursor(this.#shape, this.#name, last.subarray(valuesAt))
+    return encodeCursor(this.#shape, this.#cursorPurpose, last.subarray(valuesAt))
   }
 
   keyOf(cursor: string): Uint8Array {
-    return Buffer.concat([bytesOf(this.#shape.entryPrefix), decodeCursor(this.#shape, this.#name, cursor)])
+    return Buffer.concat([bytesOf(this.#shape.entryPrefix), decodeCursor(this.#shape, this.#cursorPurpose, cursor)])
   }
 }
 

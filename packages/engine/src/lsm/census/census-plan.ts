@@ -8,10 +8,10 @@ export interface CensusLimits {
   /** Total size of the blocks to sample, across all tables. */
   readonly sampledBytes: number
   /** Total size of the tables that may be read in full when their sampled blocks contain too few keys in scope. */
-  readonly searchedBytes: number
+  readonly fullReadBytes: number
 }
 
-export const censusLimits: CensusLimits = { tablesMax: 64, sampledBytes: 2 << 20, searchedBytes: 64 << 20 }
+export const censusLimits: CensusLimits = { tablesMax: 64, sampledBytes: 2 << 20, fullReadBytes: 64 << 20 }
 
 export interface PlannedTable<Table> {
   readonly table: Table
@@ -19,7 +19,7 @@ export interface PlannedTable<Table> {
   readonly weight: number
   readonly sampledBytes: number
   /** Whether the table may be read in full if its sampled blocks contain too few keys in scope. */
-  readonly maySearch: boolean
+  readonly mayReadInFull: boolean
 }
 
 const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombstones
@@ -31,7 +31,7 @@ const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombsto
 export function planCensus<Table extends { readonly meta: TableMeta }>(
   tables: Iterable<Table>,
   scope: CensusScope,
-  { tablesMax, sampledBytes, searchedBytes }: CensusLimits,
+  { tablesMax, sampledBytes, fullReadBytes }: CensusLimits,
 ): PlannedTable<Table>[] {
   const number = Buffer.alloc(6)
   const ranked = [...tables]
@@ -54,7 +54,7 @@ export function planCensus<Table extends { readonly meta: TableMeta }>(
       table,
       weight: scale * Math.max(1, threshold / puts),
       sampledBytes: sampledBytes / chosen.length,
-      maySearch: bytes <= searchedBytes,
+      mayReadInFull: bytes <= fullReadBytes,
     }
   })
 }

@@ -2,7 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { databasePrefixes } from '../../database-key-format.js'
 import { hiddenPrefix, hiddenSpace, transactionKeyPrefix } from '../../hidden-key-format.js'
 import { type CensusScope, keyCensus } from '../../key-census.js'
-import { atOnce } from '../../listing.js'
+import { runToCompletion } from '../../listing.js'
 import { InlineStoreDisk } from '../../testing/inline-store.js'
 import { valueTag } from '../../value-tag.js'
 import { TableBlocks } from '../table/table-blocks.js'
@@ -25,7 +25,7 @@ async function start(limits: Partial<CensusLimits> = {}, tableBytes = 1 << 20) {
     for (let i = 0; i < count; i++) store.putSync(keyOf(prefix, i), value, { expiresAt, tag })
   }
   const count = (scope: CensusScope, database = 0): number =>
-    Math.round(atOnce(keyCensus(store, scope))[database]!.keys)
+    Math.round(runToCompletion(keyCensus(store, scope))[database]!.keys)
   return { store, time, put, count }
 }
 
@@ -61,7 +61,7 @@ describe.each(['memtables', 'tables'])('keys in %s', (location) => {
 })
 
 test('a store with many tables is estimated from a few blocks, which are read once', async () => {
-  const { store, put, count } = await start({ tablesMax: 8, sampledBytes: 8 * 2048, searchedBytes: 0 }, 8192)
+  const { store, put, count } = await start({ tablesMax: 8, sampledBytes: 8 * 2048, fullReadBytes: 0 }, 8192)
   for (let i = 0; i < 5000; i++) for (const name of 'abcd') put(`${i}${name}`, 1, name === 'a' ? 1000 : 0)
   await store.compactRange({})
   const reads = vi.spyOn(TableBlocks.prototype, 'readUncached')
@@ -78,7 +78,7 @@ test.each([
   ['a key', 'k1:', 0, 1],
   ['a token', latin1(transactionKeyPrefix), valueTag.hidden, 0],
 ])('%s that expires in a table that is too large to search', async (_, prefix, tag, expected) => {
-  const { store, put, count } = await start({ sampledBytes: 1, searchedBytes: 0 })
+  const { store, put, count } = await start({ sampledBytes: 1, fullReadBytes: 0 })
   put('k', 5000)
   put(prefix, 1, 1000, tag)
   await store.compactRange({})
@@ -93,5 +93,5 @@ test('keys that are overwritten during a census count once', async () => {
   const steps = keyCensus(store, 'expiring')
   steps.next()
   put('k', 3000, 1000)
-  expect(atOnce(steps)[0]).toEqual({ keys: 3000, expirySum: 3000 * 1000 })
+  expect(runToCompletion(steps)[0]).toEqual({ keys: 3000, expirySum: 3000 * 1000 })
 })

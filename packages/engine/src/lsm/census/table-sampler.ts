@@ -30,7 +30,7 @@ interface BlockSamples extends TableSamples {
 }
 
 export function* sampleTable(
-  { table, sampledBytes, maySearch }: PlannedTable<LiveTable>,
+  { table, sampledBytes, mayReadInFull }: PlannedTable<LiveTable>,
   scope: CensusScope,
 ): Steps<TableSamples> {
   const { reader, meta } = table
@@ -38,7 +38,7 @@ export function* sampleTable(
   const count = Math.min(blocks, Math.ceil((blocks * sampledBytes) / meta.fileBytes))
   const sampled = yield* sampleBlocks(table, count, scope)
   if (count === blocks || sampled.density >= rareDensity) return sampled
-  if (maySearch) return yield* sampleBlocks(table, blocks, scope)
+  if (mayReadInFull) return yield* sampleBlocks(table, blocks, scope)
   if (scope === 'all' || sampled.hasSeenExpiry || hasTransactionRecords(reader)) return sampled
   // The table's properties prove that some key has an expiry, but sampling missed it. Assume that this key is as likely
   // to be live as the table's other keys.

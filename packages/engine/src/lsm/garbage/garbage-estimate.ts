@@ -12,7 +12,7 @@ import type { GarbageSample } from './garbage-policy.js'
  */
 export function estimateGarbage(
   levels: Levels,
-  deletedRanges: readonly RangeFragment[],
+  rangeTombstones: readonly RangeFragment[],
   bytesIn: (table: PolicyTable, range: KeyInterval) => number,
   now: number,
 ): GarbageSample[] {
@@ -30,7 +30,7 @@ export function estimateGarbage(
       const entries = older.reduce((sum, each) => sum + each.entries - each.tombstones, 1)
       for (const each of older) add(each, table.tombstones / entries)
     }
-    for (const range of deletedRanges) {
+    for (const range of rangeTombstones) {
       const span = { ...range, isUpperInclusive: false }
       for (const table of overlappingInRun(run, span))
         if (table.largestSequence < range.sequences[0]!) add(table, bytesIn(table, range) / table.fileBytes)

@@ -4,15 +4,15 @@ import type { TableOutput } from '../compaction/table-output.js'
 import { batchRecordBytes, sharedAlignment } from '../ingest/record-batch.js'
 import type { BuildJob } from '../lsm-jobs.js'
 import { noRangeTombstones } from '../range/range-tombstones.js'
-import { streamedBytesMin } from '../table/table-builder.js'
+import { largeValueBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
 /** Each window copied into the kernel holds the next record plus this many bytes of the following records. */
 const windowBytes = 64 << 10
 /**
- * Upper bound on the size of a record whose value is below `streamedBytesMin`. Larger values are not copied in full.
+ * Upper bound on the size of a record whose value is below `largeValueBytesMin`. Larger values are not copied in full.
  */
-const recordBytesMax = streamedBytesMin + (128 << 10)
+const recordBytesMax = largeValueBytesMin + (128 << 10)
 
 /** Writes an ingest batch as a table in the WebAssembly kernel, copying the batch in one window at a time. */
 export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {

@@ -6,7 +6,7 @@ import { keyLengthAt, valueLengthAt } from '../../log/segment-format.js'
 import { recordEnd, recordKeyStart } from '../../log/segment-record.js'
 import type { Flush, FlushSteps } from '../compaction/flush-run.js'
 import { sortRecords } from '../memtable/memtable-sort.js'
-import { streamedBytesMin } from '../table/table-builder.js'
+import { largeValueBytesMin } from '../table/table-builder.js'
 import { type KernelInput, KernelOutput } from './kernel-output.js'
 import { bytesAfterKeys, sortInKernel } from './kernel-sort.js'
 
@@ -50,7 +50,7 @@ class SegmentRun implements KernelInput {
     this.#kernel = kernel
     this.#flush = flush
     // The window's last record starts within `windowBytes`, but may extend beyond it.
-    this.#window = kernel.code.allocate(windowBytes + 2 * streamedBytesMin)
+    this.#window = kernel.code.allocate(windowBytes + 2 * largeValueBytesMin)
   }
 
   /**
@@ -69,7 +69,7 @@ class SegmentRun implements KernelInput {
     let at = window
     for (let isLong = false; next < last && at < window + windowBytes && !isLong; next++) {
       const record = offsets[next]!
-      isLong = view.getUint32(record + valueLengthAt, true) >= streamedBytesMin
+      isLong = view.getUint32(record + valueLengthAt, true) >= largeValueBytesMin
       const end = isLong
         ? recordKeyStart(view, record) + view.getUint16(record + keyLengthAt, true)
         : recordEnd(view, record)

@@ -6,7 +6,7 @@ import type { Compaction } from '../compaction/compaction-run.js'
 import { blockHeaderBytes, decodeRecord, offsetAt } from '../table/block-layout.js'
 import { type BlockRef, newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
-import { streamedBytesMin } from '../table/table-builder.js'
+import { largeValueBytesMin } from '../table/table-builder.js'
 import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
 
 /**
@@ -151,7 +151,7 @@ export class TableRun {
 }
 
 /**
- * Returns the end offset of a block, or the start of its last value if that value has at least `streamedBytesMin`
+ * Returns the end offset of a block, or the start of its last value if that value has at least `largeValueBytesMin`
  * bytes.
  */
 function endWithoutLongValue({ bytes, view, start }: BlockRef): number {
@@ -164,5 +164,5 @@ function endWithoutLongValue({ bytes, view, start }: BlockRef): number {
     0,
     last,
   )
-  return last.valueEnd - last.valueStart >= streamedBytesMin ? last.valueStart : last.valueEnd
+  return last.valueEnd - last.valueStart >= largeValueBytesMin ? last.valueStart : last.valueEnd
 }

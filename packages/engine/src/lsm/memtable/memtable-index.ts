@@ -13,7 +13,7 @@ export class MemtableIndex {
   #growAt: number
   /** Key count at which `insert` must next grow the index or prepare its growth. */
   #stepAt: number
-  #next: NextCells | undefined
+  #next: PreallocatedCells | undefined
 
   readonly #segmentBytes: number
 
@@ -91,7 +91,7 @@ export class MemtableIndex {
     if (this.#used >= this.#growAt) this.#grow(offset)
     else if (this.#next !== undefined) this.#stepAt = this.#next.touch() ? this.#used + 1 : this.#growAt
     else if (this.#expectedKeys(offset) < this.#growAt) this.#stepAt = this.#growAt
-    else this.#next = new NextCells(this.#grownCapacity(offset), this.#growAt - this.#used)
+    else this.#next = new PreallocatedCells(this.#grownCapacity(offset), this.#growAt - this.#used)
   }
 
   /** Estimates how many keys the segment will hold when full, by extrapolating from the write position `offset`. */
@@ -134,7 +134,7 @@ export class MemtableIndex {
  * The cell array for the next growth, allocated in advance. Each insert before the growth prefaults a few of its pages.
  * A page fault takes about 10 µs, so a single put that faulted in 2,048 pages would take 25 ms.
  */
-class NextCells {
+class PreallocatedCells {
   readonly cells: Uint32Array
   readonly #perStep: number
   #touched = 0

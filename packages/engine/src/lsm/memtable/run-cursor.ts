@@ -2,7 +2,7 @@ import { viewOf } from '../../bytes/bytes.js'
 import { noBytes } from '../../bytes/copy-bytes.js'
 import { RecordView } from '../../log/record.js'
 import { readRecord, recordKeyEquals, recordSequence } from '../../log/segment-record.js'
-import { settleLayout } from '../../object-layout.js'
+import { primeObjectLayout } from '../../object-layout.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
@@ -100,4 +100,4 @@ export class RunCursor extends RecordView implements RecordCursor {
   }
 }
 
-settleLayout(() => new RunCursor(new SortedRun({ bytes: noBytes, view: viewOf(noBytes) }, new Uint32Array())))
+primeObjectLayout(() => new RunCursor(new SortedRun({ bytes: noBytes, view: viewOf(noBytes) }, new Uint32Array())))

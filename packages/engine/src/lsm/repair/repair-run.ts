@@ -184,7 +184,7 @@ class Repair {
   #mergeTables(tables: readonly TableMeta[]): TableMeta[] {
     const { tables: options, tableBytes } = this.#options
     const level = levelCount - 1
-    return overlappingGroups(this.#withSequences(tables)).flatMap((group) => {
+    return overlappingGroups(this.#assignIngestSequences(tables)).flatMap((group) => {
       const [only] = group
       if (group.length === 1) return [{ ...only!, level }]
       const bytes = group.reduce((sum, { fileBytes }) => sum + fileBytes, 0)
@@ -215,7 +215,7 @@ class Repair {
    * Assigns sequences to ingested tables, whose files store sequence 0 and whose real sequence was lost with the
    * manifest. Each is treated as newer than all tables with smaller file numbers.
    */
-  #withSequences(tables: readonly TableMeta[]): TableMeta[] {
+  #assignIngestSequences(tables: readonly TableMeta[]): TableMeta[] {
     let newest = 0
     return [...tables]
       .sort((a, b) => a.number - b.number)
@@ -239,7 +239,7 @@ class Repair {
       })
       .map(({ number }) => number)
       .sort((a, b) => a - b)
-    const found = this.#withoutCopies(
+    const found = this.#withoutDuplicateSegments(
       numbers.map((number) => this.#checkSegment(number)).filter((segment) => segment !== undefined),
     )
     // Also rewrite from the first unsealed segment, because the next open would drop all segments after it.
@@ -259,7 +259,7 @@ class Repair {
    * Filters out the segment copies made by an interrupted repair, which are found when there is no manifest. Such
    * copies would hide newer records, because reads expect a key's newest record in the newest segment.
    */
-  #withoutCopies<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
+  #withoutDuplicateSegments<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
     segments: readonly S[],
   ): S[] {
     if (this.#isManifestComplete) return [...segments]

@@ -24,7 +24,7 @@ const readaheadBytes = 256 * 1024
  * A scan over already verified blocks requests readahead only after this many bytes of a table. A request makes the OS
  * check every page in its range, which is wasteful for a short scan over many tables.
  */
-const unadvisedBytes = 128 * 1024
+const readaheadAfterBytes = 128 * 1024
 /**
  * A mapped table is cold while more than a sixteenth of its blocks are unread. Below that, preloading blocks is not
  * worthwhile, since it costs a third as much as a read.
@@ -150,7 +150,7 @@ export class TableBlocks {
         this.#file.advise(this.offsetOf(block), this.storedBytes(block), 'will-need')
       return undefined
     }
-    return this.#cache.find(this.#cached, block) === undefined ? this.#fetchLater(block) : undefined
+    return this.#cache.find(this.#cached, block) === undefined ? this.#fetchAsync(block) : undefined
   }
 
   /**
@@ -167,7 +167,7 @@ export class TableBlocks {
     const number = this.#fileNumber * blocksPerTableMax + block
     const pending = loads.pending(number)
     if (pending !== undefined) return pending
-    if (!isMapped) return this.#fetchNow(block) ? undefined : loads.begin(number, () => this.#fetchLater(block))
+    if (!isMapped) return this.#fetchIfResident(block) ? undefined : loads.begin(number, () => this.#fetchAsync(block))
     if (this.#isResident(block)) return undefined
     // Read around the block as a page fault would, so that a store that fits in memory is loaded in few reads.
     const around = mayBeEvicted ? 0 : readaheadBytes / 2
@@ -203,7 +203,7 @@ export class TableBlocks {
    * Copies a block from the OS page cache into the block cache without blocking. Returns false if that would need a
    * disk read.
    */
-  #fetchNow(block: number): boolean {
+  #fetchIfResident(block: number): boolean {
     if (this.#file.readNow === undefined) return true
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
@@ -345,7 +345,7 @@ export class TableBlocks {
     return error instanceof CorruptionError ? this.damaged(block, unreadableMessage) : error
   }
 
-  async #fetchLater(block: number): Promise<void> {
+  async #fetchAsync(block: number): Promise<void> {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     await this.#file.readLater(content.bytes, 0, length + checksumBytes, this.offsetOf(block))
@@ -395,7 +395,7 @@ export class TableBlocks {
   }
 
   #advise(block: number, scratch: BlockScratch): void {
-    const isShort = scratch.enteredBytes < unadvisedBytes && scratch.pattern === 'sequential'
+    const isShort = scratch.enteredBytes < readaheadAfterBytes && scratch.pattern === 'sequential'
     scratch.enteredBytes += this.storedBytes(block)
     if (isShort && hasFlag(this.#entries, block, verifiedFlag)) return
     const offset = this.offsetOf(block)

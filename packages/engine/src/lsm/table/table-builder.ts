@@ -19,7 +19,7 @@ import { chooseDictionary } from './value-dictionary.js'
 /**
  * Minimum size of a value that gets its own block. Such a value is written without copying, and is never compressed.
  */
-export const streamedBytesMin = compressedValueBytesMax
+export const largeValueBytesMin = compressedValueBytesMax
 const sequenceMax = 2 ** 48 - 1
 
 /**
@@ -71,10 +71,10 @@ export class TableBuilder {
    * the copy.
    */
   add(fields: RecordFields, hash: number, view?: DataView): void {
-    const order = this.#admit(fields)
+    const order = this.#validate(fields)
     const size = fields.valueEnd - fields.valueStart
     if (this.#sample !== undefined) {
-      if (size >= streamedBytesMin) this.#endSample()
+      if (size >= largeValueBytesMin) this.#endSample()
       else {
         this.#sample.add(fields, hash, order)
         if (this.#sample.full) this.#endSample()
@@ -89,7 +89,7 @@ export class TableBuilder {
    * uncompressed size.
    */
   addStored(fields: RecordFields, hash: number, view: DataView, size: number): void {
-    this.#append(fields, hash, this.#admit(fields), size, view, undefined)
+    this.#append(fields, hash, this.#validate(fields), size, view, undefined)
   }
 
   /** The table's compression dictionary, or `undefined` if it is not chosen yet or compression is off. */
@@ -101,7 +101,7 @@ export class TableBuilder {
    * Validates a record's limits and order. Returns 0 if it has the same key as the previous record, and otherwise a
    * positive number.
    */
-  #admit(fields: RecordFields): number {
+  #validate(fields: RecordFields): number {
     if (this.#finished) throw new Error('this table is finished: add records to another one')
     checkLimits(fields)
     const order = this.#entries === 0 ? 1 : this.#compareToLast(fields)
@@ -136,7 +136,7 @@ export class TableBuilder {
     compressor: ValueCompressor | undefined,
   ): void {
     const first = this.#properties.entries === 0
-    const streamed = fields.valueEnd - fields.valueStart >= streamedBytesMin
+    const streamed = fields.valueEnd - fields.valueStart >= largeValueBytesMin
     const { blockBytes } = this.#options
     if (this.#block.count > 0 && (streamed || this.#block.full || this.#block.lengthWith(fields) > blockBytes)) {
       this.#finishBlock()
@@ -151,7 +151,7 @@ export class TableBuilder {
     if (order !== 0) this.#addHash(hash)
     else this.#olderVersions++
     this.#count(fields, size)
-    if (streamed) this.#stream(fields, hash)
+    if (streamed) this.#appendLargeValue(fields, hash)
     else this.#block.add(fields, hash, size, view, compressor)
   }
 
@@ -220,7 +220,7 @@ export class TableBuilder {
     this.#file.addBlock(this.#block.finish(), this.#separator, this.#continues)
   }
 
-  #stream(fields: RecordFields, hash: number): void {
+  #appendLargeValue(fields: RecordFields, hash: number): void {
     const head = this.#block.finishWithoutValue(fields, hash)
     const value = fields.valueBytes.subarray(fields.valueStart, fields.valueEnd)
     this.#lastKey = new Uint8Array(this.#block.lastKey)

@@ -19,7 +19,7 @@ import { indexColumns, readSections, type TableSections } from './table-sections
 import { verifyTable } from './table-verify.js'
 import { ValueDecoder } from './value-decoder.js'
 
-const unused = new RecordView()
+const scratchRecord = new RecordView()
 
 /**
  * An open table, which serves point reads and creates cursors. The LSM store keeps one per live table, and background
@@ -147,7 +147,7 @@ export class TableReader {
     const loading = this.#blocks.load(block, loads, isMemoryShort)
     if (loading !== undefined) return loading
     this.#blocks.read(block, this.#blockRef, true)
-    return this.findInBlock(this.#blockRef, hash, source, start, end, Infinity, unused) >= 0
+    return this.findInBlock(this.#blockRef, hash, source, start, end, Infinity, scratchRecord) >= 0
   }
 
   /** See `TableBlocks.peek`. */

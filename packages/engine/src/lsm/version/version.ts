@@ -1,7 +1,7 @@
 import { hashKey } from '../../bytes/key-hash.js'
 import type { RecordFields } from '../../log/record.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
-import { settleLayout } from '../../object-layout.js'
+import { primeObjectLayout } from '../../object-layout.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
@@ -18,12 +18,12 @@ export const levelCount = 7
 let areCursorsSettled = false
 
 /**
- * Fixes V8's object layout of the cursor classes, once per thread, when the first table is opened. See `settleLayout`.
+ * Fixes V8's object layout of the cursor classes, once per thread, when the first table is opened. See `primeObjectLayout`.
  */
 function settleCursorLayout(table: LiveTable): void {
   if (areCursorsSettled) return
   areCursorsSettled = true
-  settleLayout(() => [table.reader.cursor(), new LevelCursor([table])])
+  primeObjectLayout(() => [table.reader.cursor(), new LevelCursor([table])])
 }
 
 /**

@@ -24,7 +24,7 @@ export function runOnce(
   run: () => number,
 ): number {
   const serial = wholeNumber(args, args.count - writeTail + tail.serial, 'a serial')
-  const keyEnd = writeKey(args, partitionCount)
+  const keyEnd = writeTokenKey(args, partitionCount)
   const latest = store.borrow(key, 0, keyEnd)
   if (latest !== undefined) {
     const { bytes, valueStart, valueEnd } = latest
@@ -47,7 +47,7 @@ export function runOnce(
  * Writes the key of the lane's token record into `key`, and returns its length. The record belongs to the write's
  * highest partition, which is where a transaction runs.
  */
-function writeKey(args: CommandArguments, partitions: number): number {
+function writeTokenKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail
   const lane = end + tail.lane
   if (args.length(lane) > laneBytesMax) throw new RangeError(`a lane has at most ${laneBytesMax} bytes`)

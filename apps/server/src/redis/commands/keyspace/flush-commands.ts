@@ -1,4 +1,4 @@
-import { atOnce, listPage } from '@caskade/engine/internal'
+import { listPage, runToCompletion } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keysOf } from '../../../keyspace/keys.js'
 import { writesAllKeys } from '../../acl-checks.js'
@@ -21,7 +21,7 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
 function flushNow({ store, notifications }: RespNode, database: FlushTarget): void {
   notifications.flushed(database)
   const range = database === undefined ? { keysOnly: true } : keysOf(database)
-  for (const { key } of atOnce(listPage(store, range)).entries) store.deleteSync(key)
+  for (const { key } of runToCompletion(listPage(store, range)).entries) store.deleteSync(key)
 }
 
 async function flush(session: Session, database: FlushTarget): Promise<Reply> {

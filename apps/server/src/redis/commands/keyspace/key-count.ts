@@ -1,4 +1,4 @@
-import { atOnce } from '@caskade/engine/internal'
+import { runToCompletion } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { countIn } from '../../../keyspace/database-sizes.js'
 import { asClientTask } from '../../../routing/ranges/client-task.js'
@@ -13,7 +13,7 @@ const keysPerCheck = 1024
 
 /** Runs DBSIZE synchronously, for use inside MULTI or a script. */
 export function countNow({ node, database }: KeylessContext, _: CommandArguments, out: ReplyWriter): void {
-  out.integer(atOnce(countIn(node.store, { purpose: 'counted', database })))
+  out.integer(runToCompletion(countIn(node.store, { purpose: 'counted', database })))
 }
 
 export async function countKeys(

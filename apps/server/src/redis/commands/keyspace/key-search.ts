@@ -1,5 +1,5 @@
 import { databasePrefixes, type Entry } from '@caskade/engine'
-import { atOnce, inTurns, type Steps, visitRecords } from '@caskade/engine/internal'
+import { inTurns, runToCompletion, type Steps, visitRecords } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
 import type { Reply } from '../../command.js'
@@ -66,7 +66,7 @@ export function findKeysNow(
   }
   const prefix =
     start && node.store.capabilities.ordered ? Buffer.concat([databasePrefixes[database]!, start]) : undefined
-  atOnce(visitRecords(node.store, { ...keysOf(database), prefix }, visit))
+  runToCompletion(visitRecords(node.store, { ...keysOf(database), prefix }, visit))
   return keys
 }
 
@@ -77,7 +77,7 @@ export function findKeysNow(
 export const inSteps = (
   steps: (session: Session, args: CommandArguments) => Steps<Reply>,
 ): Pick<SessionCommandSpec, 'run' | 'runAsync'> => ({
-  run: (session, args, out) => atOnce(steps(session, args))(out),
+  run: (session, args, out) => runToCompletion(steps(session, args))(out),
   runAsync(session, args, out) {
     const reply = inTurns(session.node.router.runtime, steps(session, args))
     return reply instanceof Promise ? reply : void reply(out)

@@ -1,6 +1,6 @@
 import type { CommandStore } from '@caskade/cluster'
 import { type BorrowedRecord, collectionTypeOf, type Entry } from '@caskade/engine'
-import { atOnce, inTurns, listing, Pause, prepareStepWork, type Steps } from '@caskade/engine/internal'
+import { inTurns, listing, Pause, prepareStepWork, runToCompletion, type Steps } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
@@ -179,7 +179,7 @@ const coveredByPattern =
   'literal prefix of the pattern'
 
 /** Parses SCAN's cursor and options. Returns `undefined` after writing an error reply. */
-function scanStart(args: CommandArguments, out: ReplyWriter): (ScanOptions & { cursor: string }) | undefined {
+function parseScanArgs(args: CommandArguments, out: ReplyWriter): (ScanOptions & { cursor: string }) | undefined {
   // As in Redis, an empty cursor is 0.
   const cursorText = args.text(1) || '0'
   if (!/^[+-]?[0-9]+$/.test(cursorText) || BigInt(cursorText) >= 2n ** 64n) {
@@ -213,7 +213,7 @@ function scanReply(
  */
 function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { node, database } = session
-  const start = scanStart(args, out)
+  const start = parseScanArgs(args, out)
   if (start === undefined) return
   const position = localPosition(session, start.cursor)
   if (position === undefined) return void out.error(unknownCursor)
@@ -239,7 +239,7 @@ function scan(session: KeylessContext, args: CommandArguments, out: ReplyWriter)
 
 /** Runs SCAN across the partitions of a cluster. */
 function scanInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  const start = scanStart(args, out)
+  const start = parseScanArgs(args, out)
   return start && scanPartitions(session, start)
 }
 
@@ -552,7 +552,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     summary: 'Get a random key',
     differs: 'is not uniform: in a large database, keys with rare prefixes are returned more often',
     aclChecks: readsAllKeys,
-    runWithoutSession: (context, _, out) => atOnce(randomkey(context))(out),
+    runWithoutSession: (context, _, out) => runToCompletion(randomkey(context))(out),
     runAsync: inSteps(randomkey).runAsync,
     isWholeKeyspace: true,
     runInCluster: randomkeyInCluster,

@@ -59,9 +59,9 @@ async function countInCluster(node: RespNode, request: ChannelRequest, write: Wr
     others.map((other) => partitions.callNode<Counts | null>(other, message, partitions.requestTimeoutMs)),
   )
   if (responses.includes(null)) throw new RangeError(namesTooLong)
-  const silent = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))
-  if (silent !== undefined)
-    return (out) => out.error(`TRYAGAIN Node ${silent} did not report its subscriptions in time.`)
+  const unresponsive = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))
+  if (unresponsive !== undefined)
+    return (out) => out.error(`TRYAGAIN Node ${unresponsive} did not report its subscriptions in time.`)
   for (const response of responses)
     for (const [name, count] of response ?? []) counts.set(name, (counts.get(name) ?? 0) + count)
   return (out) => write(out, counts, request)

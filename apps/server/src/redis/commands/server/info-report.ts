@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { evicts, type Steps, withinWork } from '@caskade/engine/internal'
+import { evicts, type Steps, withWorkBudget } from '@caskade/engine/internal'
 import { type DatabaseSize, databaseSizes, mayHaveDatabases, withExpiries } from '../../../keyspace/database-sizes.js'
 import { storeStats } from '../../../routing/store-stats.js'
 import { redisVersion } from '../../redis-version.js'
@@ -180,7 +180,8 @@ function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSi
   const { keysEstimate } = node.store.stats()
   const { databaseUses } = node
   if (!isNamed && (databaseUses === 0 || !(yield* mayHaveDatabases(node.store)))) {
-    const counted = keysEstimate < fewKeys ? yield* withinWork(countingWorkMax, databaseSizes(node.store)) : undefined
+    const counted =
+      keysEstimate < fewKeys ? yield* withWorkBudget(countingWorkMax, databaseSizes(node.store)) : undefined
     return counted ?? [{ keys: keysEstimate }]
   }
   return yield* databaseSizes(node.store)
