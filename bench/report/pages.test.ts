@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { methodOf, pagePaths, withFigures } from './pages.js'
+import { methodOf, pagePaths, unsavedBenchmarks, withFigures } from './pages.js'
 import { type Row, readResults, root } from './results.js'
-import { tables } from './tables.js'
+import { rates, tables } from './tables.js'
 
 const results = readResults()
 const [manual, readme, diagnostics, design] = pagePaths.map((path) => readFileSync(path, 'utf8')) as [
@@ -21,8 +21,8 @@ test('the docs have the figures of the results: `npm run -s bench -- docs` write
   expect(design.match(/\*\*[\d.]+ ×/g)).toHaveLength(5)
 })
 
-test('the manual has no section without a result, and no comparison with another checkout', () => {
-  expect(manual).not.toMatch(/^Run `npm/m)
+test('the pages have no section without a result, and no comparison with another checkout', () => {
+  expect(page).not.toMatch(/^Run `npm/m)
   expect(page).not.toContain('| against |')
 })
 
@@ -34,10 +34,29 @@ test('each benchmark has a method and tables', () => {
   const folders = readdirSync(join(root, 'bench')).filter((name) => !name.includes('.'))
   const files = [...folders, 'peers/src'].flatMap((folder) => readdirSync(join(root, 'bench', folder)))
   const names = files.flatMap((file) => /([\w-]+)(?<!-process|docs)-main\.ts$/.exec(file)?.[1] ?? [])
-  const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!).sort()
-  expect(marked).toEqual([...names, 'cluster-buckets', 'cluster-replicas', 'redis-collections'].sort())
-  expect(marked).toEqual(Object.keys(tables).sort())
-  for (const name of marked) expect(methodOf(name), name).toMatch(/^[^<]{40,}$/)
+  const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
+  const described = [...marked, ...unsavedBenchmarks(page).map(({ name }) => name)].sort()
+  expect(described).toEqual([...names, 'cluster-buckets', 'cluster-replicas', 'redis-collections'].sort())
+  expect(described).toEqual(Object.keys(tables).sort())
+  for (const name of described) expect(methodOf(name), name).toMatch(/^[^<|]{40,}$/)
+})
+
+test('the first result of a benchmark moves it from the table into a section, with the same method', () => {
+  for (const { name, row, method } of unsavedBenchmarks(page)) {
+    expect(methodOf(name)).toBe(method)
+    const lines = [{ bench: 'first', subject: 'caskade', opsPerSec: 1234 }]
+    const saved = { ...results, [name]: { ...results.redis!, lines } }
+    const written = withFigures(page, saved)
+    expect(written).not.toContain(row)
+    expect(written.split(`<!-- result ${name} -->`)[1]!.split('<!-- end -->')[0]).toContain('| first | 1,230 |')
+    expect(methodOf(name, written)).toBe(method)
+    expect(withFigures(written, saved)).toBe(written)
+  }
+})
+
+test('each column has a heading', () => {
+  for (const [name, list] of Object.entries({ ...tables, rates: [rates] }))
+    for (const table of list) expect(Object.values(table), name).not.toContain('')
 })
 
 test('ratios of costs are inverted, and headlines follow their rows', () => {

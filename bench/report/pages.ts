@@ -51,9 +51,12 @@ function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string):
   return rows.length === 0 ? [] : [markdownOf([Object.values(columns).map(String), ...rows])]
 }
 
+/** The saved results of a benchmark and of its variants, each with the name of its file. */
+const resultsOf = (name: string, results: Results) =>
+  Object.entries(results).filter(([file]) => file === name || (file.startsWith(`${name}-`) && !(file in tables)))
+
 function figuresOf(name: string, results: Results): string {
-  const parts = Object.entries(results)
-    .filter(([file]) => file === name || (file.startsWith(`${name}-`) && !(file in tables)))
+  const parts = resultsOf(name, results)
     .sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
     .flatMap(([, result]) => {
       const command = result.command.replace(/ --(save|json|against [\da-f]{8})\b/g, '').replace(/ --$/, '')
@@ -122,8 +125,27 @@ function librariesOf({ micro }: Results): string {
 /** Blocks that select figures from results instead of showing a whole one. */
 const selections: Record<string, (results: Results) => string> = { headlines: headlinesOf, libraries: librariesOf }
 
+const unsavedHeading = '## Benchmarks without a saved result\n'
+
+/** The rows of the table below `unsavedHeading`. These benchmarks have no result block. */
+export function unsavedBenchmarks(page: string): { row: string; name: string; method: string }[] {
+  const section = page.split(unsavedHeading)[1]?.split(/^#/m)[0] ?? ''
+  const rows = section.matchAll(/^\| `(\S+)` \| (.+) \|\n/gm)
+  return Array.from(rows, ([row, name, purpose]) => ({ row, name: name!, method: `${purpose}.` }))
+}
+
+/** Moves each benchmark that has gained a result from that table into a section with a result block. */
+function withSections(page: string, results: Results): string {
+  for (const { row, name, method } of unsavedBenchmarks(page)) {
+    if (resultsOf(name, results).length === 0) continue
+    const section = `## \`${name}\`\n\n${method}\n\n<!-- result ${name} --><!-- end -->\n\n`
+    page = page.replace(row, '').replace(unsavedHeading, () => section + unsavedHeading)
+  }
+  return page
+}
+
 export const withFigures = (page: string, results: Results): string =>
-  page.replace(/(<!-- result (\S+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
+  withSections(page, results).replace(/(<!-- result (\S+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
     [start, selections[name]?.(results) ?? figuresOf(name, results), end].join('\n\n'),
   )
 
@@ -132,12 +154,12 @@ export function writePages(): void {
   writeFileSync(sizeFiguresPath, withSizeFigures(readFileSync(sizeFiguresPath, 'utf8'), readResults()))
 }
 
-/** What the page says between the heading of a benchmark and its figures. */
-export function methodOf(name: string): string {
-  const [before] = pagePaths
-    .map((path) => readFileSync(path, 'utf8'))
-    .join('\n')
-    .split(`<!-- result ${name} -->`)
-  const section = before!.split(/^#.*$/m).at(-1)!
-  return section.replace(/\[(.+?)\]\(.+?\)/g, '$1').trim()
+const readPages = (): string => pagePaths.map((path) => readFileSync(path, 'utf8')).join('\n')
+
+/** The text between the heading of a benchmark and its figures or, if it has no saved result, its table row's text. */
+export function methodOf(name: string, pages: string = readPages()): string {
+  const unsaved = unsavedBenchmarks(pages).find((benchmark) => benchmark.name === name)
+  const [before] = pages.split(`<!-- result ${name} -->`)
+  const method = unsaved?.method ?? before!.split(/^#.*$/m).at(-1)!
+  return method.replace(/\[(.+?)\]\(.+?\)/g, '$1').trim()
 }

@@ -11,41 +11,41 @@ const versus = (field: string, heading: string, only: RegExp, ratio = 'ratio'): 
     bench: heading,
     [`own.${field}`]: 'Caskade',
     [`peer.${field}`]: 'peer',
-    bestPeer: '',
+    bestPeer: 'name of the peer',
     [ratio]: 'ratio',
   }
 }
-const costs: Table = { bench: '', subject: '', cpuUs: 'CPU time', bestPeer: 'baseline', ratio: 'ratio' }
-const rate: Table = { bench: '', opsPerSec: 'per second' }
+const costs: Table = { bench: 'workload', subject: 'setting', cpuUs: 'CPU time', bestPeer: 'baseline', ratio: 'ratio' }
+const rate: Table = { bench: 'workload', opsPerSec: 'per second' }
 /** For a run without any peer. */
-export const rates: Table = { subject: '', ...rate }
+export const rates: Table = { subject: 'subject', ...rate }
 
 /** By the name of a result. A variant such as `cluster-10` that has no entry has the tables of its benchmark. */
 export const tables: Record<string, Table[]> = {
   embed: [
     versus('cpuUsPerOp', 'CPU time', /./),
-    { subject: '', packedBytes: 'tarballs, with all dependencies', dependencies: 'dependencies' },
+    { subject: 'package', packedBytes: 'tarballs, with all dependencies', dependencies: 'dependencies' },
   ],
   peers: [
     versus('opsPerSec', 'LSM store, per second', /^(put|put-sync|get-present|get-absent|scan-full|mix-70-30) .*lsm/),
     versus('opsPerSec', 'Bitcask store, per second', /^(put|get-present|mix-70-30) .*bitcask/),
-    { subject: '', ...versus('maxUs', '', /^reopen/) },
-    { subject: '', ...versus('diskBytes', '', /^disk/) },
-    { subject: '', ...versus('rssBytes', '', /^memory/) },
+    { subject: 'store', ...versus('maxUs', 'measure', /^reopen/) },
+    { subject: 'store', ...versus('diskBytes', 'measure', /^disk/) },
+    { subject: 'store', ...versus('rssBytes', 'measure', /^memory/) },
   ],
   workloads: [
-    { subject: '', ...versus('cpuUsPerOp', 'CPU time', /^short-/) },
-    { subject: '', n: 'after short processes', files: 'files' },
-    { subject: '', ...versus('opsPerSec', 'per second', /^put-sync/) },
-    { subject: '', ...versus('diskBytes', 'peak disk', /^overwrite/) },
+    { subject: 'store', ...versus('cpuUsPerOp', 'CPU time', /^short-/) },
+    { subject: 'store', n: 'after short processes', files: 'files' },
+    { subject: 'store', ...versus('opsPerSec', 'per second', /^put-sync/) },
+    { subject: 'store', ...versus('diskBytes', 'peak disk', /^overwrite/) },
   ],
   native: [versus('opsPerSec', 'per second', /./)],
   large: [
     { ...rate, p99Us: 'p99', rssBytes: 'memory', diskBytes: 'disk' },
-    { bench: '', maxUs: 'longest' },
+    { bench: 'workload', maxUs: 'longest' },
   ],
   bitcask: [
-    { bench: '', maxUs: 'longest' },
+    { bench: 'workload', maxUs: 'longest' },
     { ...rate, bytesPerKey: 'bytes per key' },
     { ...rate, diskRatio: 'disk per live byte', diskRatioMax: 'at most' },
   ],
@@ -54,9 +54,9 @@ export const tables: Record<string, Table[]> = {
     { subject: 'queue', earlyUs: 'job at first', jobs: 'after jobs', lateUs: 'job then', times: 'times' },
   ],
   compaction: [
-    { bench: '', subject: '', cpuUsPerRecord: 'CPU time per record' },
-    { bench: '', subject: '', openUs: 'until the first read' },
-    { only: /^compaction-/, bench: '', bestPeer: 'baseline', ratio: 'ratio' },
+    { bench: 'workload', subject: 'store', cpuUsPerRecord: 'CPU time per record' },
+    { bench: 'workload', subject: 'store', openUs: 'until the first read' },
+    { only: /^compaction-/, bench: 'workload', bestPeer: 'baseline', ratio: 'ratio' },
     {
       keys: 'keys',
       rewritesPerWrite: 'write amplification',
@@ -66,23 +66,25 @@ export const tables: Record<string, Table[]> = {
     },
   ],
   scan: [{ round: 'round', medianMs: 'median step', p99Ms: 'p99', longestMs: 'longest' }],
-  indexes: [{ records: 'records', workload: '', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
+  indexes: [{ records: 'records', workload: 'workload', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
   redis: [
-    versus('opsPerSec', 'requests per second', /./),
-    versus('p50Us', '', /start /),
-    versus('rssBytes', '', /idle/),
+    { ...versus('opsPerSec', 'requests per second', /./), 'own.p99Us': 'p99: Caskade', 'peer.p99Us': 'p99: peer' },
+    versus('p50Us', 'measure', /start /),
+    versus('rssBytes', 'measure', /idle/),
   ],
-  'redis-collections': [{ only: /geometric-mean/, bench: '', subject: '', bestPeer: 'baseline', ratio: 'ratio' }],
+  'redis-collections': [
+    { only: /geometric-mean/, bench: 'workload', subject: 'server', bestPeer: 'baseline', ratio: 'ratio' },
+  ],
   holds: [
-    { subject: '', ...versus('heldMs', 'longest wait', /./) },
-    { only: /^(?:HGETALL|.UNIONSTORE|RENAME) /, subject: '', bench: '', replyMs: 'until the reply' },
+    { subject: 'server', ...versus('heldMs', 'longest wait', /./) },
+    { only: /^(?:HGETALL|.UNIONSTORE|RENAME) /, subject: 'server', bench: 'command', replyMs: 'until the reply' },
   ],
-  jobs: [{ subject: '', jobsPerSecond: 'jobs per second', cpuUs: 'CPU time of the server', ratio: 'ratio' }],
+  jobs: [{ subject: 'server', jobsPerSecond: 'jobs per second', cpuUs: 'CPU time of the server', ratio: 'ratio' }],
   'round-trips': [
     {
-      subject: '',
-      phase: '',
-      call: '',
+      subject: 'server',
+      phase: 'phase',
+      call: 'call',
       p50Us: 'latency',
       peerP50Us: 'Redis',
       ratio: 'ratio',
@@ -92,36 +94,38 @@ export const tables: Record<string, Table[]> = {
     },
     {
       only: /caskade-/,
-      subject: '',
-      phase: '',
-      call: '',
+      subject: 'server',
+      phase: 'phase',
+      call: 'call',
       plainTimes: 'times the latency of `LPUSH` plus `RPOP`',
       plainCpuTimes: 'times their CPU time',
     },
   ],
-  collections: [{ bench: '', members: 'members', pageBytes: 'page', cpuUs: 'CPU time', bytes: 'bytes written' }],
+  collections: [
+    { bench: 'workload', members: 'members', pageBytes: 'page', cpuUs: 'CPU time', bytes: 'bytes written' },
+  ],
   client: [{ only: /-256 /, subject: 'client', ...rate, serverCpuUsPerOp: 'CPU time of the nodes' }],
   http: [
-    { servers: '', requests: '', opsPerSec: 'keys per second', cpuUsPerOp: 'CPU time per key' },
-    { 'own.servers': '', 'own.requests': '', baseline: 'baseline', cpuTimes: 'times its CPU time' },
+    { servers: 'servers', requests: 'requests', opsPerSec: 'keys per second', cpuUsPerOp: 'CPU time per key' },
+    { 'own.servers': 'servers', 'own.requests': 'requests', baseline: 'baseline', cpuTimes: 'times its CPU time' },
   ],
   cluster: [
-    { subject: '', ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' },
-    { only: /^(?!.*-any)/, bench: '', bestPeer: 'baseline', cpuRatio: 'ratio by CPU time', ratio: 'by rate' },
+    { subject: 'server', ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' },
+    { only: /^(?!.*-any)/, bench: 'workload', bestPeer: 'baseline', cpuRatio: 'ratio by CPU time', ratio: 'by rate' },
   ],
   'cluster-buckets': [
     { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
-    { bench: '', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
+    { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
   ],
   'cluster-replicas': [
     { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
-    { bench: '', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
+    { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
   ],
   capacity: [
-    { subject: '', ...rate, keys: 'records', mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
-    { only: /alone|p16/, subject: '', bench: '', residentPercent: '% of the tables resident' },
-    { bench: '', peers: 'peers', framesPerOp: 'frames per operation' },
-    { subject: '', highestPerSec: 'highest rate', opsPerSec: 'with p99 below 10 ms', share: 'share' },
+    { subject: 'server', ...rate, keys: 'records', mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
+    { only: /alone|p16/, subject: 'server', bench: 'workload', residentPercent: '% of the tables resident' },
+    { bench: 'workload', peers: 'peers', framesPerOp: 'frames per operation' },
+    { subject: 'server', highestPerSec: 'highest rate', opsPerSec: 'with p99 below 10 ms', share: 'share' },
     {
       only: /trial/,
       subject: 'trial',
@@ -150,9 +154,9 @@ export const tables: Record<string, Table[]> = {
     },
   ],
   scale: [
-    { bench: '', keys: 'keys', cpuUsPerOp: 'CPU time', networkBytesPerOp: 'network', rssBytes: 'largest node' },
+    { bench: 'workload', keys: 'keys', cpuUsPerOp: 'CPU time', networkBytesPerOp: 'network', rssBytes: 'largest node' },
     { ...rate, mainUsPerOp: 'main threads' },
-    { n: 'keys', tableBytesPerKey: 'tables per key, all copies' },
+    { n: 'keys', tableBytesPerKey: 'tables per key, all replicas' },
     { n: 'keys of the restarted node', answersSeconds: 'until it answers' },
     { only: /copying/, n: 'records copied', opsPerSec: 'per second', cpuUsPerOp: 'CPU time' },
   ],
@@ -193,25 +197,26 @@ export const tables: Record<string, Table[]> = {
   backup: [
     { ...rate, n: 'records', anonymousBytes: 'memory' },
     { n: 'records', targetBytesPerKey: 'each in the target' },
-    { bench: '', '1/cpuTimes': 'ratio', runnerUsPerOp: 'runner per operation', ageMsMax: 'highest age' },
+    { bench: 'workload', '1/cpuTimes': 'ratio', runnerUsPerOp: 'runner per operation', ageMsMax: 'highest age' },
   ],
   history: [costs, { subject: 'delay', medianMs: 'median', p99Ms: 'p99' }],
-  tls: [{ subject: '', pipeline: 'pipeline', plainUs: 'without TLS', tlsUs: 'with TLS', '1/ratio': 'ratio' }],
+  tls: [{ subject: 'connection', pipeline: 'pipeline', plainUs: 'without TLS', tlsUs: 'with TLS', '1/ratio': 'ratio' }],
   encryption: [costs],
   users: [costs],
   eviction: [
     {
-      subject: '',
+      subject: 'database',
       opsPerSec: 'writes per second',
       liveAtEnd: 'times the limit: at the end',
       liveLater: 'later',
       diskMaxBytes: 'most disk',
     },
-    { subject: '', keys: 'keys', hitPercent: '% hits', peerKeys: 'Redis: keys', peerHitPercent: '% hits' },
+    { subject: 'server', keys: 'keys', hitPercent: '% hits', peerKeys: 'Redis: keys', peerHitPercent: '% hits' },
   ],
   bulk: [
     {
-      bench: '',
+      bench: 'operation',
+      keys: 'keys',
       wallSeconds: 'time',
       nodesUsPerKey: 'CPU per key: nodes',
       commandUsPerKey: 'command',
@@ -222,7 +227,7 @@ export const tables: Record<string, Table[]> = {
   files: [
     {
       only: /port (ndjson|csv|rdb) /,
-      bench: '',
+      bench: 'operation',
       records: 'records',
       cpuSeconds: 'command',
       nodeCpuSeconds: 'node',
@@ -230,7 +235,7 @@ export const tables: Record<string, Table[]> = {
     },
   ],
   'test-cluster': [{ nodes: 'nodes', importMs: 'import', firstMs: 'first call', laterMs: 'later', closeMs: 'close' }],
-  micro: [{ bench: '', subject: '', opsPerSec: 'per second' }],
+  micro: [{ bench: 'operation', subject: 'implementation', opsPerSec: 'per second' }],
   recopy: [
     {
       n: 'records copied',
