@@ -46,7 +46,7 @@ const bugs = [
   },
   {
     name: 'a move between partitions leaves the element in its source',
-    bug: { file: 'spanning-store.js', text: 'if (this.#replaced.length === 0)', instead: 'if (true)' },
+    bug: { file: 'spanning-store.js', text: 'if (this.#undoLog.length === 0)', instead: 'if (true)' },
     violation: 'popped twice',
     seed: 2,
     faults: [],
