@@ -72,7 +72,10 @@ export interface JoinMessage {
   readonly replaces?: number | undefined
 }
 
-/** Rejects a join request. The node should retry only if `incarnation` is newer than the one it knew. */
+/**
+ * Rejects a join request. After CASKADE_OTHER_LIFE, the node retries immediately if `incarnation` differs from the one
+ * it knew. See `JoiningNode` for the other codes.
+ */
 export interface JoinRefusedMessage {
   readonly code: string
   readonly message: string

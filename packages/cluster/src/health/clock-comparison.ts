@@ -76,8 +76,9 @@ export class ClockComparison {
       .map(({ number }) => number)
     clock.isGuarded = canBeOutvoted(topology, this.#self)
     if (presentMembers(topology).size < 3 && clock.isGuarded) {
-      // In a two-node cluster, the second node follows the clock of the first, which leads all partitions. Otherwise
-      // its store could run ahead, and spread that time once a third node joins.
+      // In a two-node cluster, the second node follows the clock of the first, which is the only voter and, with the
+      // default replication factor, leads all partitions. Otherwise its store could run ahead, and spread that time
+      // once a third node joins.
       const first = this.#readings.get(topology.voters[0]!)
       if (first !== undefined) clock.correct(correctionTo(first))
       this.#isOutvoted = false

@@ -22,7 +22,10 @@ export class PairCounts {
     return this.#counts.get(a)?.get(b) ?? 0
   }
 
-  /** Measures the similarity of two claims: the sum, over all pairs of members, of the smaller of the two counts. */
+  /**
+   * Measures the similarity of two claims: the sum, over all ordered pairs of members, of the smaller of the two
+   * counts.
+   */
   overlap(other: PairCounts): number {
     let sum = 0
     for (const [a, counts] of this.#counts) for (const [b, count] of counts) sum += Math.min(count, other.of(a, b))

@@ -1,7 +1,8 @@
 /** Memory limits and timeouts of one node. */
 export interface NodeConfig {
   /**
-   * Maximum number of client requests and forwarded writes in flight. Further requests fail with CASKADE_OVERLOADED.
+   * Maximum number of requests in flight. It applies separately to client reads, client writes, and the writes that
+   * this node mints. Further requests fail with CASKADE_OVERLOADED.
    */
   readonly requestsInFlightMax: number
   /** Maximum bytes of messages queued for one peer. Further messages are dropped, as if the network had lost them. */

@@ -23,7 +23,10 @@ export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' 
    * disk.
    */
   readonly holds: number
-  /** The state of re-replication. Present only for a member that is dead or marked out. */
+  /**
+   * The state of re-replication. Present only for a member that is dead, marked out, or unable to store writes (see
+   * `Health.cannotStore`).
+   */
   readonly recopy?: Omit<RecopyStatus, 'member'>
 }
 

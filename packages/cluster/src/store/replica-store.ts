@@ -30,7 +30,7 @@ export interface ReplicaStore {
   prefetch?(): void
   /** Writes a record, copying both key and record. Keys have 0 to `replicaKeyBytesMax` bytes. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
-  /** Writes a record like `put`, but may use the reserved disk space. Only for tombstones. */
+  /** Writes a record like `put`, but may use the reserved disk space. Only for deletions (see `isDeletion`). */
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void
   /**
    * Whether the disk is nearly full, so that no new value may be minted or kept as a hint. The remaining margin is for

@@ -68,7 +68,7 @@ export abstract class StrongCluster {
   readonly #clockSkewMs: number
   #hasBlocks = false
   #hasRepairs = false
-  /** Members that the others consider dead. `givenUp` has the members that an operator has removed. */
+  /** Members that the others consider dead. `givenUp` has the members that an operator has given up as lost. */
   readonly dead: Set<MemberNumber> = new Set()
   readonly givenUp: Set<MemberNumber> = new Set()
 
