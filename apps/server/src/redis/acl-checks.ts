@@ -91,7 +91,8 @@ export function historyChangeChecks(
 ): AclCheck[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // A backup run may subtract 1 ms from an earlier release's temporary history, to make that history permanent.
+  // Allow a reduction of 1 ms from `temporaryKeepMs`. A backup run uses it to make an earlier release's temporary
+  // history permanent.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needsCommand('caskade.history|off')]
     : []

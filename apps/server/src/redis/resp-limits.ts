@@ -19,7 +19,7 @@ export interface RespLimits {
   subscriptionsBytesMax: number
   /** Maximum memory for tracking expiry times, while keyspace notifications report expired keys. Default: 64 MiB. */
   expiriesBytesMax: number
-  /** Maximum size of a reply. Default: 256 MiB. */
+  /** Maximum size of a reply. Default: 256 MiB. Raised to at least twice `valueBytesMax`. */
   outputBytesMax: number
   /** Time after which a client that reads none of its pending replies is disconnected. Default: 60,000 ms. */
   slowReaderMs: number

@@ -13,7 +13,7 @@ import { defaultUser, digestOf, newUser, type RuleContext, saltOf, withRules } f
 import { User } from './user.js'
 
 export interface UsersOptions {
-  /** The password of the user `default`. Without one, clients need not log in. */
+  /** The password of the user `default`. Without one, clients need not log in, unless that user is disabled. */
   password?: string | undefined
   /**
    * Whether the cluster has its own secret, so that a client's password does not suffice to join as a node. Defaults to

@@ -30,7 +30,8 @@ export class SentinelConnection implements SentinelListener {
   readonly #parser = new RespParser({ argumentsMax: 64, bulkBytesMax: commandBytesMax })
   readonly #received = new ReceiveBuffer()
   /**
-   * The last time at which the connection was authenticated, and had either just run a command or had nothing pending.
+   * Start of the timeout that `sweep` checks. It begins when the client connects. After login, it restarts with each
+   * command, and at each sweep that finds nothing pending.
    */
   #progressAtMs: number
 

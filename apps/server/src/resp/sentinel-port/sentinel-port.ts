@@ -16,8 +16,8 @@ import { SentinelConnection } from './sentinel-connection.js'
 
 const sweepMs = 1000
 /**
- * The port accepts one connection per this many bytes of the node's memory limit. A connection buffers about half as
- * much at worst.
+ * The port accepts at most one connection per this many bytes of the node's memory limit. A connection buffers about
+ * half as much at worst.
  */
 const memoryBytesPerConnection = 512 * 1024
 
