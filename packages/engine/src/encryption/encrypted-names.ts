@@ -34,7 +34,10 @@ export const encryptedManifestPrefix = encodeManifestHeader(encryptedManifestVer
 export interface FileStart {
   /** The bytes at the offset where an encrypted file has its header. */
   readonly header: Uint8Array
-  /** Whether the file starts with the magic of an unencrypted file. */
+  /**
+   * Whether the file starts like an unencrypted file. The magic alone does not decide that, because an encrypted
+   * manifest starts with the same magic.
+   */
   readonly isPlain: boolean
 }
 

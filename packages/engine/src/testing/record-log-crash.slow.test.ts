@@ -25,7 +25,7 @@ interface WorkloadState {
   committed: number
   /** The record count at the start of each commit: the only counts at which a recovered log may end. */
   commits: Set<number>
-  /** Records before this offset are no longer needed. */
+  /** Records before this log position are no longer needed. */
   dropped: number
 }
 
@@ -41,7 +41,7 @@ async function runWorkload(
   for (let turn = 0; turn < 60; turn++) {
     for (let i = random.below(8); i > 0; i--) {
       const text = `${state.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
-      // Track the record before `append`, which may crash. `end` is a lower bound for the offset that `append` will
+      // Track the record before `append`, which may crash. `end` is a lower bound for the position that `append` will
       // return.
       state.appended.push([log.end, text])
       const position = log.append(Buffer.from(text), 0, text.length)
@@ -69,9 +69,9 @@ async function runWorkload(
 interface Crash extends WorkloadState {
   disk: PowerCutStorage
   label: string
-  /** Offset up to which the log was fsynced. Earlier records survive a power loss. */
+  /** Log position up to which the log was fsynced. Earlier records survive a power loss. */
   syncedEnd: number
-  /** Records before this offset must have survived, unless they were dropped. */
+  /** Records before this log position must have survived, unless they were dropped. */
   kept: number
   isPowerCut: boolean
 }

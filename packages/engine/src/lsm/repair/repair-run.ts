@@ -390,7 +390,7 @@ function overlappingGroups(tables: readonly TableMeta[]): TableMeta[][] {
   return groups
 }
 
-/** Returns the fields of a table's summary that the manifest also stores. */
+/** Returns a table's counts, digest and range tombstone span, which both its file and the manifest store. */
 function tableSummary(summary: TableMeta | Omit<TableMeta, 'number' | 'level'>) {
   const { fileBytes, entries, tombstones, keyBytes, valueBytes, soonestExpiry, digest, rangeSpan } = summary
   const counts = { fileBytes, entries, tombstones, keyBytes, valueBytes, soonestExpiry, digest }
