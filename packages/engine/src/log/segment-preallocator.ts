@@ -37,8 +37,10 @@ interface NextSegment {
 /**
  * Creates the segments of a store or record log, and moves the slow steps to background jobs: allocating space ahead of
  * the writer, and creating the next segment. Syncing the directory alone takes 0.2 to 300 ms on a busy ext4.
+ *
  * If space is not ready in time, the writer allocates it. If the next segment is not ready, the writer waits for up to
  * two seconds, because creating another would normally take longer.
+ *
  * Crash safety: a prepared segment is blank and not in the manifest, so the next open deletes it. It is used either
  * before any higher-numbered segment, or never.
  */
