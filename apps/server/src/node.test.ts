@@ -56,6 +56,12 @@ describe('a node', () => {
     expect(node.store.stats().readOnlyReason).toBeUndefined()
   })
 
+  test('refuses to join without a peer port, instead of running standalone', async () => {
+    const dataDir = await temporaryDirectory()
+    const starting = startNode({ dataDir, respPort: 0, httpPort: 0, join: ['127.0.0.1:1'] })
+    await expect(starting.then((node) => node.close())).rejects.toThrow('join needs the option peerPort')
+  })
+
   test('refuses a directory in use and names the process', async () => {
     const dataDir = await temporaryDirectory()
     await testNode({ dataDir })

@@ -81,6 +81,8 @@ export async function openRecords(
     checkEncryption(each, config.encryption)
   if (config.store === 'bitcask' && hasOthers)
     throw new ConfigError('a node of a cluster needs its keys in order: use --store lsm')
+  if (config.join.length > 0 && config.peerPort === undefined)
+    throw new ConfigError('join needs the option peerPort, on which other nodes reach this one')
   if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
