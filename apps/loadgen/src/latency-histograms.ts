@@ -60,6 +60,8 @@ export class LatencyHistograms {
   readonly #total = operationNames.map(histogram)
   readonly #warmUp = histogram()
   readonly #scratch = histogram()
+  /** The histograms that `distributions` has created, for `close` to free. */
+  readonly #merged: Histogram[] = []
 
   /** Records an operation's latency. A `warmUp` operation appears in the progress line, but not in the report. */
   add(kind: number, latencyMs: number, warmUp: boolean): void {
@@ -93,6 +95,7 @@ export class LatencyHistograms {
    */
   distributions(): Map<string, LatencyDistribution> {
     const all = histogram()
+    this.#merged.push(all)
     const byName = new Map<string, LatencyDistribution>([['all', new LatencyDistribution(all)]])
     for (const [kind, total] of this.#total.entries()) {
       if (total.totalCount === 0) continue
@@ -106,7 +109,7 @@ export class LatencyHistograms {
    * Frees the histograms, which are not garbage-collected. Distributions obtained earlier must not be used afterwards.
    */
   close(): void {
-    for (const each of [...this.#interval, ...this.#total, this.#warmUp, this.#scratch]) each.destroy()
+    for (const each of [...this.#interval, ...this.#total, ...this.#merged, this.#warmUp, this.#scratch]) each.destroy()
   }
 }
 

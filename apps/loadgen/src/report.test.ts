@@ -156,3 +156,10 @@ test('the text report: missing records, and errors with their first message', as
   expect(out).toMatch(/^\d+ reads found no record: was the load phase run/m)
   expect(out).toMatch(/^error -OOM: \d+ \(first: OOM no room\)$/m)
 })
+
+test('closing the histograms also frees the merged one', () => {
+  const latencies = new LatencyHistograms()
+  const all = latencies.distributions().get('all')!
+  latencies.close()
+  expect(() => all.count).toThrow('destroyed')
+})
