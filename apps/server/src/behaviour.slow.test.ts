@@ -49,7 +49,7 @@ const ports: Record<string, Port> = {
     const pairs = keys.map((key) => `${key} ${write.value}`).join(' ')
     if (keys.length === 1) return outcomeOf(await last(commandFor(keys[0]!, write)))
     if (write.value === undefined) return outcomeOf(await last(`DEL ${keys.join(' ')}`))
-    // No Redis command sets several keys with an expiry, so send one command per key.
+    // No supported Redis command sets several keys with an expiry, so send one command per key.
     if (write.ttlMs) return outcomeOf((await all(...keys.map((key) => commandFor(key, write)))).join(' '))
     return outcomeOf(await last(`${write.ifAbsent ? 'MSETNX' : 'MSET'} ${pairs}`))
   },

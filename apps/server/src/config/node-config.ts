@@ -73,7 +73,8 @@ export interface NodeConfig extends SentinelPortConfig {
   memtableBytesMax: number
   /**
    * Maximum bytes of tables to memory-map. The remaining tables are read through the block cache.
-   * @default 31/32 of `memoryLimitBytes` minus 700 MiB, but at least 1 GiB
+   * @default 31/32 of `memoryLimitBytes` minus 700 MiB, or half of `memoryLimitBytes` under a `ulimit -v` below 1 TiB,
+   * but at least 1 GiB
    */
   mappedBytes: number
   /**
@@ -140,8 +141,8 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   tls?: TlsConfig | undefined
   /**
-   * Listen address for connections from other nodes. An address other than loopback requires `password`,
-   * `clusterSecret` or `insecure`.
+   * Listen address for connections from other nodes. An address other than loopback requires `password`, `insecure`, or
+   * a `clusterSecret` whose `tls` is not `'optional'`.
    * @default '127.0.0.1'
    */
   peerHost: string
@@ -158,17 +159,19 @@ export interface NodeConfig extends SentinelPortConfig {
   advertise: string | undefined
   /**
    * Address at which Redis clients reach this node, as `HOST` or `HOST:PORT`.
-   * @default `respHost` and `respPort`
+   * @default `respHost` and `respPort`. A wildcard host is replaced by the host advertised to other nodes or, if that
+   * is loopback, by the address at which the client connected.
    */
   advertiseResp?: string | undefined
   /**
    * Address at which HTTP clients reach this node, as `HOST` or `HOST:PORT`.
-   * @default `httpHost` and `httpPort`
+   * @default `httpHost` and `httpPort`, with a wildcard host replaced as for `advertiseResp`
    */
   advertiseHttp?: string | undefined
   /**
    * Address at which Redis clients in cluster mode reach this node, as `HOST` or `HOST:PORT`.
-   * @default `advertiseResp` if that is given, otherwise `respHost` and `clusterClientPort`
+   * @default `advertiseResp` if that is given, otherwise `respHost` and `clusterClientPort`, with a wildcard host
+   * replaced as for `advertiseResp`
    */
   advertiseClusterClient?: string | undefined
   /**
@@ -519,8 +522,8 @@ export function peerAddress(text: string, setting: string, port = number('peer-p
 /**
  * Returns the reason why the node must not listen on its configured addresses, or `undefined` if it may. Without a
  * password, anyone who can reach a port can read and delete all data, so an address other than loopback requires a
- * password or `--insecure`. Mandatory client certificates replace the password on the client ports, and a cluster
- * secret replaces it on the peer port.
+ * password or `--insecure`. Mandatory client certificates replace the password on the client ports if the plaintext
+ * ports are closed. A cluster secret replaces it on the peer port, except with `--peer-tls optional`.
  */
 export function bindRefusal(config: {
   respHost: string

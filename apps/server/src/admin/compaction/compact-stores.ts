@@ -17,7 +17,7 @@ async function diskBytesOf(stores: readonly Store[]): Promise<number> {
 
 /**
  * Fully compacts the stores, one at a time. If a store's compaction fails because the disk is full, it is retried once
- * after the other stores.
+ * after the other stores. The last store is not retried.
  */
 export async function compactStores(
   stores: readonly Store[],

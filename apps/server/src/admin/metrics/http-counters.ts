@@ -21,7 +21,10 @@ export class HttpCounters {
   readonly #byRoute = new Map<string, RouteCounter[]>()
   /** Connections dropped on accept because the connection limit was reached. */
   connectionsDropped = 0
-  /** Requests that were malformed, had oversized headers, or did not arrive in time. */
+  /**
+   * Requests that were malformed, had oversized headers, or did not arrive in time. Socket errors, such as a connection
+   * reset, are counted too.
+   */
   clientErrors = 0
   /** Requests served straight from the socket. */
   directRequests = 0

@@ -4,8 +4,8 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 
 /**
- * Maximum size of an input slice passed to node:http, except within a body of known length. node:http cannot pause
- * within a slice, and parsing the shortest pipelined requests creates objects of 50 times their size.
+ * Maximum size of an input slice passed to node:http, except within a request body. node:http cannot pause within a
+ * slice, and parsing the shortest pipelined requests creates objects of 50 times their size.
  */
 const sliceBytesMax = 2048
 /** Maximum slice size within a chunked body, and for the tail of any other body. */
