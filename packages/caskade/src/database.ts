@@ -181,7 +181,7 @@ export type HistoryState =
       oldest: string
       /** The cursor at the current end of the history. Pass it as `since` to receive only future changes. */
       newest: string
-      /** The time span that is actually retained, from `oldest` until now, in milliseconds. */
+      /** The time span that is actually retained, from `oldest` to `newest`, in milliseconds. */
       keptMs: number
       /**
        * Approximate disk space that the history uses, in bytes. In a cluster, this covers only the node that responds.
@@ -557,6 +557,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Lists the keys in a range, in key order.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` from the iteration if the database is
    * corrupt, unreachable or closed.
    * @example
@@ -571,6 +572,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Lists the `[key, value]` pairs in a range, in key order.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` from the iteration if the database is
    * corrupt, unreachable or closed.
    * @example
@@ -586,6 +588,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Lists the records in a range, in key order, with their values, versions and expiry times.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` from the iteration if the database is
    * corrupt, unreachable or closed.
    * @example
@@ -781,6 +784,7 @@ export interface EmbeddedDatabase<V = unknown, K extends Key = string> extends D
   /**
    * Lists the keys in a range, in key order. Iterate with `for await` or `for … of`, or call `toArray`.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION` or `CASKADE_CLOSED` from the iteration if the database is corrupt or closed.
    * @example
    * ```ts
@@ -794,6 +798,7 @@ export interface EmbeddedDatabase<V = unknown, K extends Key = string> extends D
   /**
    * Lists the `[key, value]` pairs in a range, in key order. Iterate with `for await` or `for … of`, or call `toArray`.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION` or `CASKADE_CLOSED` from the iteration if the database is corrupt or closed.
    * @example
    * ```ts
@@ -809,6 +814,7 @@ export interface EmbeddedDatabase<V = unknown, K extends Key = string> extends D
    * Lists the records in a range, in key order, with their values, versions and expiry times. Iterate with `for await`
    * or `for … of`, or call `toArray`.
    * @throws `TypeError` if an option is invalid, or a listed key is not UTF-8 and `keyEncoding` is not `'bytes'`.
+   * @throws `RangeError` from the iteration if `limit` is negative or `NaN`.
    * @throws `CASKADE_CORRUPTION` or `CASKADE_CLOSED` from the iteration if the database is corrupt or closed.
    * @example
    * ```ts

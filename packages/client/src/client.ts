@@ -163,7 +163,9 @@ export class Client implements AsyncDisposable {
    * Applies the operations atomically: all or none take effect. Resolves to `undefined` if a condition fails, and
    * otherwise to a number. For a single operation, that number is the write's version, or 0 if there was nothing to
    * delete.
-   * @throws `TypeError` or `RangeError` if an operation or an option is invalid.
+   * @throws `TypeError` or `RangeError` if a key or an option is invalid, or a field of an operation has the wrong
+   * type.
+   * @throws `CASKADE_BAD_REQUEST` if the node rejects a field of an operation, such as a negative `ttlMs`.
    * @throws `CASKADE_TOO_LARGE` if a value or the entire write exceeds the server's size limit, or there are more than
    * 200,000 operations.
    * @throws `CASKADE_WRONG_BUCKET_KIND` if the write uses a multi-master bucket, and has several operations, a `check`

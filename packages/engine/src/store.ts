@@ -876,7 +876,8 @@ export interface OpenOptions extends LockWaitOptions {
    */
   bloomBitsPerKey?: number
   /**
-   * Compression of the values in tables. `'lz4'` compresses each value that becomes smaller as a result. LSM only.
+   * Compression of the values in tables. `'lz4'` stores a value compressed only if that saves over an eighth of its
+   * size. LSM only.
    * @default 'lz4'
    */
   compression?: 'lz4' | 'none'

@@ -33,7 +33,7 @@ export interface OpenOptions extends AbstractOpenOptions {
   cacheSize?: number | undefined
   /**
    * Size of a write-ahead log segment, which is also the memtable, in bytes. At least 8 KiB.
-   * @default 16 MiB
+   * @default 16 MiB, or less on a small disk
    */
   writeBufferSize?: number | undefined
   /**
@@ -43,7 +43,7 @@ export interface OpenOptions extends AbstractOpenOptions {
   blockSize?: number | undefined
   /**
    * Target size of the tables that compaction writes, in bytes.
-   * @default 32 MiB
+   * @default 32 MiB, or less on a small disk
    */
   maxFileSize?: number | undefined
   /** Accepted for compatibility with classic-level, but ignored. */
