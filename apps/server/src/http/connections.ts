@@ -137,7 +137,7 @@ export class Connections {
   fail(socket: Socket, code: string | undefined): void {
     const connection = this.#open.get(socket)
     if (connection?.failed === true) return
-    this.#counters.clientErrors++
+    if (code !== 'ECONNRESET') this.#counters.clientErrors++
     if (connection === undefined || !socket.writable || code === 'ECONNRESET') {
       socket.destroy()
       return

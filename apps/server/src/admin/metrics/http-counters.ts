@@ -22,8 +22,8 @@ export class HttpCounters {
   /** Connections dropped on accept because the connection limit was reached. */
   connectionsDropped = 0
   /**
-   * Requests that were malformed, had oversized headers, or did not arrive in time. Socket errors, such as a connection
-   * reset, are counted too.
+   * Requests that were malformed, had oversized headers, or did not arrive in time, and socket errors other than a
+   * connection reset.
    */
   clientErrors = 0
   /** Requests served straight from the socket. */

@@ -122,6 +122,16 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
     expect(metrics.includes('route="/api/v1/kv/:key",status="408"')).toBe('requestTimeoutMs' in timeouts)
   })
 
+  test('a connection reset does not count as a malformed request', async () => {
+    const { node } = await testNode({ httpLimits: limits })
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(get)
+    await client.responses(1)
+    client.socket.resetAndDestroy()
+    await pollMetric(node.http.port, 'caskade_http_connections').toBe(1)
+    expect(await metric(node.http.port, 'caskade_http_malformed_requests_total')).toBe(0)
+  })
+
   test('a connection between requests is closed by the idle timeout, not by that of the headers', async () => {
     const { node } = await testNode({ httpLimits: { ...limits, headersTimeoutMs: 1000, idleTimeoutMs: 1500 } })
     const clients = await Promise.all([get, head('GET /livez')].map(() => RawHttpClient.connect(node.http.port)))
