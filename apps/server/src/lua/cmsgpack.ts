@@ -98,7 +98,8 @@ class Unpacker implements ValueSource {
     if (count < 0) return void this.#pushScalar(code)
     const lua = this.#lua
     const isMap = code < marker.shortArray || code >= marker.map16
-    // Grow a map entry by entry, as Redis does, because the order of `pairs` and `cjson.encode` depends on how it grew.
+    // Grow a map entry by entry, as Redis does, because the iteration order in `pairs` and `cjson.encode` depends on
+    // how the table grew.
     if (isMap) lua.pushTable()
     for (let filled = isMap ? 0 : lua.beginList(count, this); filled < count; filled++) {
       lua.growStack()

@@ -107,7 +107,7 @@ function skipOperands(reader: ByteReader, opcode: number): void {
   if (opcode > 0xc4) throw new Error(`the Lua interpreter has an unknown instruction: ${opcode}`)
   // Arithmetic instructions have no operands.
   if (opcode > 0x44) return
-  // Floating-point constants.
+  // Floating-point constants have a 4-byte or 8-byte operand.
   if (opcode >= 0x43) reader.bytes(opcode === 0x43 ? 4 : 8)
   // Loads, stores and indirect calls have two operands.
   else if ((opcode >= 0x28 && opcode <= 0x3e) || opcode === 0x11) skipNumbers(reader, 2)

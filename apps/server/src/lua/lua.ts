@@ -64,8 +64,8 @@ export const outOfMemory = () => new ScriptLimitError(`it needs more than ${luaB
 /** Units of work between two interrupt checks, about 0.1 ms. One unit is one loop iteration in the interpreter. */
 export const workPerCheck = 20_000
 /**
- * Work before the first interrupt check. A script that does less is never interrupted, however long the process waits
- * for a CPU.
+ * Number of interpreter loop iterations before a script's first interrupt check. A script that does less work is never
+ * interrupted, however long the process waits for a CPU.
  */
 const uncheckedWork = 10 * workPerCheck
 const pageBytes = 65_536
@@ -74,7 +74,10 @@ const scratchBytes = 65_536
 const shortTextMax = 64
 /** Maximum stack height up to which `beginList` collects a list's first elements on the stack. */
 const gatheredTopMax = 128
-/** The import that is repurposed for loop checks. Otherwise only `os.clock` uses it, which scripts cannot call. */
+/**
+ * The WebAssembly import that is repurposed as the interrupt check in the interpreter's loops. Its only other user is
+ * `os.clock`, which scripts cannot call.
+ */
 const checkImport = '_emscripten_get_now_is_monotonic'
 /** The exception that emulates C's `longjmp`, with which Lua raises its errors. */
 const longJump = Symbol('longjmp')
@@ -128,7 +131,7 @@ function compileModules() {
  * directly.
  */
 export class Lua {
-  /** The C API. */
+  /** The Lua C API, as exported by the WebAssembly instance. */
   readonly c: Exports
   /** Address of the running coroutine's `lua_State`, which is the first argument of the C API functions. */
   state: number
@@ -279,7 +282,7 @@ export class Lua {
     return this.#int32At(table + tableLayout.elements) + (position - 1) * valueLayout.bytes
   }
 
-  // Reading
+  // Methods that inspect the Lua stack and read its values
 
   get top(): number {
     return ((this.#end() - this.#slot(1)) / valueLayout.bytes) | 0
@@ -357,7 +360,7 @@ export class Lua {
     return ifAbsent !== undefined && this.isAbsent(index) ? ifAbsent : Math.trunc(this.numberArgument(index))
   }
 
-  // Pushing
+  // Methods that push values onto the Lua stack, or pop them
 
   pop(count = 1): void {
     this.#setEnd(this.#end() - count * valueLayout.bytes)
@@ -467,16 +470,16 @@ export class Lua {
     this.c.lua_rawgeti(this.state, registryIndex, reference)
   }
 
-  // Tables, without metamethods
+  // Methods that create, read and write tables, bypassing metamethods
 
   pushTable(elements = 0, pairs = 0): void {
     this.c.lua_createtable(this.state, elements, pairs)
   }
 
   /**
-   * Pushes a table with the first values of a list of `count`, and returns how many it has taken from `source`. The
-   * table gets the capacity that it would reach by growing one element at a time, as in Redis, because `#` depends on
-   * the capacity if the table ever contains nil.
+   * Pushes a table for a list of `count` values, fills in the first values from `source`, and returns how many it has
+   * read. The table gets the capacity that it would reach by growing one element at a time, as in Redis, because Lua's
+   * `#` operator depends on the capacity if the table ever contains nil.
    */
   beginList(count: number, source: ValueSource): number {
     // Push a placeholder for the table. Each nesting level thus uses a stack slot, which limits the depth.
@@ -625,7 +628,7 @@ export class Lua {
     return { count, highest }
   }
 
-  // Errors that scripts can catch
+  // Methods that raise Lua errors, which scripts can catch with `pcall`
 
   /** Raises the value at the top of the stack as a Lua error. */
   raise(): never {

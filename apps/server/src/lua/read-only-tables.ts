@@ -30,7 +30,8 @@ export function protectGlobals(lua: Lua): void {
     c.lua_setmetatable(lua.state, -2)
   }
 
-  // Wrap the functions that ignore metatables, so that they cannot write to a proxy, and read from its real table.
+  // Wrap the functions that ignore metatables: writes to a read-only proxy must fail, and reads must go to the real
+  // table behind the proxy.
   const guardWrite = (original: () => number) => {
     if (tableOfArgument() === undefined) return original()
     lua.push(readOnly)
@@ -56,7 +57,7 @@ export function protectGlobals(lua: Lua): void {
   c.lua_setupvalue(lua.state, -2, 1)
   lua.pop()
 
-  // Replace each library table, and `_G`, with a proxy.
+  // Replace each library table, and `_G`, with a read-only proxy.
   lua.forEachPair(() => {
     if (lua.type(-1) !== luaType.table) return
     const isGlobals = lua.text(-2) === '_G'

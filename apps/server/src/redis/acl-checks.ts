@@ -16,7 +16,10 @@ export type AclCheck = NameCheck | CommandCheck | ChannelArgumentsCheck
 
 /** ACL check for a request that does the work of another command, named by `fullName`. */
 export interface CommandCheck {
-  /** `like`: no ACL rule may have revoked that command. `command`: the user must be allowed to run that command. */
+  /**
+   * How the other command is checked. `like`: no ACL rule may have revoked it. `command`: the user must be allowed to
+   * run it.
+   */
   readonly kind: 'like' | 'command'
   readonly fullName: string
 }
@@ -78,12 +81,12 @@ export const channelsIn = (args: CommandArguments, each: 'channel' | 'pattern', 
   { kind: 'arguments', each, args, last },
 ]
 
-/** Returns the extra ACL checks for a listing. A listing that shows values counts as a GET. */
+/** Returns the extra ACL checks for a range scan. A scan that returns values counts as a GET. */
 export const valueChecks = (areShown: boolean): AclCheck[] => (areShown ? [actsAs('get')] : [])
 
 /**
- * Returns the ACL checks for changing the history settings. Shortening the history discards changes, so it needs the
- * same permission as switching the history off.
+ * Returns the ACL checks for changing the retention limits of the change history. Lowering a limit discards changes, so
+ * it needs the same permission as switching the history off.
  */
 export function historyChangeChecks(
   catalog: Catalog | undefined,
@@ -91,8 +94,8 @@ export function historyChangeChecks(
 ): AclCheck[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // Allow a reduction of 1 ms from `temporaryKeepMs`. A backup run uses it to make an earlier release's temporary
-  // history permanent.
+  // Allow a reduction of 1 ms from `temporaryKeepMs`, the retention with which an earlier release marks a change
+  // history as temporary. A backup run makes this reduction to make that history permanent.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needsCommand('caskade.history|off')]
     : []

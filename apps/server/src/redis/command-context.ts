@@ -9,15 +9,15 @@ import type { ReplyWriter } from './reply-writer.js'
 import type { ScanCursors } from './scan-cursors.js'
 
 /*
- * The interfaces that command handlers can use. They are the same on every route, including the worker thread for large
- * commands.
+ * The interfaces that command handlers can use. They are the same wherever a command runs: on a standalone node, in a
+ * cluster, or in the worker thread for offloaded commands.
  */
 
 /** Everything that the handler of a command with keys may use, besides its arguments. */
 export interface CommandContext {
   /** The store to run on. It contains at least the command's keys. */
   readonly store: CommandStore
-  /** Returns the Unix time in milliseconds by which records expire. */
+  /** Returns the current Unix time in milliseconds, against which record expiries are checked. */
   readonly clock: () => number
   /** The timestamp for writes, in Unix milliseconds. It is read from `clock` once for several commands. */
   readonly now: number
@@ -72,7 +72,10 @@ export interface ScriptRunner {
   evaluate(kind: ScriptKind, context: CommandContext, args: CommandArguments, keyCount: number, out: ReplyWriter): void
 }
 
-/** Everything that SELECT, PUBLISH and the listing commands may use inside a script or an EXEC. */
+/**
+ * Everything that SELECT, PUBLISH and key-enumerating commands such as KEYS and SCAN may use inside a script or an
+ * EXEC.
+ */
 export interface KeylessContext {
   readonly node: KeylessNode
   database: number
@@ -90,7 +93,7 @@ export interface KeylessNode {
     publish(message: PublishedMessage): number
   }
   readonly router: { readonly route: { readonly messageBytesMax: number } }
-  /** Undefined if this node cannot join a cluster. */
+  /** The cluster's partition state, or `undefined` if this node cannot join a cluster. */
   readonly partitions: Pick<Partitions, 'count' | 'isStartingMember'> | undefined
   /** Monotonic time in milliseconds. */
   readonly monotonic: () => number

@@ -102,7 +102,8 @@ export class CommandRequest implements Request {
    */
   get access(): QuorumAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
-    // Collection commands set `emitsOwnEvents`. They need a leader, because concurrent pages cannot be merged.
+    // Collection commands (which set `emitsOwnEvents`) need a leader, because concurrent changes to a collection's
+    // B-tree on different replicas cannot be merged.
     if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
     if (!isWrite) return 'read'
     return typeof access === 'function' ? access(this.args) : access
@@ -141,8 +142,8 @@ export function overwrites(command: Command, args: CommandArguments, index: numb
 }
 
 /**
- * Returns a dummy key that assigns a partition to scripts without keys. The key may be locked, so it is derived from
- * the arguments to avoid contention.
+ * Returns a dummy key that assigns a partition to scripts without keys. A transaction may lock the key, so it is a hash
+ * of the arguments: with a constant key, all such scripts would contend for one lock.
  */
 function placeholderKey(commands: readonly QueuedCommand[]): string {
   let hash = 0

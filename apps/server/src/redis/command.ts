@@ -45,9 +45,12 @@ export interface CommandDescription {
   isSecret?: (index: number, args: CommandArguments) => boolean
   /** Set for SUBSCRIBE and similar commands, which confirm each channel or pattern even after CLIENT REPLY OFF. */
   isSubscriptionCommand?: boolean
-  /** The command waits for changes at the client's request, so the slow log ignores the wait. Implied by `blocking`. */
+  /**
+   * Whether the command long-polls for changes, so that the slow log must ignore its waiting time. Implied by
+   * `blocking`.
+   */
   pollsChanges?: boolean
-  /** Set for PUBLISH and SPUBLISH. */
+  /** Whether the command publishes a pub/sub message, as PUBLISH and SPUBLISH do. */
   publishes?: boolean
   /** Returns the `keyPermission` that the key in argument `index` needs. Overrides `keyFlags`. */
   keyPermissionOf?: (args: CommandArguments, index: number) => number
@@ -108,9 +111,15 @@ export interface RecordCommandSpec {
    * only the leader may serve it.
    */
   versionNeeded(args: CommandArguments): number | undefined
-  /** Whether the reply is paired with the partition version that the client has seen, for `session` reads. */
+  /**
+   * Whether the reply must also carry a partition version, which the client sends with later reads to get `session`
+   * consistency.
+   */
   repliesWithVersion(args: CommandArguments): boolean
-  /** Replaces `loadCommand` for a command that reads only some of its keys. */
+  /**
+   * Preloads the records that the command will read. Replaces the default, `loadCommand`, for a command that reads only
+   * some of its keys.
+   */
   load?(loader: RecordLoader, args: CommandArguments): Promise<unknown> | undefined
   /**
    * Builds the request for a multi-master bucket. If the command is rejected, calls `respond` with the error and
@@ -164,9 +173,12 @@ export interface KeyCommandFields {
   usesOtherKeys?: (args: CommandArguments) => boolean
   /** Whether the command emits all its keyspace events itself, through `recordEvent`. */
   emitsOwnEvents?: boolean
-  /** Whether the command works on collections, which are stored in pages. */
+  /** Whether the command works on collections, which are stored in B-tree pages. */
   usesPages?: boolean
-  /** Whether the command can join a write group, which then writes its collections. */
+  /**
+   * Whether the command can leave its collection changes to a `WriteGroup`, which coalesces the writes of consecutive
+   * commands.
+   */
   joinsGroup?: boolean
   /** Set for blocking commands. Their `runOnKeys` never waits, and replies null if there is no data. */
   blocking?: BlockingSpec
@@ -189,9 +201,15 @@ export interface KeyCommandSpec extends CommandDescription, KeyCommandFields {
 }
 
 export interface KeylessFields {
-  /** Handler of a keyless command that needs no connection, so a leader or the thread for large commands can run it. */
+  /**
+   * Handler of a keyless command that needs no connection, so a leader or the worker thread for offloaded commands can
+   * run it.
+   */
   runWithoutSession?: (context: KeylessContext, args: CommandArguments, out: ReplyWriter) => void
-  /** The command uses all records of this node, so a cluster with several partitions cannot run it in a transaction. */
+  /**
+   * Whether the command uses all records of this node. A cluster with several partitions cannot run such a command in a
+   * transaction.
+   */
   isWholeKeyspace?: boolean
 }
 

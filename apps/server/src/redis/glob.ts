@@ -4,8 +4,8 @@ const firstClass = 512
 
 export const globBytesMax = 65_535
 /**
- * Maximum number of pattern elements in a row after a `*`. The matcher may retry such a run at each position of the
- * key.
+ * Maximum number of consecutive pattern elements after a `*`. The limit bounds matching time, because the matcher may
+ * retry them at each position of the key.
  */
 const runMax = 1024
 

@@ -1,4 +1,5 @@
-// Import `Buffer`, because the global is a getter, which takes a fifth of the time needed to copy a small value.
+// Import `Buffer`, because the global is a getter, and calling it takes a fifth of the time needed to copy a small
+// value.
 import { Buffer } from 'node:buffer'
 import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
 import { digitsOf, writeDigits } from '../decimal-digits.js'

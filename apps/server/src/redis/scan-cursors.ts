@@ -15,8 +15,9 @@ export const restartsMax = 7
 /**
  * Maps SCAN cursors, which must be numbers, to the positions at which scans continue.
  *
- * Each node has one table, and each large command has its own. Memory is bounded by evicting the least recently used
- * cursor. Until that eviction, `remember` returns the same cursor for the same position.
+ * Each node has one table, and each command that is offloaded to a worker thread has its own. Memory is bounded by
+ * evicting the least recently used cursor. Until that eviction, `remember` returns the same cursor for the same
+ * position.
  */
 export class ScanCursors {
   readonly #positions = new Map<string, string>()

@@ -1,4 +1,4 @@
-/** Bytes that arrive within this time of a group's start belong to that group. */
+/** Commands that arrive within this time of the first one form one group, which shares a deadline. */
 const groupWindowMs = 250
 /** Approximate time needed to read and reject all the commands that a socket can buffer. */
 const backlogMs = 1000
@@ -7,26 +7,29 @@ const backlogMs = 1000
  * Tracks when a connection's waiting commands arrived, so that `RespConnection` can compute their deadlines in a
  * cluster.
  *
- * Behind a command that gets no response, a command's timeout counts from its arrival. Otherwise it counts from the
- * last response. Commands that arrived together form a group, and only the oldest group runs. A group's replies are
- * sent together, so adding later commands would delay those replies until the later deadlines.
+ * If an earlier command got no response from its leader, a command's timeout counts from its own arrival. Otherwise it
+ * counts from the last response. Commands that arrived together form a group, and only the oldest group runs. A group's
+ * replies are sent together, so adding later commands would delay those replies until the later deadlines.
  */
 export class Arrivals {
-  /** The time from which the oldest group's timeout counts. */
+  /** The time from which the timeout of the oldest waiting commands counts. */
   oldestAtMs = 0
-  /** Whether an overdue command in the oldest group was given extra time, and still got no response. */
+  /** Whether one of the oldest waiting commands was given extra time after its deadline, and still got no response. */
   hasTimedOutAgain = false
-  /** Whether a command in the oldest group got no response from its leader. */
+  /** Whether one of the oldest waiting commands got no response from its leader. */
   hasFailed = false
-  /** Total bytes of all groups after the oldest. */
+  /** Total bytes of the buffered commands that arrived after the oldest group, and do not run yet. */
   laterBytes = 0
   readonly #later: { readonly atMs: number; bytes: number }[] = []
-  /** Bytes that are read before this time are assumed to have waited in the kernel, and join the newest group. */
+  /**
+   * Bytes that are read before this time are assumed to have waited in the kernel, so they share the deadline of the
+   * commands received before them.
+   */
   #backlogUntilMs = 0
 
   /**
-   * Merges all buffered bytes into one group whose timeout starts now, except shortly after `failedUnread`. Call when
-   * the bytes do not wait behind other commands.
+   * Restarts the timeout of all buffered commands, as one group. Does nothing shortly after `failedUnread`. Call when
+   * these commands do not wait behind others.
    */
   begin(nowMs: number): void {
     if (nowMs < this.#backlogUntilMs) return
@@ -58,15 +61,16 @@ export class Arrivals {
 
   /**
    * Records that a command got no response from its leader while the socket was paused. The arrival time of the unread
-   * bytes is unknown, so they join the newest group. If each chunk got a new deadline, a long pipeline would wait for
-   * one timeout after another.
+   * bytes is unknown, so they share the deadline of the commands received last. If each chunk got a new deadline, a
+   * long pipeline would wait for one timeout after another.
    */
   failedUnread(nowMs: number): void {
     this.#backlogUntilMs = nowMs + backlogMs
   }
 
   /**
-   * Advances to the next group, once the oldest has no complete command left. Returns false if there is no next group.
+   * Advances to the next group of commands that arrived together, once the oldest has no complete command left. Returns
+   * false if there is no next group.
    */
   next(): boolean {
     const next = this.#later.shift()

@@ -4,14 +4,14 @@ import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { RespServer } from './resp-server.js'
 
 /**
- * Default distance of the cluster client port from the Redis port. It avoids 1, 1000 and 10,000, which operators
- * commonly use for the next node on the same host.
+ * Default distance of the port for Redis Cluster clients from the Redis port. It avoids 1, 1000 and 10,000, which
+ * operators commonly use for the next node on the same host.
  */
 const portOffset = 500
 
 /**
- * Opens the cluster client port, and returns its number. If no port is configured and the default is in use, any free
- * port is used, because clients learn it from CLUSTER SLOTS.
+ * Opens the port for Redis Cluster clients, and returns its number. If no port is configured and the default is in use,
+ * any free port is used, because clients learn it from CLUSTER SLOTS.
  */
 export async function listenForClusterClients(
   resp: RespServer,

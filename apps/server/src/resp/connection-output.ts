@@ -121,8 +121,8 @@ export class ConnectionOutput implements ReplySender {
     const { counters } = this.#node
     counters.writes++
     counters.bytesSent += out.length
-    // Batch the replies only if the socket is idle. TLS is allowed some queued bytes, because it reports a write as
-    // done only in a later turn, often after the next command has arrived.
+    // Batch the replies until the end of the event loop turn only if the socket is idle. A TLS socket may have some
+    // queued bytes, because it reports a write as done only in a later turn, often after the next command has arrived.
     if (this.#socket.writableLength <= (this.#session.isTls ? flushBytes : 0)) {
       if (turn.add(this, out)) {
         this.#waitsForTurn = true
@@ -152,7 +152,7 @@ export class ConnectionOutput implements ReplySender {
     if (subscriber === undefined || subscriber.inboxBytes === 0 || this.#waitingReplies > 0) return
     turn.flush()
     if (this.#hasEnded || this.#socket.destroyed) return
-    // Leave the messages in the bounded inbox until the socket's write queue is empty.
+    // Leave the pub/sub messages in the subscriber's size-limited buffer until the socket's write queue is empty.
     if (this.#socket.writableLength > 0) this.#sendMessagesLater()
     else {
       const messages = subscriber.take()

@@ -48,8 +48,8 @@ export class ReceiveBuffer {
   }
 
   #reallocate(start: number, capacity: number): void {
-    // `allocUnsafe` takes small buffers from Node's pool. That matters during a full garbage collection, when each new
-    // buffer makes V8 mark for up to 10 ms.
+    // `allocUnsafe` takes small buffers from Node's pool. That matters during a full garbage collection, when each
+    // newly allocated buffer makes V8 do up to 10 ms of marking work.
     const buffer = Buffer.allocUnsafe(capacity)
     this.bytes.copy(buffer, 0, start, this.end)
     this.bytes = buffer

@@ -5,11 +5,11 @@ import { endpointOf } from '../redis/commands/cluster/slot-replies.js'
 import type { Redirector, ReplySlots, Session } from '../redis/sessions/session.js'
 import type { ReceiveBuffer } from './receive-buffer.js'
 
-/** How long a read is held before its redirect, to see whether the client has sent further commands right after it. */
+/** How long a read waits before its MOVED reply, to see whether the client has sent further commands right after it. */
 const holdMs = 5
 /**
- * Minimum time between redirects. The epoch changes often while partitions move, and each MOVED makes the client fetch
- * the entire slot map.
+ * Minimum time between MOVED replies. The topology changes often while partitions move, and each MOVED makes the client
+ * fetch the entire slot map.
  */
 const pauseMs = 1000
 /** TCP does not split a pipeline into segments shorter than this, so a shorter chunk has no continuation. */
@@ -78,7 +78,8 @@ export class Redirects implements Redirector {
       const { host, port } = endpointOf(target, this.#session)
       replies.answered(replySlot, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`), 0)
     }
-    // Decide in an immediate after the timer, because the event loop reads sockets between the two.
+    // Decide in an immediate after the timer: the event loop reads sockets between the two, so `decide` sees any
+    // commands that have arrived meanwhile.
     const { runtime } = this.#session.node.router
     runtime.after(holdMs, () => runtime.soon(decide))
   }

@@ -22,7 +22,7 @@ const members = Array.from({ length: 200 }, (_, i) => `${i}`.padEnd(600, 'x')).j
 const manyKeys = Array.from({ length: 150 }, (_, i) => `key${i}`).join(' ')
 
 beforeAll(async () => {
-  // Reading the whole list is a large command.
+  // Lower the leader's work budget, so that reading the whole list is offloaded to the worker thread.
   vi.stubEnv('CASKADE_TEST_LEADER_PAGES', '100')
   cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
   vi.unstubAllEnvs()
@@ -111,7 +111,7 @@ async function observe(node: Node) {
 const pair = ['HSET {a}hash x 1', 'HSET {a}hash y 1']
 const large = "EVAL redis.call('lrange',KEYS[1],0,-1)"
 
-// Fault injection for routes on which invalid arguments cannot make a command fail.
+// Fault injection for the execution paths on which invalid arguments cannot make a command fail.
 const failAllParts = () =>
   vi
     .spyOn(StrongRoute.prototype, 'submit')
@@ -124,8 +124,8 @@ const failRead = () =>
   })
 
 /**
- * The routes to test. `via` is a method that only this route calls; the delay is added there, outside the command's
- * handler.
+ * The execution paths to test. `via` is a method that only this path calls; the delay is added there, outside the
+ * command's handler.
  */
 const routes = [
   { route: 'standalone', at: standalone, good: ['INCR a'], bad: 'INCR {a}list' },
@@ -225,7 +225,7 @@ test.each(routes)(
     expect(await slowLog()).toEqual([])
 
     const delayed = via === undefined ? delay(node.store, 'durable') : delay(via[0].prototype, via[1])
-    // Retry, because commands take another route while a leader renews its lease.
+    // Retry, because commands take another execution path while a leader renews its lease.
     await vi.waitFor(async () => {
       await reset()
       await client.all(...good)

@@ -19,27 +19,33 @@ import { RespParser } from './resp-parser.js'
 const numberAt = 0
 /** Column for the time at which the command was read from the socket. */
 const arrivedAt = 1
-/** Column for the start time. NaN if the slow log ignores the command's waits, because it was rejected or blocks. */
+/**
+ * Column for the command's start time. NaN if the command was rejected or blocks at the client's request, so that the
+ * slow log ignores its waiting time.
+ */
 const startedAt = 2
 /** Column for the command's slot in `PartitionReplies`, or -1. */
 const slotAt = 3
 /** Column for the command's offset in the receive buffer, and later in `#copy`. */
 const positionAt = 4
-/** Column for the number of commands that share the row: see `tryRepeat`. */
+/** Column for the number of consecutive reads with the same command name that share the row: see `tryRepeat`. */
 const repeatCountAt = 5
 const rowLength = 6
 const noRows = new Float64Array()
 
 /**
- * If the waiting commands are longer than this on average, only their shortened arguments are kept instead of a full
- * copy.
+ * If the commands that await replies are longer than this on average, the slow log's copy keeps only their shortened
+ * arguments.
  */
 const averageBytesMax = 4096
-/** If the waiting commands are longer than this in total, only their shortened arguments are kept. */
+/**
+ * If the commands that await replies are longer than this in total, the slow log's copy keeps only their shortened
+ * arguments.
+ */
 const copyBytesMax = 256 << 10
 
 /**
- * Records each command of a connection exactly once, whichever route it takes: its error, its slow log entry and its
+ * Records each command of a connection exactly once, wherever it executes: its error, its slow log entry and its
  * latency. `RespConnection` and `ConnectionOutput` report each stage.
  *
  * A command is *added* when it has run or been submitted, *answered* when its reply exists, *written* when the reply
@@ -54,25 +60,36 @@ export class ReplyMeter {
   readonly #received: ReceiveBuffer
   readonly #out: ReplyWriter
   #rows = noRows
-  /** The number of rows. `#answered` and `#written` count how many of the first rows have reached those stages. */
+  /**
+   * Number of rows, which track the commands with unsent replies. The first `#answered` rows have their reply, and the
+   * first `#written` rows may send it.
+   */
   #count = 0
   #answered = 0
   #written = 0
-  /** Number of leading rows that have been copied out of the receive buffer. */
+  /** Number of leading rows whose commands have been copied out of the receive buffer for the slow log. */
   #copied = 0
   /** A copy of the waiting commands' received bytes, for the slow log. */
   #copy: ByteWriter | undefined
-  /** The shortened arguments of each row whose command is not in `#copy`. */
+  /** The shortened arguments, for the slow log, of each tracked command that was not copied in full to `#copy`. */
   readonly #shortened: (string[] | undefined)[] = []
-  /** The slow log entry of each row, if any. A later wait increases its duration. */
+  /**
+   * The slow log entry of each tracked command, if any. If the command waits again later, the entry's duration is
+   * increased.
+   */
   readonly #logged: (SlowEntry | undefined)[] = []
-  /** Number of unanswered rows that `failedAt` has already skipped. */
+  /**
+   * Number of commands without a reply that `failedAt` has already searched, so that its next search resumes after
+   * them.
+   */
   #searched = 0
-  /** The command number of the last row if `tryRepeat` may add to that row, or -1. */
+  /**
+   * The `number` of the latest tracked command, if `tryRepeat` may count further calls in the same row. Otherwise -1.
+   */
   #repeatable = -1
-  /** End offset of the last command in the receive buffer, or 0 if no row refers to that buffer. */
+  /** End offset of the last tracked command in the receive buffer, or 0 if no tracked command refers to that buffer. */
   #end = 0
-  /** Start time of the next command's first attempt, if that command was postponed. */
+  /** Time at which the next command first tried to run, if it was postponed. */
   #postponedMs: number | undefined
   /** Errors inside the reply of the running EXEC. They are counted unless the EXEC is rolled back. */
   #execErrors: [command: number, code: string][] | undefined
@@ -84,7 +101,10 @@ export class ReplyMeter {
     this.#out = out
   }
 
-  /** Adds command `index` of the batch, which has used the event loop from `startedMs` to `endedMs`. */
+  /**
+   * Starts tracking command `index` of the pipelined batch, which has used the event loop from `startedMs` to
+   * `endedMs`.
+   */
   add(batch: CommandBatch, index: number, command: Command, startedMs: number, endedMs: number, slot = -1): void {
     const postponedMs = this.#postponedMs
     const beganMs = postponedMs ?? startedMs
@@ -100,8 +120,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Fast path for a command that was neither slow nor an error. If the previous row has the same read command, counts
-   * this command in that row and returns true.
+   * Fast path for a command that was neither slow nor an error. If the previous command was a read with the same name,
+   * counts this one together with it and returns true.
    */
   tryRepeat({ number }: Command): boolean {
     if (number !== this.#repeatable) return false
@@ -155,7 +175,7 @@ export class ReplyMeter {
     return this.#rows[rowLength * row + numberAt]!
   }
 
-  /** Records that the next command was postponed, so that its duration counts from its first attempt. */
+  /** Records that the next command was postponed, so that its duration counts from when it first tried to run. */
   postponed(startedMs: number): void {
     this.#postponedMs ??= startedMs
     this.#repeatable = -1
@@ -189,7 +209,10 @@ export class ReplyMeter {
     this.#execErrors = undefined
   }
 
-  /** Counts the error reply in a reply slot. Called by `PartitionReplies.writeAll`. */
+  /**
+   * Counts the error reply of the command in `slot` of the connection's reorder buffer. Called by
+   * `PartitionReplies.writeAll`.
+   */
   failedAt(slot: number, bytes: Uint8Array, start: number): void {
     let row = this.#answered + this.#searched
     while (row < this.#count && this.#rows[rowLength * row + slotAt] !== slot) row++
@@ -245,12 +268,15 @@ export class ReplyMeter {
     }
   }
 
-  /** Marks all commands as answered, without logging a wait. */
+  /** Records that all tracked commands have their replies, without checking their waiting time for the slow log. */
   answered(): void {
     this.#answered = this.#count
   }
 
-  /** Marks all commands as answered after a wait that ended at `nowMs`, and logs the slow ones. */
+  /**
+   * Records that all tracked commands have their replies after a wait that ended at `nowMs`, and adds the slow ones to
+   * the slow log.
+   */
   answeredAt(nowMs: number): void {
     this.#searched = 0
     this.#logWaits(this.#answered, this.#count, nowMs)
@@ -291,15 +317,15 @@ export class ReplyMeter {
     return node.slowLog.add(args, ms, node.clock(), link.address, name)
   }
 
-  /** Marks the answered commands as written: their replies may now be sent. */
+  /** Records that the existing replies may now be sent, because they need no further fsync. */
   written(): void {
     this.#written = this.#answered
     this.#repeatable = -1
   }
 
   /**
-   * Records the latency of the written commands, and removes their rows. Call when their replies are passed to the
-   * socket.
+   * Records the latency of the commands whose replies were ready to send, and stops tracking them. Call when those
+   * replies are passed to the socket.
    */
   sent(): void {
     const written = this.#written

@@ -115,7 +115,7 @@ export class RespConnection implements SessionLink {
     this.#meter = new ReplyMeter(this.session, this.#received, out)
     this.#output = new ConnectionOutput(this.session, socket, out, this.#meter, () => this.#endClientPause())
     receiveInto(socket, shared, (bytes, length) => this.#onBytes(bytes, length))
-    // The client has stopped sending, but may still read replies.
+    // On 'end', the client has stopped sending, but may still read replies, so finish its commands before closing.
     socket.on('end', () => this.shutDown())
     // Ignore errors, because a 'close' event follows.
     socket.on('error', () => {})
@@ -175,7 +175,7 @@ export class RespConnection implements SessionLink {
    */
   sweep(now: number): void {
     const { limits, counters } = this.#node
-    // Recount, because the socket sends a small queue without emitting 'drain'.
+    // Recount the unsent bytes, because the socket can empty a small write queue without emitting 'drain'.
     this.#output.recountUnsent()
     this.#meter.shrink()
     if (this.session.authenticated) this.#authenticatedAt = now
@@ -225,8 +225,8 @@ export class RespConnection implements SessionLink {
     }
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
-    // After a full read, more bytes are ready. Unless this connection yields, they are read before those of other
-    // connections.
+    // A read that fills the buffer means that more bytes are ready. Unless this connection yields, they are read before
+    // those of other connections.
     this.#wasReadFull = length >= receiveBytes
     if (!this.#waiting) this.#process(this.#wasReadFull)
     else if (this.#received.end > receivedAheadMax) this.#socket.pause()
@@ -381,7 +381,8 @@ export class RespConnection implements SessionLink {
         const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
         const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
         if (grouped > 0 || (maySubmit && this.#submit(i, now))) {
-          // If this connection was evicted, its replies in the shared `out` must not reach the next connection.
+          // If this connection was closed for using too much memory, its replies in the shared `out` must not reach the
+          // next connection.
           if (this.#ended) return void out.clear()
           ran += Math.max(0, grouped - 1)
           i += Math.max(0, grouped - 1)
@@ -400,7 +401,7 @@ export class RespConnection implements SessionLink {
             this.#end()
             return
           }
-          // Do not hold this reply: only replies to commands with keys wait for later replies.
+          // Keep this reply out of the reorder buffer: only replies to commands with keys wait for later replies.
           replies.heldFrom = out.length
         }
         const wait = out.length >= flushBytes ? this.#holdAndEmit() : undefined
@@ -431,7 +432,10 @@ export class RespConnection implements SessionLink {
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
 
-  /* Every command enters its route through one of the next methods, which report it to the meter. */
+  /*
+   * Every command is started by one of the next methods, which report it to `ReplyMeter` for the latency and error
+   * statistics.
+   */
 
   /** Runs, queues or rejects command `index` of the batch. */
   #dispatch(index: number, isInCluster: boolean): Promise<Reply> | undefined {
@@ -441,7 +445,7 @@ export class RespConnection implements SessionLink {
     const args = batch.args[index]!
     const named = batch.commands[index]
     const command = named && (findCommand(node, args, named) ?? named)
-    // Waiting messages go first: the command may end their subscription, or change the protocol.
+    // Write pending pub/sub messages first, because the command may end their subscription, or change the RESP version.
     if (session.subscriber !== undefined) out.raw(session.subscriber.take())
     const start = out.length
     const startedMs = node.lastMonotonicMs
@@ -479,7 +483,9 @@ export class RespConnection implements SessionLink {
     return undefined
   }
 
-  /** Tries to run a write group from command `first`, and returns the number of commands that ran. */
+  /**
+   * Tries to run the adjacent collection commands from index `first` with coalesced writes, and returns how many ran.
+   */
   #runGroup(first: number): number {
     const start = this.#out.length
     const startedMs = this.#node.lastMonotonicMs
@@ -511,7 +517,10 @@ export class RespConnection implements SessionLink {
     return true
   }
 
-  /** Tries to submit a write group from command `first`, and returns the number of commands that were submitted. */
+  /**
+   * Tries to submit the adjacent collection commands from index `first` as one replicated log entry, and returns how
+   * many were submitted.
+   */
   #submitGroup(first: number, now: Now): number {
     const replies = this.#replies!
     const slot = replies.nextSlot
@@ -546,7 +555,7 @@ export class RespConnection implements SessionLink {
     const nowMs = this.#node.monotonic()
     const elapsedMs = this.#recordReplies(replies.hasFailed, nowMs)
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
-    // Raise the limit gradually, because a few short replies say little about the next thousand.
+    // Raise the limit on commands in flight gradually, because a few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
     // Commands that are submitted together wait for each other. Limit them to an eighth of the request timeout, so that
     // they do not time out in a busy cluster.
@@ -588,8 +597,8 @@ export class RespConnection implements SessionLink {
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
     this.#hasLeaderTimedOut = true
-    // Once `hasTimedOutAgain` is set, commands are rejected immediately. Those rejections must not extend the backlog
-    // period, or a busy client would never be served again.
+    // Once `hasTimedOutAgain` is set, commands are rejected immediately. Those rejections must not call `failedUnread`,
+    // which makes newly read commands share the expired deadline, or a busy client would never be served again.
     if (partitions === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)

@@ -51,7 +51,8 @@ import { RespConnection } from './resp-connection.js'
 
 const sweepMs = 1000
 /**
- * Number of consecutive sweeps for which the node must be cut off from the majority before it disconnects subscribers.
+ * Number of consecutive periodic checks (one per second) in which the node must be cut off from the majority before it
+ * disconnects subscribers.
  */
 const cutOffSweepsMax = 5
 const defaultDrainMs = 5000
@@ -79,7 +80,7 @@ export interface RespServerOptions {
   users?: Omit<UsersOptions, 'password'>
   /** Maximum length of a value or argument, from 64 KiB to 256 MiB. Default: 8 MiB. */
   valueBytesMax?: number
-  /** Size of the cache for collection pages. Default: 64 MiB. */
+  /** Size of the cache for the B-tree pages of collections. Default: 64 MiB. */
   collectionCacheBytes?: number
   limits?: Partial<RespLimits>
   /** The enabled event classes, in the letters of Redis's `notify-keyspace-events`. Default: none. */
@@ -323,7 +324,8 @@ export class RespServer {
   }
 
   /**
-   * Opens the cluster client port on the host given to `listen`, which must be called first. Returns the port number.
+   * Opens the port for Redis Cluster clients on the host given to `listen`, which must be called first. Returns the
+   * port number.
    */
   listenForClusterClients(port: number, tls?: NodeCertificate): Promise<number> {
     return this.#listen(port, this.#node.host, true, tls)
@@ -430,8 +432,8 @@ export class RespServer {
   }
 
   /**
-   * Disconnects the subscribers of a node that is cut off. They send no commands that could fail, so they would
-   * otherwise stay and miss the messages published on other nodes.
+   * Disconnects the subscribers of a node that is cut off from the majority. They send no commands that could fail, so
+   * they would otherwise stay and miss the messages published on other nodes.
    */
   #disconnectSubscribers(): void {
     for (const connection of [...this.#connections.values()]) {

@@ -11,7 +11,7 @@ const fullMs = 2000
 export interface UnreadRepliesHost {
   /** Whether commands are waiting for the client to read its replies. */
   isBlocked(): boolean
-  /** Resumes the commands, after `creditBytes` has increased. */
+  /** Resumes the client's commands, after its allowance for unsent replies (`creditBytes`) has increased. */
   unblock(): void
   disconnect(): void
 }
@@ -121,7 +121,7 @@ export class UnreadReplies {
       this.#host.disconnect()
     } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {
-      // Grant enough credit for the rest of the chunk that is being processed.
+      // Allow enough unsent reply bytes for the remaining commands of the received chunk that is being processed.
       this.creditBytes = 4 * receiveBytes
       this.#host.unblock()
     } else if (!isFull && this.#host.isBlocked()) this.#socket.resume()

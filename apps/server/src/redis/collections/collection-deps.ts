@@ -14,12 +14,18 @@ export interface CollectionDeps {
   readonly cache: PageCache
   readonly pool: CollectionPool
   readonly group: WriteGroup
-  /** Limits how long a request may block its leader. Undefined in the worker thread for large commands. */
+  /**
+   * Limits how long a request may block its leader's event loop. Undefined in the worker thread that runs offloaded
+   * commands.
+   */
   readonly budget: LeaderBudget | undefined
   newId(): Buffer
   /** Call before creating a collection. Throws if the cluster protocol does not allow collections yet. */
   admit(): void
-  /** Wakes the garbage collector, after a command has left pages that no collection head references. */
+  /**
+   * Wakes the background task that deletes orphaned B-tree pages. Call after a command has left pages that no
+   * collection references.
+   */
   reportGarbage(): void
 }
 
@@ -30,7 +36,10 @@ export const collectionDeps = (random: () => number, router: Router, cacheBytes 
   reportGarbage: () => router.garbage.wake(),
 })
 
-/** Creates the collection dependencies that need no router, so that the thread for large commands can use them too. */
+/**
+ * Creates the collection dependencies that need no router, so that the worker thread that runs offloaded commands can
+ * use them too.
+ */
 export function localCollectionDeps(
   random: () => number,
   cacheBytes: number,

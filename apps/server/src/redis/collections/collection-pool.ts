@@ -17,11 +17,11 @@ const sharedKeyBytesMax = 128
 export class OpenCollection extends Collection {
   database = 0
   /**
-   * Whether the collection's head record is in the store. In a write group this may differ from `exists`, which is the
-   * state that commands see.
+   * Whether the collection's root record is in the store. While a `WriteGroup` buffers changes, this may differ from
+   * `exists`, which is the state that commands see.
    */
   isStored = false
-  /** Whether a command in the write group has changed the collection. */
+  /** Whether the collection has changes that a `WriteGroup` has buffered but not yet written. */
   isDirty = false
   /** Reusable key buffers, indexed by key length. */
   readonly #keys: Buffer[] = []
@@ -57,7 +57,7 @@ export class OpenCollection extends Collection {
 /** Pool of reusable `OpenCollection` objects. Also owns the page cache, and shrinks it when no collection is open. */
 export class CollectionPool {
   readonly cache: PageCache
-  /** Closed collections, indexed by value tag. */
+  /** Closed collection objects that await reuse, indexed by the `valueTag` of their type. */
   #pooled: OpenCollection[][] = []
   #inUse = 0
 

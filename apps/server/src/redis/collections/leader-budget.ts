@@ -6,30 +6,38 @@ import type { Router } from '../../routing/router.js'
 
 /** Maximum time that a request may block its leader. If it were much longer, peers would consider the leader dead. */
 const leaderMsMax = 200
-/** A request with at most this many pages is never timed out: if it is slow, the process was waiting for a CPU. */
+/**
+ * A request that accesses at most this many B-tree pages is never timed out: if it is slow, the process was waiting for
+ * a CPU.
+ */
 const untimedPages = 1024
 /**
- * Requests that use more pages than this, plus `pagesPerArgument` per argument, share one time limit per event loop
- * turn.
+ * Requests that access more B-tree pages than this, plus `pagesPerArgument` per argument, share one time limit per
+ * event loop turn.
  */
 const manyPages = 4096
 const pagesPerArgument = 4
 const pagesPerCheck = 64
-/** Maximum number of members that a leader processes in work that cannot be interrupted, such as sorting. */
+/** Maximum number of collection members that a leader processes in work that cannot be interrupted, such as sorting. */
 const membersMax = 50_000
 
-/** Aborts a request at its leader, so that it runs again as a large command. Clients never see this error. */
+/**
+ * Aborts a request that is too expensive for its leader's event loop, so that it runs again in a worker thread. Clients
+ * never see this error.
+ */
 export class OffloadError extends LimitError {}
 
 /**
  * Limits how long a request blocks its leader's event loop: docs/cluster/transactions.md#large-commands.
  *
- * `LeaderContext` calls `begin` for each request, and collection commands and key listings report their work in pages.
- * Over the limit, these reporting methods throw `OffloadError`, and the request runs again as a large command in a
+ * `LeaderContext` calls `begin` for each request. Collection commands and key scans then report their work, measured in
+ * B-tree page accesses. Over the limit, the reporting methods throw `OffloadError`, and the request runs again in a
  * worker thread. If the request cannot be offloaded, they may throw `LimitError` instead.
  */
 export class LeaderBudget {
-  /** Returns whether the current request can run only at a leader, and therefore cannot be offloaded. */
+  /**
+   * Returns whether the current request can run only at a leader, and therefore cannot be offloaded to a worker thread.
+   */
   needsLeader: (() => boolean) | undefined
   readonly #router: Router
   readonly #pagesMax: number
@@ -41,7 +49,10 @@ export class LeaderBudget {
   /** Start time of the first request in this event loop turn that exceeded `manyPages`, or 0 if there is none. */
   #turnStartMs = 0
 
-  /** `pagesMax` is for tests: a request that uses more pages is offloaded, however fast it is. */
+  /**
+   * `pagesMax` is for tests: a request that accesses more B-tree pages is offloaded to a worker thread, however fast it
+   * is.
+   */
   constructor(router: Router, pagesMax = Number(process.env.CASKADE_TEST_LEADER_PAGES ?? 2 ** 30)) {
     this.#router = router
     this.#pagesMax = pagesMax
@@ -67,18 +78,21 @@ export class LeaderBudget {
     )
   }
 
-  /** Marks the current request as a large command, and returns the error that the caller must throw. */
+  /** Marks the current request to be run again in a worker thread, and returns the error that the caller must throw. */
   offload(): OffloadError {
     deferAsLarge(baseStoreOf(this.#store!))
     return new OffloadError('the command is too large for its leader')
   }
 
-  /** Call before uninterruptible work on `members` members. Offloads the request if there are too many. */
+  /**
+   * Call before uninterruptible work on `members` collection members. If there are too many, throws to offload the
+   * request to a worker thread.
+   */
   expectMembers(members: number): void {
     if (members > membersMax && this.mayOffload) throw this.offload()
   }
 
-  /** Charges `pages` pages of work to the current request, and throws if that exceeds the budget. */
+  /** Charges `pages` B-tree page accesses to the current request, and throws if that exceeds its budget. */
   add(pages: number, argumentCount: number): void {
     this.#pages += pages
     if (this.#pages > this.#pagesMax) throw this.offload()

@@ -108,8 +108,8 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
       '1',
       'list',
     ]
-    // Cover both ways in which a version can recur: a standalone node counts its writes, and a leader gives the same
-    // version to all commands within one millisecond.
+    // Cover both ways in which a rolled-back write's version can be assigned again: a standalone node counts its
+    // writes, and a leader gives the same version to all commands within one millisecond.
     for (const between of [[], ['SET a 1']]) {
       const replies = await pipeline(client, undone, ...between, 'EXPIRE list 1000', 'LINDEX list 0')
       expect([replies[0], replies.at(-1)]).toEqual([expect.stringContaining('invalid expire time'), filling[0]])
@@ -117,7 +117,8 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
   })
 })
 
-// Commands that are submitted together should take at most an eighth of the request timeout: 468.75 ms each for 16.
+// Commands that are submitted together should take at most an eighth of the request timeout, which for 16 commands
+// allows 468.75 ms each.
 test.each([
   [468, 1],
   [469, 2],
@@ -148,7 +149,7 @@ test('if the disk refuses a group, reads and deletions in it still work, and no 
   await expect.poll(() => client.call('INFO', 'clients'), pollOptions).toContain('blocked_clients:1')
   const { store } = leader.server
   const put = store.putFrom.bind(store)
-  // The disk fills up between the writes of a page and of its head.
+  // The disk fills up after a collection's B-tree page is written, but before its root record is.
   const disk = vi.spyOn(store, 'putFrom').mockImplementation((...all) => {
     if (all[7] === valueTag.page) return put(...all)
     throw new CaskadeError('CASKADE_DISK_FULL', 'no space')

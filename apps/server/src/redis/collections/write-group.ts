@@ -3,13 +3,13 @@ import { noPage, type Store } from '@caskade/engine'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { CollectionPool, OpenCollection } from './collection-pool.js'
 
-/** A write group is full when it reaches this many collections, or exceeds `changedBytesMax`. */
+/** A `WriteGroup` is full when it holds this many collections, or its buffered changes exceed `changedBytesMax`. */
 const collectionsMax = 32
 const changedBytesMax = 256 << 10
 
 /**
- * Whether commands may be combined in a write group. They may not while the history or keyspace notifications are on,
- * because both are derived from the individual writes.
+ * Whether consecutive commands may coalesce their writes in a `WriteGroup`. They may not while the change history or
+ * keyspace notifications are on, because both are derived from the individual writes.
  */
 export function mayGroup(
   { notifications }: { readonly notifications: { readonly isOn: boolean } },
@@ -23,7 +23,7 @@ export function mayGroup(
 /**
  * Coalesces the writes of consecutive collection commands: docs/engine/collections.md#write-groups.
  *
- * Collections stay open from one command to the next, so each changed page and head is written only once.
+ * Collections stay open from one command to the next, so each changed B-tree page and root record is written only once.
  * `PipelineGroup` and scripts use the group. Only commands with `joinsGroup` see its changes before they are written. A
  * group must begin and end within one event loop callback.
  */
@@ -93,13 +93,17 @@ export class WriteGroup {
   #write(collection: OpenCollection): void {
     if (!collection.isDirty) return
     const { key, place, tag, exists, isStored } = collection
-    // The collection was created and emptied within the group. Write its head anyway, so that WATCH sees a change.
+    // The collection was created and emptied within the group. Write its root record anyway, so that WATCH sees a
+    // change.
     if (!exists && !isStored) place.heads.putFrom(key, 0, key.length, noPage, 0, 0, 0, tag, 0)
     collection.exists = true
     collection.save()
   }
 
-  /** Runs a script in a write group, and then writes the group. Call inside `atomic` if the script may write. */
+  /**
+   * Runs a script with its collection changes buffered in this group, and then writes them. Call inside `atomic` if the
+   * script may write.
+   */
   runScript(script: () => void): void {
     this.begin()
     try {

@@ -18,7 +18,7 @@ const beyondLimits: [command: string, error: string][] = [
 ]
 
 describe.each([1, 3])('with %i nodes', (nodes) => {
-  /** `a` and `b` are in different partitions. */
+  /** Starts a cluster with test data and a subscriber. The keys `a` and `b` are in different partitions. */
   async function setUp() {
     const cluster = await createTestCluster({ nodes, config: { requestTimeoutMs: 60_000 } })
     onTestFinished(() => cluster.close())
@@ -68,7 +68,7 @@ test('a list whose read takes too long for a leader is deleted only with a whole
   onTestFinished(() => cluster.close())
   const redis = await redisClient(cluster.node(1).server)
   for (let i = 0; i < 10; i++) await redis.all(`RPUSH list${` ${'x'.repeat(600)}`.repeat(500)}`)
-  // Make each page appear to take a tenth of a millisecond.
+  // Make each B-tree page access appear to take a tenth of a millisecond.
   const [{ onPage }, now] = [CollectionCall.prototype, performance.now.bind(performance)]
   let pages = 0
   const slow = vi.spyOn(CollectionCall.prototype, 'onPage').mockImplementation(function (this: CollectionCall) {

@@ -32,7 +32,10 @@ const sequenceMax = 2n ** 64n - 1n
 const entryBytes = 200
 const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'reset' } as const
 
-/** Converts the change stream name in argument `at` to a history request for its database and key prefix. */
+/**
+ * Converts the change stream name in argument `at` to a request for the retained changes of its database and key
+ * prefix.
+ */
 function selectionOf({ database }: Session, args: CommandArguments, at: number): HistoryRequest {
   if (!args.text(at).startsWith(streamName))
     throw new RangeError(`one command cannot read both change streams (${streamName}PREFIX) and keys`)
@@ -46,8 +49,8 @@ function integerAt(args: CommandArguments, at: number): number {
 }
 
 /**
- * Returns the cursor before the oldest retained change, or `undefined` if history is off. The subsequent read reports
- * that error.
+ * Returns the cursor before the oldest retained change. Returns `undefined` if the change history is off, in which case
+ * the caller's `readHistory` call reports the error.
  */
 function oldestCursor({ node }: Session): string | undefined {
   const { catalog } = node.router.env
@@ -135,8 +138,8 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const { id, latest } = await readHistory(session, selection)
   const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
   const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
-  // Only a cursor can belong to another history lineage. For any other id, read from the start of its millisecond and
-  // skip the changes before the id.
+  // Only a cursor, whose check digits identify this change history, can be recognised as coming from a diverged copy of
+  // the history. For any other id, read from the start of its millisecond and skip the changes before the id.
   const from = start.replace('(', '')
   const isCursor = isCursorOf(id, from)
   let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
@@ -182,8 +185,8 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
 }
 
 /**
- * Returns an ACL check for each argument that names a change stream, in any position. If there are more than a valid
- * command can have, the user needs read access to all keys.
+ * Returns an ACL check for each argument that names a change stream, in any position. If there are more such arguments
+ * than a valid command can have, requires read access to all keys instead.
  */
 function streamAclChecks(args: CommandArguments): AclCheck[] {
   const aclChecks: AclCheck[] = []

@@ -6,7 +6,7 @@ import { commandPage } from '../../testing/command-page.js'
 import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { CommandTable } from './command-table.js'
 
-// With --update, this test writes the page.
+// With --update, this test regenerates the command list in docs/server/resp.md.
 test.skipIf(!hasReference)('docs/server/resp.md has the commands of the table', async () => {
   const redis = await startReference()
   onTestFinished(() => redis.stop())

@@ -101,9 +101,9 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
 }
 
 /**
- * Checks the missing keys that were watched while this node was standalone, and returns whether any may have been
- * written. No leader has the marks that track writes to those keys. The local store does, but only while this node is a
- * replica of their partitions.
+ * Returns whether a key that was missing when it was watched, while this node was still standalone, may have been
+ * written since. Leaders cannot detect such a write, because only the local store tracks these keys, and only while
+ * this node is a replica of their partitions.
  */
 function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {
@@ -136,8 +136,8 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   if (!isAborted && queue.some(({ command }) => command.script !== undefined))
     session.node.scripts.scheduler.admitExec()
   const changed = !isAborted && watchedChanged(session)
-  // If EXEC has to wait for a page from disk, it is rerun. Connection and server commands must not run twice, so a
-  // queue with any of them reads pages synchronously instead.
+  // If EXEC has to wait for a collection's B-tree page from disk, it is rerun. Connection and server commands must not
+  // run twice, so a queue with any of them reads the pages synchronously instead.
   const mayRunAgain = !isAborted && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
   if (!mayRunAgain) {
     void session.node.collections.cache.loads.end()
@@ -201,7 +201,8 @@ function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): st
     // A leader that predates HyperLogLog support would skip this command but run the others.
     if (command.group === 'hyperloglog' && session.node.router.mayHaveOldLeaders)
       return `${command.name.toUpperCase()} works inside MULTI after "caskade upgrade finish"`
-    // Check messages before the commit. They are published after it, when the transaction cannot be rolled back.
+    // Validate PUBLISH messages before the commit. They are published after it, when the transaction cannot be rolled
+    // back.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined
     if (refusal !== undefined) return refusal
   }

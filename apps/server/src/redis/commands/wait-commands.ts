@@ -6,7 +6,10 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { type Session, writeState } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 
-/** Maximum pause between polls of the leaders. The pause starts at 1 ms and doubles. */
+/**
+ * Maximum pause between the polls with which WAIT and WAITAOF ask leaders for replication progress. The pause starts at
+ * 1 ms and doubles.
+ */
 const pauseMsMax = 100
 const notPositive = 'ERR value is out of range, must be positive'
 
@@ -35,8 +38,8 @@ function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | unde
 }
 
 /**
- * Returns the number of followers known to have the writes without querying them: a write is acknowledged only once a
- * majority of replicas has it. For WAITAOF, none are known.
+ * Returns how many followers are known, without querying them, to have this connection's writes: a write is
+ * acknowledged only once a majority of replicas has it. Returns 0 for WAITAOF.
  */
 const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) =>
   onDisk ? 0 : (node.partitions?.guaranteedFollowers ?? 0)

@@ -77,8 +77,8 @@ export function loadNext(
 }
 
 /**
- * Like `runOnKeys`, but at a leader. If the command's keys or collection pages must first be read from disk, the
- * command has no effect, and the leader runs it again later.
+ * Like `runOnKeys`, but at a leader. If the command's records or B-tree pages must first be read from disk, the command
+ * has no effect, and the leader runs it again later.
  */
 export function runLoaded(
   node: CommandHost,
@@ -96,8 +96,8 @@ export function runLoaded(
 }
 
 /**
- * Calls `run` at a leader with asynchronous page loads: after a cache miss, `loader` makes the request run again. A
- * nested call belongs to the outer request.
+ * Calls `run` at a leader, with B-tree pages loaded asynchronously: after a page cache miss, `loader` makes the request
+ * run again. A nested call belongs to the outer request.
  */
 export function withPageLoads<T>(node: CommandHost, loader: RecordLoader | undefined, run: () => T): T {
   const { loads } = node.collections.cache

@@ -16,8 +16,8 @@ import { loadCommand, loadNext } from './command-loading.js'
 /** Estimated memory that a command queued by MULTI needs, besides its bytes. */
 const queuedCommandBytes = 300
 /**
- * Maximum number of times that a command waits for pages. After that it reads them synchronously, in case pages are
- * evicted as fast as they are loaded.
+ * Maximum number of times that a command is postponed to load B-tree pages from disk. After that it reads them
+ * synchronously, in case pages are evicted as fast as they are loaded.
  */
 const pageWaitsMax = 256
 
@@ -83,7 +83,7 @@ function runAccepted(
   return undefined
 }
 
-/** Runs the command, or postpones it while its keys or collection pages are being read from disk. */
+/** Runs the command, or postpones it while its records or B-tree pages are being read from disk. */
 function runOrLoad(
   loader: RecordLoader,
   session: Session,

@@ -31,7 +31,8 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
     const args = new CommandArguments()
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
-    // Commands with a `recordSpec` need a leader, because their replies contain the versions of their writes.
+    // CASKADE.READ and CASKADE.WRITE (which have a `recordSpec`) can run only at a leader, because their replies
+    // contain the versions of their writes.
     if (command === undefined || !isForwarded(node, command) || command.recordSpec !== undefined) return undefined
     commands.push({ command, args, database })
   }
@@ -39,8 +40,8 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
 }
 
 /**
- * Returns the keys that a forwarded request declares, or `undefined` if it cannot run as a large command. Implements
- * `LargeRunner.keysOf`.
+ * Returns the keys that a forwarded request declares, or `undefined` if the request cannot be offloaded to a worker
+ * thread. Implements `LargeRunner.keysOf`.
  */
 export function forwardedKeys(node: CommandHost, bytes: Uint8Array): Uint8Array[] | undefined {
   const request = forwardedRequest(node, bytes)

@@ -48,7 +48,7 @@ export class InFlightScripts implements Asker {
    * may be held back until another's have finished.
    */
   readonly #pendingCounts = new Map<number, number>()
-  /** Partitions in which a response has left a script unfinished. */
+  /** Partitions in which a script's response was a failure, so that `#resume` must query its outcome or resend it. */
   readonly #needsRecovery = new Set<number>()
   /** Partitions in which a script's outcome has been uncertain since the scripts were last sent. */
   readonly #interrupted = new Set<number>()

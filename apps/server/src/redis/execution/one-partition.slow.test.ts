@@ -34,7 +34,7 @@ test('scripts and EXEC use any key and list keys, with the replies of a node alo
   const scanAll = `local cursor, all = '0', {} repeat
     local page = redis.call('scan', cursor, 'match', 'k*', 'count', 2) cursor = page[1]
     for _, key in ipairs(page[2]) do all[#all + 1] = key end until cursor == '0' return all`
-  // The commands are pipelined, so that most listings see writes that are not committed yet.
+  // The commands are pipelined, so that most KEYS, SCAN and DBSIZE calls see writes that are not committed yet.
   const commands = [
     ['MSET', 'k1', 'a', 'k3', 'b', 'k5', 'c', 'other', 'd'],
     ['RPUSH', 'list', ...Array.from({ length: 500 }, (_, i) => `element ${i}`)],

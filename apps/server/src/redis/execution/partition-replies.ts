@@ -8,10 +8,12 @@ import type { InFlightScripts } from './in-flight-scripts.js'
 
 interface SplitCommand {
   readonly merge: Merge
-  /** For each part, the indexes of the command's keys that the part contains. */
+  /**
+   * For each part of a command that was split by partition, the indexes of the command's keys that the part contains.
+   */
   readonly parts: readonly (readonly number[])[]
   readonly writes: boolean
-  /** The reply slot of the first part. */
+  /** Position of the first part's reply in the connection's reorder buffer. */
   readonly first: number
 }
 
@@ -36,7 +38,10 @@ const empty = new Uint8Array()
 /** Marks a reply slot whose reply has not arrived. */
 const pendingReply = new Uint8Array()
 
-/** Buffers for held replies. All connections share them, because few connections wait at the same time. */
+/**
+ * Buffers for local replies that wait to be sent in command order. All connections share them, because few connections
+ * wait at the same time.
+ */
 const pool: ByteWriter[] = []
 const pooledMax = 256
 const pooledBytesMax = 32 << 10
@@ -56,12 +61,12 @@ export class PartitionReplies implements Asker {
   /** Memory used by the commands and replies. It counts towards the node's `clientBytes`. */
   #bytes = 0
   readonly #out: ReplyWriter
-  /** Offset in `out` from which `hold` takes bytes. */
+  /** Offset in `out` from which `hold` moves replies into this reorder buffer. Earlier bytes stay in `out`. */
   heldFrom = 0
   #held: ByteWriter | undefined
   /**
-   * The reply in each slot. An empty reply means that the slot's held bytes are the reply. This array and `#bounds` are
-   * reused, so they may have entries beyond `nextSlot`.
+   * The reply of each pending command, by slot. An empty entry means that the reply is the slot's range of `#held`.
+   * This array and `#bounds` are reused, so they may have entries beyond `nextSlot`.
    */
   readonly #replies: Uint8Array[] = []
   /**
@@ -69,7 +74,7 @@ export class PartitionReplies implements Asker {
    */
   readonly #bounds: number[] = []
   nextSlot = 0
-  /** Number of replies that were written immediately and have no slot. */
+  /** Number of replies that were written immediately, and so have no slot in this reorder buffer. */
   #immediateCount = 0
   /** Commands that were split across partitions, by the slot of their merged reply. */
   readonly #splits = new Map<number, SplitCommand>()
@@ -117,7 +122,8 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Whether transactions with reserved keys are in flight. If so, only commands that `reserve` their keys may follow.
+   * Whether transactions are in flight that have registered their keys with `reserve`. If so, later commands may be
+   * submitted only through `reserve` too.
    */
   get hasReserved(): boolean {
     return this.#reserved.size > 0
@@ -159,8 +165,8 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Call before sending `out`. If any slot is in use, moves the local replies from `out` to the held buffer, so that
-   * all replies are sent together.
+   * Call before sending `out`. If any command has a slot in this reorder buffer, moves the local replies from `out` to
+   * `#held`, so that all replies are later sent together.
    */
   hold(): void {
     const out = this.#out
@@ -187,7 +193,8 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Declares that the next slots belong to the parts of one split command. The merged reply is sent in slot `replaced`.
+   * Declares that the next reply slots belong to the parts of one command that was split by partition. The merged reply
+   * is sent in slot `replaced`.
    */
   split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextSlot): void {
     this.#splits.set(replaced, { merge, parts, writes, first: this.nextSlot })
@@ -230,8 +237,9 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Writes all replies to `out` in order, and clears the slots. `written` is called after each reply that was not held.
-   * `errors` receives the error replies, including those that CLIENT REPLY suppresses.
+   * Writes all replies to `out` in command order, and clears the slots. `written` is called after each reply, except
+   * those copied from the local replies in `#held`. `errors` receives the error replies, including those that CLIENT
+   * REPLY suppresses.
    */
   writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out

@@ -12,15 +12,19 @@ import { loadCommand } from './command-loading.js'
 export interface Pipeline {
   readonly args: readonly CommandArguments[]
   readonly count: number
-  /** Whether a write group in this batch has failed. If so, the remaining commands run individually. */
+  /**
+   * Whether coalescing this batch's writes in a `WriteGroup` has failed. If so, the remaining commands run
+   * individually.
+   */
   hasFailedGroup: boolean
 }
 
-/** A write group ends once its replies exceed this size. */
+/** A sequence of commands with coalesced writes (a `WriteGroup`) ends once its replies exceed this size. */
 const replyBytesMax = 64 << 10
 
 /**
- * Runs adjacent collection commands of a pipeline in one write group, for `runGroup` and `submitGroup`.
+ * Runs adjacent collection commands of a pipeline in one `WriteGroup`, which coalesces their writes. `runGroup` and
+ * `submitGroup` use it.
  *
  * A command that throws ends the group, and is left out of it. If the group itself fails, it has no effect and no
  * replies. Either way the commands then run individually, so a failure recurs in a single command, which gets its own
@@ -38,7 +42,10 @@ export class PipelineGroup {
   #hits = 0
   #misses = 0
 
-  /** Whether to try a write group that starts at command `first`, which must have `joinsGroup`. */
+  /**
+   * Whether to try coalescing the writes of the commands from index `first` on. The command at `first` must have
+   * `joinsGroup`.
+   */
   static mayBegin(session: Session, pipeline: Pipeline, first: number): boolean {
     if (first + 1 >= pipeline.count || pipeline.hasFailedGroup) return false
     if (session.transaction !== undefined || session.subscriber !== undefined || session.replyMode !== 'on')
@@ -74,7 +81,8 @@ export class PipelineGroup {
         if (accepts?.(command, args) === false || !this.#runOne(session, context, command, args, out)) break
         this.#hits = node.counters.keyspaceHits - keyspaceHits
         this.#misses = node.counters.keyspaceMisses - keyspaceMisses
-        // Ready keys end the group, because a blocked client must get its element before the next command runs.
+        // End the group after a write to a key on which a client is blocked, because that client must get its element
+        // before the next command runs.
         if (group.isFull || out.length - length > replyBytesMax || node.waiters.hasReadyKeys) break
       }
       if (this.writes > 0) context.store.atomic(group.write)
@@ -139,7 +147,10 @@ export class PipelineGroup {
 
 const group = new PipelineGroup()
 
-/** Runs a group on a standalone node. Returns `undefined` if no command has run. */
+/**
+ * Runs adjacent collection commands of a pipeline on a standalone node, coalescing their writes. Returns `undefined` if
+ * no command has run.
+ */
 export function runGroup(
   session: Session,
   pipeline: Pipeline,

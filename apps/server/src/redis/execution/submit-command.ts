@@ -29,9 +29,9 @@ const scratchRequest = new CommandRequest()
 const errorPrefix = 0x2d
 
 /**
- * Submits a command with keys to its route, or publishes a message to all nodes. Used only in a cluster. The reply
- * becomes the next one in `replies`. Returns false for other commands, and for a command that is rejected, must be
- * queued by MULTI, or must wait for earlier replies.
+ * Submits a command with keys to the nodes that serve them, or publishes a message to all nodes. Used only in a
+ * cluster. The reply becomes the next one in `replies`. Returns false for other commands, and for a command that is
+ * rejected, must be queued by MULTI, or must wait for earlier replies.
  *
  * If this node leads the partition, most commands run locally and write their replies to `out`: see
  * `PartitionReplies.hold`. `now` must have been read after the command arrived.
@@ -49,7 +49,7 @@ export function submitCommand(
   if (command.blocking !== undefined && blockingMs(command, args) !== undefined) return false
   const isMessage = command.runOnKeys === undefined
   if (isMessage && command.publishes !== true) return false
-  // Never mix messages and key commands in flight: a subscriber must see the writes that preceded a message.
+  // Never have PUBLISH and key commands in flight together: a subscriber must see the writes that preceded a message.
   if (replies.count > 0 && replies.arePublishes !== isMessage) return false
   replies.arePublishes = isMessage
   if (commandRefusal(session, command, args, false) !== undefined) return false
@@ -120,8 +120,8 @@ const askerOf = ({ command, args }: CommandRequest, replies: PartitionReplies): 
   command.recordSpec?.repliesWithVersion(args) === true ? withVersions(replies) : replies
 
 /**
- * Wraps `replies` to pair each successful reply with the partition version that the client has seen, for `session`
- * reads.
+ * Wraps `replies` to add the partition's version to each successful reply. The client sends that version with later
+ * reads, to get `session` consistency.
  */
 const withVersions = (replies: PartitionReplies): Asker => ({
   client: replies.client,
@@ -149,7 +149,7 @@ function readAtLeader(
   // the leader's response.
   if (request.database !== 0 || node.notifications.isOn) return false
   if (request.keyStart(0) === request.keyEnd(0)) return false
-  // This fast path cannot wait for collection pages to be read from disk.
+  // This fast path cannot wait for a collection's B-tree pages to be read from disk.
   if (request.command.usesPages === true && node.store.loader?.isNeeded === true) return false
   const strong = node.router.strong!
   const store = strong.storeAtLeader(request, partition, now)
@@ -164,7 +164,8 @@ function readAtLeader(
     out,
     node.lastMonotonicMs,
   )
-  // Fall back if the read found corrupt data, or wrote no reply because it is too large for this path.
+  // Fall back to submitting the read if it found corrupt data, or wrote no reply because it must be offloaded to a
+  // worker thread.
   if (strong.isHealing || out.length === start) {
     out.length = start
     return false
@@ -269,8 +270,8 @@ const keyNames = (request: CommandRequest) =>
   Array.from({ length: request.keyCount }, (_, i) => request.args.text(request.argumentOf(i)))
 
 /**
- * Returns an `Asker` that resubmits the command in parts if its values are too long for a transaction. The failed
- * transaction has had no effect.
+ * Returns a response handler (`Asker`) that resubmits the command in one part per partition if its values are too long
+ * for a transaction. The failed transaction has had no effect.
  */
 const splitIfTooLong = (
   session: Session,

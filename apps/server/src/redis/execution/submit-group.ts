@@ -14,10 +14,16 @@ const group = new PipelineGroup()
 const request = new CommandRequest()
 const noReply = new Uint8Array()
 
-/** Maximum total size of a write group's arguments, so that the group can always be forwarded to another leader. */
+/**
+ * Maximum total argument size of commands whose writes are coalesced, so that they can always be forwarded together to
+ * another leader.
+ */
 const argumentBytesMax = 256 << 10
 
-/** Returns the partition of a command, or a negative number if the command cannot join a write group. */
+/**
+ * Returns the partition of a command, or a negative number if its writes cannot be coalesced with those of adjacent
+ * commands.
+ */
 function partitionOf(session: Session, args: CommandArguments): number {
   const command = findCommand(session.node, args)
   if (command?.joinsGroup !== true || commandRefusal(session, command, args, false) !== undefined) return -1
@@ -25,9 +31,9 @@ function partitionOf(session: Session, args: CommandArguments): number {
 }
 
 /**
- * Runs up to `countMax` adjacent commands as one journal entry of a partition that this node leads. The first command
- * must be a write. If the leader changes before the commit, the commands run at the new leader like an EXEC. Returns
- * `undefined` if no command has run.
+ * Runs up to `countMax` adjacent commands as one replicated log entry of a partition that this node leads. The first
+ * command must be a write. If the leader changes before the commit, the commands run at the new leader like an EXEC.
+ * Returns `undefined` if no command has run.
  */
 export function submitGroup(
   session: Session,
@@ -73,7 +79,10 @@ export function submitGroup(
   return group
 }
 
-/** Returns an `Asker` that distributes a write group's single response to the reply slots of its commands. */
+/**
+ * Returns a response handler (`Asker`) that splits the single response to a group of coalesced commands into their
+ * individual replies.
+ */
 const fanOutReplies = (node: RespNode, replies: PartitionReplies, commands: readonly Command[]): Asker => ({
   client: replies.client,
   answered(slot, outcome, reply) {

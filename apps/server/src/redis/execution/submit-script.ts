@@ -13,12 +13,15 @@ import type { PartitionReplies } from './partition-replies.js'
 /* Submits scripts that may use undeclared keys: see scripts/undeclared-keys.ts. */
 
 /**
- * Maximum number of commands in flight together with a script that may use undeclared keys. The leader may hand back
- * any such script unexecuted, along with all commands behind it.
+ * Maximum number of commands in flight together with a script that may use undeclared keys. If the script needs another
+ * partition, the leader returns it unexecuted, along with all commands pipelined after it.
  */
 const pipelinedMax = 256
 
-/** Whether a command for `destination` may be sent behind a script that the leader may hand back unexecuted. */
+/**
+ * Whether a command for partition `destination` may be pipelined after a script that its leader may return unexecuted
+ * because of undeclared keys.
+ */
 export const mayFollow = ({ onlyPartition, count }: PartitionReplies, destination: number): boolean =>
   destination === onlyPartition && count < pipelinedMax
 
@@ -40,7 +43,8 @@ export function submitAsTransaction(
   }
   const { runtime, timeoutMs } = partitions
   let deadlineMs: number | undefined
-  // Start the timeout only after a failure, because a large script may already have run for a long time by then.
+  // Start the timeout only after a failure, because a script that was offloaded to a worker thread may already have run
+  // for a long time by then.
   const shouldGiveUp = (): boolean => {
     deadlineMs ??= runtime.nowMs() + timeoutMs
     return session.closed || runtime.nowMs() >= deadlineMs
@@ -52,12 +56,12 @@ export function submitAsTransaction(
 }
 
 /**
- * Returns the `Asker` for a script that is submitted as an ordinary command, encoded in `bytes`. If the leader hands
- * the script back because it uses other partitions, the `Asker` resubmits it as a transaction. Also restricts which
- * commands may follow the script.
+ * Returns the response handler (`Asker`) for a script that is submitted as an ordinary command, encoded in `bytes`. If
+ * the leader returns the script unexecuted because it uses other partitions, the handler resubmits it as a transaction.
+ * Also restricts which commands may follow the script.
  *
- * This fallback is needed at every cluster protocol, and even without a topology, because the leader may have a newer
- * topology when the script runs.
+ * This fallback is needed at every cluster protocol version, and even without a topology, because the leader may have a
+ * newer topology when the script runs.
  */
 export function withTransactionFallback(
   session: Session,
@@ -73,7 +77,8 @@ export function withTransactionFallback(
   const keepsOrder = mayUseOtherPartitions(node, script, command, args)
   if (keepsOrder) {
     replies.onlyPartition = partition
-    // Under an older protocol, leaders would run the later commands instead of handing them back, so send none.
+    // Under an older cluster protocol, a leader that returns the script unexecuted would still run the commands
+    // pipelined after it, so send none.
     replies.hasBarrier = protocolOf(member.topology ?? {}) < gates.handBack.protocol
   }
   const request = new CommandRequest().reset(session, command, args)

@@ -31,8 +31,8 @@ export function runInDatabase(
   if (listed > 1)
     prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
   const before = reads.arePlain
-  // Skip checksum reverification only if the data cannot be stored again. A script may write what it reads, and the
-  // commands of a write group share their open collections.
+  // Skip checksum reverification only if the data that is read cannot be written back. A script may write what it
+  // reads, and the commands in a `WriteGroup` share their open collections with later writes.
   reads.arePlain =
     command.isPlainRead && !node.scripts.isRunning && !(command.joinsGroup === true && context.collections.group.isOpen)
   try {
@@ -51,8 +51,8 @@ function mayReadEmptyKey(command: Command, args: CommandArguments): boolean {
 }
 
 /**
- * Runs a command on a view that adds the database prefix and keyspace events. This function is separate so that other
- * commands do not allocate its closure.
+ * Runs a command on a store wrapper that adds the database prefix and emits keyspace events. This function is separate
+ * so that other commands do not allocate its closure.
  */
 function runInView(
   node: CommandHost,
@@ -80,14 +80,14 @@ function runInView(
       args,
       out,
     )
-  // Do not observe a script as a whole: each command that it calls emits its own keyspace events.
+  // Do not derive keyspace events from a script as a whole: each command that it calls emits its own.
   if (command.script !== undefined) run(context.store)
   else node.notifications.observe(context.store, run, { command, args })
 }
 
 /**
- * The arguments of `runNext`, set by `runAtomically`. A closure per write would account for a tenth of a cluster's
- * allocations.
+ * The arguments of `runNext`, set by `runAtomically`. They are passed here because a closure per write would account
+ * for a tenth of a cluster's allocations.
  */
 const next = {} as {
   node: CommandHost
@@ -117,8 +117,8 @@ function runAtomically(
 }
 
 /**
- * Runs a command with keys, turns errors into its reply, and records its run time. Outside a write group, a write runs
- * in its own atomic batch, so a command that throws has written nothing.
+ * Runs a command with keys, turns errors into its reply, and records its run time. Unless a `WriteGroup` buffers its
+ * changes, a write runs in its own atomic batch, so a command that throws has written nothing.
  */
 export function runOnKeys(
   node: CommandHost,
@@ -137,7 +137,8 @@ export function runOnKeys(
   } catch (error) {
     out.length = start
     if (error === postponed) return void (context.store as PartitionStore).postpone()
-    // A script may continue after the next two errors, but its run has no effect and is repeated anyway.
+    // The next two errors mean that data must be fetched first. A script may continue after them, but that execution
+    // has no effect and is repeated anyway.
     if (error === notLent) return void out.error('ERR the key is in another partition')
     if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
     // The command read corrupt data, and will run again on another replica.

@@ -15,8 +15,8 @@ import type { RespCounters } from '../statistics/resp-counters.js'
 import type { User } from '../users/user.js'
 
 /**
- * The environment that command handlers and scripts run in, without connections or routes. `RespNode` provides it on
- * the main thread, and `ThreadNode` in the worker thread for large commands.
+ * The environment that command handlers and scripts run in, without connections or request routing. `RespNode` provides
+ * it on the main thread, and `ThreadNode` in the worker thread for offloaded commands.
  */
 export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext, 'store' | 'now' | 'partition'> {
   readonly commands: Commands
@@ -44,7 +44,7 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
   /** Call counts and run times of the commands that have been executed on this node. */
   readonly statistics: CommandStatistics
   readonly latency: LatencyEvents
-  /** The latest DBSIZE of each database, and the sequence at which it was correct. */
+  /** The latest DBSIZE of each database, and the store's sequence number at which it was correct. */
   readonly dbsizeCache: Map<number, { sequence: number; keys: number }>
   /** The monotonic time at which the latest command ended. It also serves as the next command's start time. */
   lastMonotonicMs: number

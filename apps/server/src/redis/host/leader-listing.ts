@@ -9,12 +9,12 @@ import { runKeyless } from './body-run.js'
 import type { CommandHost } from './command-host.js'
 
 /*
- * Key listings at a leader. In a cluster with one partition, the leader has all keys, so KEYS, SCAN, DBSIZE and
- * RANDOMKEY can run there inside a script or an EXEC. If the script or EXEC is a large command, the worker thread's
- * store fetches the keys from the leader.
+ * Runs KEYS, SCAN, DBSIZE and RANDOMKEY at a leader, inside a script or an EXEC. This works only in a cluster with one
+ * partition, whose leader has all keys. If the script or EXEC is too expensive for the leader's event loop, it runs in
+ * a worker thread, which fetches the keys from the leader.
  */
 
-/** Number of scanned keys that the leader's budget counts as one page, because they take about as long. */
+/** Number of scanned keys that `LeaderBudget` counts as one B-tree page access, because they take about as long. */
 const keysPerPage = 32
 
 /**
@@ -32,7 +32,10 @@ export const isForwarded = (node: CommandHost, command: Command): boolean =>
 export const wholeKeyspaceInMultiError = ({ name, isWrite }: Command): string =>
   `ERR ${name.toUpperCase()} uses all keys, which a transaction cannot do in a cluster of several nodes: send it by itself${isWrite ? '' : ', or use a cluster with --partitions 1'}`
 
-/** Runs a command that satisfies `listsAtLeader`, inside the script or EXEC that the leader is running. */
+/**
+ * Runs a read of the whole keyspace, such as KEYS or SCAN, inside the script or EXEC that the leader is running. The
+ * command must satisfy `listsAtLeader`.
+ */
 export function listAtLeader(
   node: CommandHost,
   command: Command,

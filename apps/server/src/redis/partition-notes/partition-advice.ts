@@ -17,8 +17,8 @@ const commandsIn = (notes: readonly PartitionNote[]): string =>
   listed(notes.map(({ kind, name }) => `${name} in ${kind === 'script' ? 'a script' : 'MULTI'}`))
 
 /**
- * Turns partition notes into warnings with advice. Key prefixes are put in double quotes, so that the log of a node
- * with encrypted files redacts them.
+ * Turns recorded usage patterns that need a single partition into warnings with advice. Key prefixes are put in double
+ * quotes, so that the log of a node with encrypted files redacts them.
  */
 export function partitionWarnings({ isFixed, notes }: NodeNotes): PartitionWarning[] {
   const warnings: PartitionWarning[] = []

@@ -1,4 +1,7 @@
-/* The format of `partition-notes.json`: docs/server/internals.md#partition-notes-format */
+/*
+ * The format of `partition-notes.json`, which records usage patterns that need a single partition:
+ * docs/server/internals.md#partition-notes-format
+ */
 
 const kinds = ['spanning', 'script', 'multi'] as const
 
@@ -11,7 +14,7 @@ export interface PartitionNote {
   readonly kind: (typeof kinds)[number]
   /**
    * The key prefix (for `spanning`) or the command name, in printable ASCII without `"`. Empty if there is no prefix,
-   * or the prefix is hidden.
+   * or the prefix is redacted.
    */
   readonly name: string
   /** When the pattern was last seen, in Unix milliseconds. Updated at most once per hour. */
@@ -29,7 +32,7 @@ const isValid = ({ kind, name, seenAt }: PartitionNote): boolean =>
   /^[ !#-~]{0,160}$/.test(name) &&
   new Date(seenAt).getTime() === seenAt
 
-/** Parses the notes file. Returns no notes if it is corrupt or has another format version. */
+/** Parses `partition-notes.json`. Returns an empty list if the file is corrupt or has another format version. */
 export function decodePartitionNotes(text: string): PartitionNote[] {
   try {
     const { version: found, notes } = JSON.parse(text)

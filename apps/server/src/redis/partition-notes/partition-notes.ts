@@ -2,7 +2,7 @@ import type { PartitionNote } from './partition-notes-format.js'
 
 const renewAfterMs = 3_600_000
 const forgetAfterMs = 7 * 24 * 3_600_000
-/** Maximum number of notes of each kind. */
+/** Maximum number of recorded usage patterns of each `PartitionNote.kind`. */
 const notesMax = 32
 const prefixBytesMax = 40
 

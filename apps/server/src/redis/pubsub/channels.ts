@@ -100,7 +100,8 @@ export class Channels {
     for (const [pattern, glob] of this.#globs) {
       const isMatch = glob.matches(channel, 0, channel.length, stepsMax)
       steps += glob.steps
-      // Count steps per subscriber only once the total exceeds the limit, which ordinary messages never reach.
+      // Count pattern-matching steps per subscriber only once the total exceeds `stepsMax`, which ordinary messages
+      // never reach.
       if (steps > stepsMax) {
         stepsOf ??= new Map()
         this.#countSteps(pattern, glob.steps, stepsOf)

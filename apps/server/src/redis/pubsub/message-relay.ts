@@ -7,7 +7,7 @@ import {
   writeMessage,
 } from '../../routing/published-message-format.js'
 
-/** Size at which a batch is closed and a new one begins. */
+/** Size at which a batch of pub/sub messages for a peer is closed and a new one begins. */
 const batchBytes = 256 * 1024
 /** Maximum size of the messages queued for one peer. */
 const waitingBytesMax = 64 * 1024 * 1024

@@ -12,7 +12,7 @@ import { MessageRelay } from './message-relay.js'
  */
 export class PubSub {
   readonly channels = new Channels()
-  /** Number of deliveries that a peer did not confirm. */
+  /** Number of published messages that were relayed to a peer without being acknowledged. */
   unconfirmed = 0
   readonly #partitions: Partitions | undefined
   /** The relay to each peer, by node number. */

@@ -5,7 +5,7 @@ import type { ClientMemory } from '../resp-limits.js'
 import type { RespCounters } from '../statistics/resp-counters.js'
 import { type Channels, type Receiver, type SubscriptionKind, subscriptionKinds } from './channels.js'
 
-/** Maximum buffer size that an empty inbox retains. */
+/** Maximum size of a subscriber's message buffer that is retained after it has been emptied. */
 const retainedBytes = 4096
 const arrayPrefix = 0x2a
 const pushPrefix = 0x3e

@@ -10,9 +10,9 @@ import { type Script, scriptOf, shaLength } from './script-cache.js'
 import type { Scripts } from './scripts.js'
 
 /*
- * Script distribution in a cluster. Nodes broadcast new scripts, and a node that has missed a script fetches it from
- * its peers: first the client's node, then the leader. With protocol 5, each forwarded command carries the source
- * instead. In an EXEC, the first call of each script always does.
+ * Script distribution in a cluster. Nodes broadcast new scripts. A node that has missed a script fetches it from its
+ * peers, whether it receives the EVALSHA from a client or runs it as the leader. Under cluster protocol 5, each
+ * forwarded command carries the source instead. In an EXEC, the first call of each script always carries it.
  */
 
 interface ScriptNode {

@@ -51,8 +51,8 @@ export class Interpreter {
   }
 
   /**
-   * Whether the interpreter can run another script. It must be replaced if it was interrupted or tainted, or has grown
-   * large, since only replacing it releases its memory.
+   * Whether the interpreter can run another script. It must be replaced if it was interrupted, if a script changed
+   * state that later scripts could observe, or if it has grown large, since only replacing it releases its memory.
    */
   get isReusable(): boolean {
     return !this.#isRunning && !this.#lua.isTainted && this.#lua.memory.length <= luaBytesMax / 4

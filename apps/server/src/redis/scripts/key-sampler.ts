@@ -13,15 +13,16 @@ const firstRuns = 16
 const thenEvery = 251
 
 /**
- * Samples the keys that scripts use, and records the key prefixes of scripts that span partitions as partition notes.
+ * Samples the keys that scripts use. If a script's keys span partitions, records their prefixes in `PartitionNotes`,
+ * which warns the operator.
  */
 export class KeySampler {
   /** Whether the running script is being sampled, so that its commands must be passed to `observe`. */
   isOn = false
   readonly #notes: PartitionNotes
   /**
-   * Partition of the first declared key. `undefined` if the script declares none, which makes it a transaction
-   * whichever key it uses.
+   * Partition of the script's first declared key. `undefined` if it declares none, in which case any key that it uses
+   * makes it a cross-partition transaction.
    */
   #partition: number | undefined
   #prefix = ''

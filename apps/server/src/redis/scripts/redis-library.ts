@@ -9,12 +9,15 @@ import { sha1Of } from './script-cache.js'
 import type { ScriptClient } from './script-client.js'
 
 const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 }
-/** Work units charged for each command that a script calls, and for each millisecond that the command takes. */
+/**
+ * Work, in Lua interpreter loop iterations, that is charged for each command that a script calls, and for each
+ * millisecond that the command takes.
+ */
 const commandWork = 200
 const workPerCommandMs = workPerCheck / 2
 /**
- * Lua work between two commands below which the clock is not read. Such work takes only a few microseconds, which are
- * attributed to the next command.
+ * If a script does fewer interpreter loop iterations than this between two commands, the clock is not read. Such work
+ * takes only a few microseconds, which are attributed to the next command.
  */
 const untimedWork = 2000
 /**
@@ -85,8 +88,8 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
     // Most commands update `lastMonotonicMs` when they end. Rejected commands and scans at a leader do not, so read the
     // clock for them.
     if (node.lastMonotonicMs === started) node.lastMonotonicMs = node.monotonic()
-    // Cap the work charged per command. A slow command is indistinguishable from a process stall, so a few of them must
-    // not make the script count as long.
+    // Cap the work charged per command. A slow command is indistinguishable from a process stall, and a few stalls must
+    // not get a short script interrupted for exceeding its time limit.
     lua.addWork(Math.min(commandWork + workPerCommandMs * (node.lastMonotonicMs - started), workPerCheck) | 0)
     workAtClockRead = lua.workDone
     lua.top = 0

@@ -51,7 +51,10 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
     : undefined
 }
 
-/** Flushes the write group's collections that a command outside the group may read. */
+/**
+ * Writes the collection changes buffered in the `WriteGroup` that this command may read, because it does not join the
+ * group and would not see them.
+ */
 function flushUsedCollections(group: WriteGroup, command: Command, args: CommandArguments): void {
   if (!group.hasUnwritten() || command.publishes === true) return
   if (command.runOnKeys === undefined || command.usesOtherKeys?.(args) === true) group.write()
@@ -69,7 +72,10 @@ export class ScriptClient {
   readonly node: CommandHost
   /** Holds the reply to the latest command. */
   readonly out = new ReplyWriter(luaBytesMax / 2)
-  /** Whether the script has tried to use a key that only a transaction can fetch. */
+  /**
+   * Whether the script has tried to use an undeclared key of another partition, and must therefore run again as a
+   * transaction.
+   */
   needsTransaction = false
   readonly #caller: ScriptCaller
   readonly #recorders: KeyRecorders

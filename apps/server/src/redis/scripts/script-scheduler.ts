@@ -12,15 +12,15 @@ export interface ScriptSchedulerOptions {
   readonly firstAttemptMs: () => number
   readonly limitMs: () => number
   /**
-   * Called when a script reaches the time limit. Returns the error to throw if the script can be offloaded to a thread,
-   * where it gets more time.
+   * Called when a script reaches the time limit. Returns the error to throw if the script can be offloaded to a worker
+   * thread, where it gets more time.
    */
   readonly offload?: () => Error | undefined
 }
 
-/** A command whose script ran out of time and awaits another attempt. */
+/** A command whose script was interrupted and rolled back, and will run again with more time. */
 interface UnfinishedScript {
-  /** Time allowance of the interrupted attempt. */
+  /** Time for which the script was allowed to run before it was interrupted. */
   readonly previousMs: number
   /** Time at which the command was last retried. */
   seenAt: number
@@ -32,7 +32,7 @@ interface ExecBudget {
   readonly startedAt: number
   /** CPU time of the process when the EXEC started. */
   readonly cpuMs: number
-  /** Time charged against the limit up to `chargedAt`. */
+  /** Time that has counted towards the EXEC's time limit, as of the time `chargedAt`. */
   chargedMs: number
   chargedAt: number
 }
@@ -40,24 +40,31 @@ interface ExecBudget {
 /** Script time per event loop turn, after which further scripts are postponed. */
 const turnMsMax = 50
 /**
- * Extra time per turn for short scripts once long ones have used up `turnMsMax`. Each short script gets at most
- * `shortMs` of it.
+ * Extra time per event loop turn for short scripts, once long ones have used up `turnMsMax`. Each short script gets at
+ * most `shortMs` of it.
  */
 const reserveMs = 20
 const shortMs = 2
-/** Factor by which the time allowance grows from one attempt to the next. */
+/** Factor by which an interrupted script's time allowance grows each time it is retried. */
 const growth = 4
-/** Maximum fraction of a shared time limit that one process stall consumes, however long it lasts. */
+/**
+ * Maximum fraction of a time limit that one process stall consumes, however long it lasts. Applies to limits that
+ * several scripts share, as in an EXEC.
+ */
 const stallShareMax = 1 / 10
-/** Fraction of the time limit that an EXEC must have used as CPU time before stalls can abort it. */
+/**
+ * Fraction of the time limit that an EXEC must have used as CPU time before it can be aborted for time lost in process
+ * stalls.
+ */
 const execShareMin = 1 / 4
-/** Maximum number of times that an attempt's deadline is extended by the time spent waiting for a CPU. */
+/** Maximum number of times that a running script's deadline is extended by the time spent waiting for a CPU. */
 const extensionsMax = 2
 export const killedMessage = 'Script killed by user with SCRIPT KILL...'
 const attemptTimeout = Symbol('the time of the attempt is over')
 
 /**
- * Decides when scripts run, and for how long. `Scripts` runs every attempt and compilation through this scheduler.
+ * Decides when scripts run, and for how long. `Scripts` runs every compilation and every attempt (one execution of a
+ * script) through this scheduler.
  *
  * A running script blocks the node. A long script is therefore interrupted and rolled back. After a pause for other
  * clients and SCRIPT KILL, it is retried with more time.
@@ -69,7 +76,7 @@ export class ScriptScheduler {
   readonly #options: ScriptSchedulerOptions
   /** Interrupted commands, by a hash of their arguments. */
   readonly #unfinished = new Map<string, UnfinishedScript>()
-  /** Script time used in the current event loop turn, excluding the reserve. */
+  /** Script time used in the current event loop turn, excluding the extra time for short scripts (`reserveMs`). */
   #turnMs = 0
   #usedReserveMs = 0
   /** Whether a script in this event loop turn was interrupted, or used at least half of `turnMsMax` as CPU time. */
@@ -77,12 +84,15 @@ export class ScriptScheduler {
   #compilingMs = 0
   /** Scripts that were interrupted, and have not completed within `shortMs` since. */
   readonly #long = new WeakSet<object>()
-  /** Time that the latest attempt spent on a CPU (`#ranMs`) and waiting for one (`#stalledMs`). */
+  /** Time that the latest script execution spent on a CPU (`#ranMs`) and waiting for one (`#stalledMs`). */
   #ranMs = 0
   #stalledMs = 0
-  /** Whether the latest attempt did enough work to call `check`. */
+  /** Whether the latest script execution did enough work for the interpreter to call `check`. */
   #calledCheck = false
-  /** End of the pause after a long attempt. Until then, only first attempts run. */
+  /**
+   * End of the pause in which other clients are served after a long script execution. Until then, no interrupted script
+   * is retried.
+   */
   #pauseEndsAt = 0
   #deadline = 0
   #extensions = 0
@@ -97,8 +107,8 @@ export class ScriptScheduler {
   }
 
   /**
-   * Throws if the running attempt is out of time. The interpreter calls this regularly once a script has done more work
-   * than a short one.
+   * Throws if the running script is out of time. The interpreter calls this regularly, but only once a script has done
+   * a minimum amount of work.
    */
   readonly check = (): void => {
     const now = this.#options.monotonic()
@@ -129,8 +139,8 @@ export class ScriptScheduler {
   }
 
   /**
-   * Returns how much of `elapsedMs`, which includes the latest attempt, counts against a shared time limit. Stall time
-   * is capped.
+   * Returns how much of `elapsedMs`, which includes the latest script execution, counts against a time limit that
+   * several scripts share. Time lost in process stalls is capped.
    */
   #chargeFor(elapsedMs: number): number {
     const workedMs = this.#calledCheck ? this.#ranMs : 0
@@ -138,8 +148,8 @@ export class ScriptScheduler {
   }
 
   /**
-   * Runs or postpones one attempt at a command's script. `attempt` must have no effect if it throws. Throws `postponed`
-   * if the command must be retried later.
+   * Runs a command's script once by calling `attempt`, which must have no effect if it throws. Throws `postponed` if
+   * the command must be retried later.
    */
   run(script: object, args: CommandArguments, attempt: () => void): void {
     if (this.#isInExec) {
@@ -147,8 +157,8 @@ export class ScriptScheduler {
       return
     }
     if (this.#turnMs >= turnMsMax) {
-      // Do not use the reserve in a burst of short scripts, because interrupting one discards the interpreter and
-      // everything it has compiled.
+      // If only short scripts have used up this event loop turn's time, postpone this one rather than run it with a
+      // tight deadline. Interrupting it would discard the interpreter and everything that it has compiled.
       if (!this.#hasLongScript || this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
       if (this.#endsWithin(shortMs, attempt)) return
       this.#long.add(script)
@@ -186,8 +196,8 @@ export class ScriptScheduler {
   }
 
   /**
-   * Returns the time allowance of the command's previous attempt, or 0 if there was none. Throws if the command must
-   * keep waiting, was killed, or has reached the time limit.
+   * Returns the time that the command's script was allowed before it was last interrupted, or 0 if it never was. Throws
+   * if the command must keep waiting, was killed, or has reached the time limit.
    */
   #resume(hash: string): number {
     const now = this.#options.monotonic()
@@ -255,7 +265,7 @@ export class ScriptScheduler {
     )
   }
 
-  /** Aborts all scripts that are waiting for another attempt. Returns false if there are none. */
+  /** Aborts all scripts that were interrupted and are waiting to be retried. Returns false if there are none. */
   kill(): boolean {
     this.#forgetAbandoned(this.#options.monotonic())
     const waiting = [...this.#unfinished.values()].filter(({ isKilled }) => !isKilled)
@@ -263,7 +273,7 @@ export class ScriptScheduler {
     return waiting.length > 0
   }
 
-  /** Runs the commands of an EXEC. Its scripts get one attempt each, and share the time limit of one script. */
+  /** Runs the commands of an EXEC. Its scripts are never retried, and share the time limit of one script. */
   runExec<T>(run: () => T): T {
     this.#isInExec = true
     try {

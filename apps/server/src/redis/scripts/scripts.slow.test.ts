@@ -94,7 +94,7 @@ describe('limits', () => {
   test('an endless script takes back its whole EXEC', async () => {
     const client = await standalone({ scriptTimeoutMs: 60 })
     const all = [['MULTI'], ['INCR', 'a'], ['EVAL', endless, '1', 'a'], ['INCR', 'a'], ['EXEC']]
-    // The second EXEC must wait for the pause after the first.
+    // The second EXEC must wait, because scripts are paused for a while after the first EXEC's long script.
     const replies = await pipeline(client, ...all, ...all)
     expect(replies[9]).toMatch(/^-EXECABORT .*it did not end within 60 ms/)
     expect(await client.call('GET', 'a')).toBe(none)
@@ -177,7 +177,10 @@ test('DBSIZE forgets what it has counted in a script that was taken back', async
 describe('in a cluster', () => {
   let cluster: TestCluster
   const clients = () => Promise.all(cluster.nodes.map(connect)) as Promise<[RespClient, RespClient, RespClient]>
-  /** `a` and `b` are in different partitions. */
+  /**
+   * A script that moves one unit between two counters. Its callers use the hash tags `a` and `b`, which are in
+   * different partitions.
+   */
   const move = "return redis.call('decr', KEYS[1]) + redis.call('incr', KEYS[2])"
 
   beforeAll(async () => {

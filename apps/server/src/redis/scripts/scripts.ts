@@ -31,11 +31,11 @@ if (!('require_module' in process.features && process.features.require_module))
   void import('./interpreter.js').then((module) => (loaded = module))
 
 /**
- * Runs the Lua scripts of a node, or of the thread for large commands. Owns the script cache, the scheduler and the
- * interpreter.
+ * Runs the Lua scripts of a node, or of the worker thread for offloaded commands. Owns the script cache, the scheduler
+ * and the interpreter.
  *
  * The EVAL and SCRIPT commands call this class, as do peer requests about scripts. One script runs at a time, with the
- * store's clock frozen. Its writes and messages take effect atomically, or not at all if the attempt is aborted.
+ * store's clock frozen. Its writes and messages take effect atomically, or not at all if it is aborted.
  */
 export class Scripts implements ScriptRunner {
   cache = new ScriptCache()
@@ -48,7 +48,7 @@ export class Scripts implements ScriptRunner {
   readonly sampler: KeySampler | undefined
   /** The user whose permissions the next script gets. Must be set before each command that runs a script. */
   caller: User | undefined
-  /** Aborts the script that is running in the thread for large commands. Set only while there is one. */
+  /** Aborts the script that has been offloaded to the worker thread. Set only while one is running there. */
   killLarge: (() => void) | undefined
   isRunning = false
   readonly #node: () => CommandHost
@@ -134,7 +134,7 @@ export class Scripts implements ScriptRunner {
   }
 
   /**
-   * Runs one attempt at a script, whose writes form one atomic batch. If this method throws, the script has written and
+   * Executes a script once, with its writes in one atomic batch. If this method throws, the script has written and
    * published nothing.
    */
   #run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
@@ -146,7 +146,7 @@ export class Scripts implements ScriptRunner {
     this.isRunning = true
     try {
       this.#use((interpreter) => {
-        // Compile separately, so that compilation does not use up the attempt's time, which may be short.
+        // Compile separately, so that compilation does not use up the script's time allowance, which may be short.
         if (!interpreter.hasCompiled(script)) this.scheduler.prepare(() => interpreter.compile(script))
         const interpret = () => {
           interpreter.run(script, request, now, out)

@@ -121,7 +121,8 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   const incr = "EVAL return(redis.call('incr',ARGV[1]))"
   const undeclared = `${incr} 1 ${withThree} ${withTwo}`
   expect(await replies(`${incr} 0 ${withTwo}`, 'WAIT 2 300')).toEqual([':1', ':1'])
-  // The leader returns the script to the client's node. The second call runs as a transaction from the start.
+  // The leader returns the first call unexecuted, and the client's node reruns it as a transaction. The second call
+  // runs as a transaction from the start.
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':2', ':1'])
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':3', ':1'])
   expect((await replies('MULTI', undeclared, 'EXEC', 'WAIT 2 300')).slice(2)).toEqual(['*1 :4', ':1'])

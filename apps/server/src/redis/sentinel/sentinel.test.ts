@@ -13,7 +13,7 @@ const nodes = [1, 2, 3].map(
 )
 
 /**
- * Returns the master switches announced for a sequence of views. Each character is the node's view for half a second:
+ * Returns the master switches that a node announces. Each character of `views` is what the node sees for half a second:
  * the master's number, or `-` while the node is isolated.
  */
 function switchesDuring(views: string): string[] {

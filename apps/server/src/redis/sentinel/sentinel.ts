@@ -64,8 +64,8 @@ export class Sentinel {
   }
 
   /**
-   * Returns the current view for TLS or plain clients. If the master has changed, notifies the subscribers among those
-   * clients.
+   * Returns the master and nodes to report to TLS or plain clients. If the master has changed, notifies the subscribers
+   * among those clients.
    */
   refresh(isTls: boolean): SentinelView {
     const { slotMap, canServe, runtime } = this.#sources

@@ -79,8 +79,8 @@ function exceedsPermissions(session: Session): boolean {
 export function closeForbidden(sessions: Iterable<Session>, locked: ReadonlySet<User>): void {
   for (const session of [...sessions]) {
     const isLocked = session.authenticated && locked.has(session.user)
-    // The connection that makes the change still gets its reply. It stays open unless its user was deleted, so it can
-    // enable that user again.
+    // If a connection disables or deletes its own user, it still gets its reply. After disabling, it also stays open,
+    // so that it can enable the user again.
     if (isLocked && session.changesUsers) session.closeAfterReply ||= session.user.isDeleted
     else if (isLocked || exceedsPermissions(session)) session.link.kill()
   }

@@ -131,7 +131,7 @@ export const noConnection: SessionLink = {
   bytes: () => 0,
 }
 
-/** Decides which commands get a MOVED redirect on the cluster client port. */
+/** Decides which commands get a MOVED redirect on the port for Redis Cluster clients. */
 export interface Redirector {
   shouldRedirect(command: Command, partition: number): boolean
   hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void
@@ -181,7 +181,10 @@ export class Session {
   user: User
   /** Set while a blocking command waits. */
   waiter: { readonly isDone: boolean; wake(): void; end(reply: Uint8Array | undefined): void } | undefined
-  /** Whether the running command is changing users. */
+  /**
+   * Whether the running command is ACL SETUSER or ACL DELUSER, so that the connection still gets its reply if it locks
+   * out its own user.
+   */
   changesUsers = false
   /**
    * The running command, if it blocks or reads a key range while other clients are served. Its permissions are checked
@@ -207,7 +210,7 @@ export class Session {
   predatesRefusal = false
   /** Whether the latest command was postponed: it had no effect and no reply, and must run again soon. */
   isPostponed = false
-  /** Number of times that the next command has waited for collection pages. */
+  /** Number of times that the next command has been postponed to load a collection's B-tree pages from disk. */
   pageWaits = 0
   /** The disk read that the postponed command waits for, if any. */
   loading: Promise<unknown> | undefined
@@ -221,7 +224,7 @@ export class Session {
   lastCommand: Command | undefined
   /** Set from the connection's first subscription or MONITOR onwards. */
   subscriber: Subscriber | undefined
-  /** Set only for connections to the cluster client port. */
+  /** Decides when to reply MOVED. Set only for connections to the port for Redis Cluster clients. */
   redirects: Redirector | undefined
   readonly #beganStandalone: boolean
   #writeStates: Uint8Array | undefined
@@ -265,8 +268,9 @@ export class Session {
   }
 
   /**
-   * The `writeState` of each partition in a cluster. If the session began on a standalone node, all partitions start as
-   * `acknowledged`, because its earlier writes may be in any of them.
+   * How durable this connection's writes are known to be in each partition (a `writeState`), for WAIT and WAITAOF. If
+   * the session began on a standalone node, all partitions start as `acknowledged`, because its earlier writes may be
+   * in any of them.
    */
   get writeStates(): Uint8Array {
     this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(

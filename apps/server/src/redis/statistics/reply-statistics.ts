@@ -2,7 +2,9 @@ import type { Command } from '../command.js'
 
 /** Upper bounds of the latency buckets, in milliseconds. One further bucket counts all longer latencies. */
 const boundsMs = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 1000, 2500, 10_000]
-/** Offset of the latency sum in a command's row, which begins with the bucket counts. */
+/**
+ * Offset of the latency sum within a command's entries in `#latencies`, which begin with the histogram's bucket counts.
+ */
 const sumAt = boundsMs.length + 1
 const rowLength = sumAt + 1
 /** Maximum number of distinct error codes. Scripts can reply with any code. */
@@ -31,7 +33,7 @@ export interface LatencyHistogram {
 
 /** Errors and latencies of the replies to this node's clients, by command number. */
 export class ReplyStatistics {
-  /** The number under which all unknown commands are counted. */
+  /** The command number under which all unknown commands are counted. */
   readonly unknown: number
   readonly failed: Float64Array
   readonly rejected: Float64Array

@@ -3,7 +3,10 @@ import type { Command } from '../command.js'
 
 const argumentsMax = 32
 const argumentBytesMax = 128
-/** Interval of the rate limit in `admitsWait`. */
+/**
+ * Length of the window in which `admitsWait` limits the slow log entries for commands that were slow because they
+ * waited.
+ */
 const windowMs = 250
 
 export interface SlowEntry {

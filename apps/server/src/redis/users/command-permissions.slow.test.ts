@@ -145,8 +145,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
     await admin.last('MSET own:a {"x":1} other:a {"x":"secret"}')
     await expect.poll(() => admin.last('CASKADE.INDEX LIST'), { timeout: 30_000 }).not.toContain('"isReady":false')
     for (const [within, ...beyond] of Object.values(ranges)) {
-      // Match a full error code, because a history page begins with random bytes, the first of which may be a minus
-      // sign.
+      // Match a full error code, because the reply to a change history read begins with random bytes, the first of
+      // which may be a minus sign.
       if (within !== undefined) expect(await ada.last(within), within).not.toMatch(/^-[A-Z]{3}|other|secret/)
       for (const line of beyond) expect(await ada.last(line), line).toMatch(noKeyPermission)
     }

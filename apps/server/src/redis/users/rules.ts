@@ -5,8 +5,8 @@ import { Glob } from '../glob.js'
 import { isUnsupportedCommand } from './unsupported-commands.js'
 
 /*
- * The rule language of ACL SETUSER, as pure functions over the user records in the catalog. All text is decoded as
- * latin1.
+ * The rule language of ACL SETUSER, as pure functions over the stored user records (`CatalogUser`). All text is decoded
+ * as latin1.
  */
 
 /** The ACL categories of Redis 7. Some have no commands in Caskade. */

@@ -115,8 +115,8 @@ class Selector {
   }
 
   /**
-   * Returns whether the command `fullName` is revoked for the purposes of `from`. A later rule that grants `from` by
-   * name overrides the revocation.
+   * Returns whether an ACL rule that revokes the command `fullName` also forbids `from`, a command with the same
+   * effect. It does not if a later rule grants `from` by name.
    */
   #isRevoked(fullName: string, from: Command): boolean {
     return this.#revokedAt[this.#table.named(fullName)!.number]! > this.#grantedAt[from.number]!
@@ -175,8 +175,8 @@ class Selector {
 }
 
 /**
- * A user and its current permissions. `Users` owns these objects, and updates them in place when the catalog changes.
- * Connections and requests hold a reference, so each change applies to them immediately.
+ * A user and its current permissions. `Users` owns these objects, and updates them in place when the stored user
+ * records change. Connections and requests hold a reference, so each change applies to them immediately.
  *
  * Every port checks permissions through `denial`. A deleted user is disabled and has no permissions.
  */

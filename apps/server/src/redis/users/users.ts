@@ -20,7 +20,7 @@ export interface UsersOptions {
    * false.
    */
   hasOwnSecret?: boolean
-  /** Whether `default` is enabled and unrestricted on this node, regardless of the catalog. */
+  /** Whether the user `default` is enabled and unrestricted on this node, regardless of its stored ACL rules. */
   unlocksDefault?: boolean | undefined
   log?: Logger
 }
@@ -58,8 +58,8 @@ class HashMissingError extends Error {
  * A node's users, shared by all its ports. Owns the `User` objects and the access log, verifies logins, and applies ACL
  * changes.
  *
- * Changes are written to the catalog, and each node updates its `User` objects from there. The user `default` always
- * exists. See docs/operations/users.md.
+ * Changes are written to the catalog (the persistent metadata that all nodes share), and each node updates its `User`
+ * objects from there. The user `default` always exists. See docs/operations/users.md.
  */
 export class Users {
   readonly commands: Commands
@@ -160,7 +160,7 @@ export class Users {
     for (const listener of this.listeners) listener(locked)
   }
 
-  // Logins
+  // Methods that verify a login's password
 
   /** Returns true if the login can be accepted without computing scrypt. */
   admitsWithoutHashing(user: User, password: Uint8Array): boolean {
@@ -198,11 +198,11 @@ export class Users {
     return undefined
   }
 
-  // Changes
+  // Methods that create, change and delete users
 
   /**
-   * Applies an edit to the catalog's users. A change may wait for hashes and for other changes, so the permission of
-   * `by` is checked again when it is applied.
+   * Applies an edit to the stored users on behalf of the user `by`. An edit may wait for password hashes and for other
+   * edits, so that user's permission is checked again when it is applied.
    */
   #change(by: User, command: string, edit: UsersEdit): Promise<void> {
     return this.#catalog.change((users) => {

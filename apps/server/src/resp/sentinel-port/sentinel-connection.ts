@@ -30,8 +30,8 @@ export class SentinelConnection implements SentinelListener {
   readonly #parser = new RespParser({ argumentsMax: 64, bulkBytesMax: commandBytesMax })
   readonly #received = new ReceiveBuffer()
   /**
-   * Start of the timeout that `sweep` checks. It begins when the client connects. After login, it restarts with each
-   * command, and at each sweep that finds nothing pending.
+   * Start of the timeout after which `sweep` closes the connection. It begins when the client connects. After login, it
+   * restarts with each command, and whenever `sweep` finds no incomplete command or unsent reply.
    */
   #progressAtMs: number
 

@@ -5,12 +5,15 @@ import type { Session } from '../../sessions/session.js'
 
 type VersionedChange = Change & { readonly version: number }
 
-/** Maximum size of the changes buffered for one client. The collector ends if the client falls further behind. */
+/**
+ * Maximum size of the changes buffered for one client. Its `ChangeCollector` stops if the client falls further behind.
+ */
 const collectedBytesMax = 16 << 20
 /** Approximate size of a buffered change, excluding its key and value. */
 const changeBytes = 200
 /**
- * Interval at which the collector checks the connection and the topology, and sends a waiting client an empty reply.
+ * Interval at which a `ChangeCollector` checks its connection and the topology, and sends a waiting client an empty
+ * reply.
  */
 const checkEveryMs = 250
 
@@ -27,7 +30,7 @@ export class ChangeCollector {
   readonly #session: Session
   readonly #stop = new AbortController()
   readonly #cancelTimer: Cancel
-  /** The value of `#sumOfTerms` when the collector started, or 0 on a standalone node. */
+  /** The value of `#sumOfTerms` at construction, kept to detect leader or replica changes. 0 on a standalone node. */
   readonly #terms: number
   /** Latest write version of each partition that this node leads. */
   readonly #versions = new Map<number, number>()
@@ -78,8 +81,9 @@ export class ChangeCollector {
 
   #add(change: VersionedChange): void {
     const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Skip hidden keys and keys of other databases. An unbounded range deletion is reported even if it starts at such a
-    // key: the engine splits range deletions around the history records, and the second part starts right after them.
+    // Skip internal keys and keys of other databases. An unbounded range deletion is reported even if it starts at such
+    // a key: the engine splits range deletions around the internal records of the change history, and the second part
+    // starts right after them.
     if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
     const isHead = change.type === 'put' && isOfCollection(change.tag)
     this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
@@ -102,8 +106,8 @@ export class ChangeCollector {
     const partition = this.#session.node.partitions!.of(change.key, 0, change.key.length)
     const latest = this.#versions.get(partition)
     if (latest === undefined) return undefined
-    // The store keeps no version for a deletion, so derive one that lies between the versions of earlier and later
-    // entries.
+    // The store keeps no version for a deletion, so derive one that lies between the versions of the partition's
+    // earlier and later writes.
     const version = change.type === 'put' ? change.version : latest + Number(beginsBatch)
     this.#versions.set(partition, Math.max(latest, version))
     return version

@@ -82,8 +82,8 @@ export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
 
 /**
  * Returns whether `args` begin a CASKADE.LOAD in which this user may send an oversized argument of `length` bytes. A
- * restore must accept any stored record: a collection page holds several values, and an embedding program may have
- * stored larger values than a node accepts from clients.
+ * restore must accept any stored record: a collection's B-tree page holds several values, and an embedding program may
+ * have stored larger values than a node accepts from clients.
  */
 export function mayLoad({ node, user, authenticated }: Session, args: CommandArguments, length: number): boolean {
   if (!authenticated || length > valueBytesMax || args.count === 0 || !args.is(0, 'caskade.load')) return false

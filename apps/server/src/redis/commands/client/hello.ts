@@ -5,7 +5,10 @@ import { portsFor } from '../../../routing/client-ports.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 
-/** CASKADE.HELLO epoch */
+/**
+ * Runs `CASKADE.HELLO epoch`, which reports size limits and nodes. It includes each partition's replicas unless the
+ * client already has the current topology `epoch`.
+ */
 export function hello({ node, link, isTls }: Session, args: CommandArguments, out: ReplyWriter): void {
   const { topology, strong } = node.partitions?.node ?? {}
   const { epoch = 0, members = [], rows = [] } = (strong && topology) ?? {}

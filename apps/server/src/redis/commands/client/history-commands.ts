@@ -5,7 +5,7 @@ import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
 
-/** Interval at which a waiting history read checks whether its connection has closed. */
+/** Interval at which a read that waits for new changes checks whether its connection has closed. */
 const checkEveryMs = 1000
 
 /** Calls `router.history.read`, but stops waiting when the connection or the server closes. */

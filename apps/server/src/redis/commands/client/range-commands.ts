@@ -43,7 +43,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
   const ranges = options.reverse ? rangesOf(args).reverse() : rangesOf(args)
   const after = args.view(3)
-  // A page of a multi-master bucket may end at any key of the bucket, even outside the requested range.
+  // In a multi-master bucket, the resume key `after` may be any key of the bucket, even one outside the requested
+  // range.
   const first = after.length === 0 ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
   if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
   const entries: Entry[] = []
@@ -51,7 +52,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   for (let i = first; i < ranges.length && last === undefined; i++) {
     const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
     let page = await node.router.list({ ...range, bytesMax: pageBytesMax })
-    // A page's resume key must not reveal a key outside the range to a restricted user.
+    // The resume key of a page of results must not reveal a key outside the range to a user with ACL restrictions.
     const endsOutside = ({ last }: EntryPage) =>
       user.isRestricted && last !== undefined && (isBefore(last, ranges[i]!.gte) || !isBefore(last, ranges[i]!.lt))
     while (endsOutside(page) && page.entries.length === 0) {
@@ -82,8 +83,8 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
 }
 
 /**
- * Runs CASKADE.CLEAR in a cluster. With a handle argument, the client polls a range job: see
- * docs/cluster/range-jobs.md#the-clients-clear.
+ * Runs CASKADE.CLEAR in a cluster. If the client passes a job handle, the deletion runs as a cluster-wide background
+ * job that the client polls: see docs/cluster/range-jobs.md#the-clients-clear.
  */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   if (args.count !== 4 || !session.node.partitions!.hasRangeJobs) return void clear(session, args, out)
@@ -104,8 +105,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
-      // The node that issued an unknown handle may still be deleting keys. Delay completion until that node's lease,
-      // and then the leaders' leases, have expired.
+      // A job handle that this node does not know may come from another node, which may still be deleting keys. Delay
+      // completion until that node's lease on the job, and then the leaders' leases, have expired.
       const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }

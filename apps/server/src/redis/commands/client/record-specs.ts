@@ -49,7 +49,7 @@ export const readSpec: RecordCommandSpec = {
 export const writeSpec: RecordCommandSpec = {
   writes(args) {
     const end = args.count - writeTail
-    // A command with an idempotency lane always writes the lane's token record.
+    // A command with an idempotency token always writes, because it stores its result for retries.
     if (args.length(end + tail.lane) > 0) return true
     for (let at = 1; at < end; at += argumentsPerOperation) if (!args.is(at + field.action, 'check')) return true
     return false

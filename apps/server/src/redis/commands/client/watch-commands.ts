@@ -11,7 +11,7 @@ import { writeRecord } from './record-commands.js'
 
 const collectors = new WeakMap<Session, ChangeCollector>()
 
-/** CASKADE.WATCH prefix epoch */
+/** Runs `CASKADE.WATCH prefix epoch`, which starts buffering the changes under a key prefix for this connection. */
 export function watch(session: Session, args: CommandArguments, out: ReplyWriter): void {
   checkDatabase(session.database)
   const { router } = session.node
@@ -32,7 +32,7 @@ export function watchedKeys(_: CommandArguments, session: Session): AclCheck[] {
   return collector === undefined ? [] : [keysUnder(collector.prefix)]
 }
 
-/** CASKADE.CHANGES */
+/** Runs CASKADE.CHANGES, which drains the changes buffered since CASKADE.WATCH, and waits briefly if there are none. */
 export async function changes(session: Session): Promise<Reply> {
   const collector = collectors.get(session)
   if (collector === undefined) throw new RangeError('send CASKADE.WATCH first')

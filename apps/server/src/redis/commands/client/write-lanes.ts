@@ -6,14 +6,14 @@ import { argumentsPerOperation, tail, wholeNumber, writeTail } from './record-ar
 
 /*
  * Idempotency tokens for CASKADE.WRITE, which a client may retry on any node. A token is a lane (a client-unique name)
- * and a serial number. A lane carries one write at a time, and each write has a higher serial than the last. One hidden
- * record per lane therefore suffices: it holds the latest serial and its result.
+ * and a serial number. A lane carries one write at a time, and each write has a higher serial than the last. One
+ * internal record per lane therefore suffices: it holds the latest serial and its result.
  */
 
 const laneBytesMax = 64
-/** Cached key prefixes of token records, by partition count and then by partition. */
+/** Cached key prefixes of the records that store idempotency tokens, by partition count and then by partition. */
 const prefixes = new Map<number, Uint8Array[]>()
-/** Scratch buffers for the key and value of a lane's token record. */
+/** Scratch buffers for the key and value of the record that stores an idempotency token. */
 const key = Buffer.alloc(2 * laneBytesMax)
 const value = Buffer.alloc(16)
 
@@ -44,8 +44,8 @@ export function runOnce(
 }
 
 /**
- * Writes the key of the lane's token record into `key`, and returns its length. The record belongs to the write's
- * highest partition, which is where a transaction runs.
+ * Writes the key of the idempotency token's record into `key`, and returns its length. The record belongs to the
+ * highest partition that the write touches, because a transaction executes there.
  */
 function writeTokenKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail

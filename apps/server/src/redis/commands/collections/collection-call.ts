@@ -24,8 +24,8 @@ import { indexesFrom } from './arguments.js'
 const eventClasses: Record<CollectionType, string> = { hash: 'h', list: 'l', set: 's', zset: 'z', stream: 't' }
 
 /**
- * Nesting depth of the commands running outside a write group, which exceeds 1 when RESTORE runs other commands.
- * `opened` holds their collections.
+ * Nesting depth of the commands running outside a `WriteGroup`. It exceeds 1 when RESTORE runs other commands. `opened`
+ * holds the collections of all these commands.
  */
 let nestingDepth = 0
 const opened: OpenCollection[] = []
@@ -47,7 +47,10 @@ export class CollectionCall implements CollectionPlace {
   #hidden: CommandStore | undefined
   #isInGroup = false
 
-  /** `heads` is the view of the database that holds the collections' head records. */
+  /**
+   * `heads` is the view of the database that holds the collections' root records, which are stored under the user's
+   * keys.
+   */
   constructor(context: CommandContext, args: CommandArguments, out: ReplyWriter, heads = context.store) {
     this.context = context
     this.args = args
@@ -80,8 +83,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Runs `body` in the open write group, which buffers its changes. If the command throws after changing a collection,
-   * the entire group fails.
+   * Runs `body` in the open `WriteGroup`, which buffers the changes of consecutive commands. If this command throws
+   * after changing a collection, the entire group fails.
    */
   runInGroup(body: (call: CollectionCall) => void): void {
     const { cache, group } = this.deps
@@ -97,7 +100,7 @@ export class CollectionCall implements CollectionPlace {
     }
   }
 
-  // Implementation of `CollectionPlace`
+  // Implementation of `CollectionPlace`, through which collections access the store
 
   get hidden(): CommandStore {
     this.#hidden ??= hiddenViewOf(this.heads)
@@ -130,23 +133,23 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Checks the work budget before processing `members` members in memory, where no page access would count the work.
-   * May throw to offload the command to a thread.
+   * Checks the leader's work budget before processing `members` collection members in memory, since the budget
+   * otherwise counts only B-tree page accesses. May throw to offload the command to a worker thread.
    */
   expectMembers(members: number): void {
     if (this.context.partition !== undefined) this.deps.budget?.expectMembers(members)
   }
 
   /**
-   * The command's random number source. If the command may be rerun after waiting for a page, the source is repeatable,
-   * so that the rerun picks the same members.
+   * The command's random number source. If the command may be rerun after waiting for a B-tree page from disk, the
+   * source is repeatable, so that the rerun picks the same members.
    */
   get random(): () => number {
     const { cache, random } = this.deps
     return cache.loads.mayWait ? cache.loads.repeatableRandom(this.args.texts(0).join(), random) : random
   }
 
-  // Opening
+  // Methods that open collections and look up their members
 
   /**
    * Opens the collection at the key in argument `index` for reading, and counts a keyspace hit or miss. A missing key
@@ -186,7 +189,10 @@ export class CollectionCall implements CollectionPlace {
     return cached.type === type ? cached : undefined
   }
 
-  /** Opens a collection from `record`, the key's current record. Must not be called in a write group. */
+  /**
+   * Opens a collection from `record`, the key's current record. Must not be called while the command runs in a
+   * `WriteGroup`.
+   */
   openRecord(key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined): Collection {
     if (record !== undefined && collectionTypeOf(record.tag) !== type) wrongType()
     return this.#take(key, 0, key.length, type, record)
@@ -240,8 +246,7 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Prefetches the pages for the members in every `step`th argument, so that the request waits for all disk reads
-   * concurrently.
+   * Prefetches the B-tree pages for the members in every `step`th argument, so that their disk reads run concurrently.
    */
   loadMembers(members: Members, first: number, step = 1): void {
     const { args } = this
@@ -259,11 +264,11 @@ export class CollectionCall implements CollectionPlace {
     loads.throwIfWaiting()
   }
 
-  // Saving
+  // Methods that save, replace or delete collections
 
   /**
-   * Saves the collection's changes, and records the given keyspace events. In a write group, only marks the collection
-   * as dirty.
+   * Saves the collection's changes, and records the given keyspace events. In a `WriteGroup`, only marks the collection
+   * as dirty, so that the group writes it later.
    */
   save(collection: Collection, event?: string, secondEvent?: string): void {
     const { exists, key, type } = collection
@@ -271,7 +276,8 @@ export class CollectionCall implements CollectionPlace {
     this.cache.changes++
     if (!exists && remains) this.deps.admit()
     if (collection.leaveRemovedPages()) this.deps.reportGarbage()
-    // Count the page deletions against the work budget, because each replica applies them in one event loop turn.
+    // Count deleted B-tree pages against the leader's work budget, because each replica applies all the deletions in
+    // one event loop turn.
     this.expectMembers(3 * collection.removedPages)
     if (this.#isInGroup) {
       const grouped = collection as OpenCollection
@@ -287,7 +293,7 @@ export class CollectionCall implements CollectionPlace {
 
   /**
    * Replaces the value of a key, whatever its type, with a new collection that `fill` populates. Returns the new size.
-   * Must not be called in a write group.
+   * Must not be called while the command runs in a `WriteGroup`.
    */
   replace(index: number, type: CollectionType, event: string, fill: (collection: Collection) => void): number {
     const key = this.args.view(index)
@@ -305,8 +311,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Deletes a collection's pages, or leaves them to the background task that removes orphaned pages. Call this before
-   * deleting or replacing a key's record.
+   * Deletes a collection's B-tree pages, or leaves them to the background task that removes orphaned pages. Call this
+   * before deleting or replacing a key's record.
    */
   dropPages(key: Uint8Array, record: BorrowedRecord): void {
     const type = collectionTypeOf(record.tag)

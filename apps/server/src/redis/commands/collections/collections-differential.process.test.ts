@@ -32,8 +32,8 @@ end
 return replies`
 
 /**
- * Generates a batch of commands. Half of the batches use a single collection type, so that their commands share a write
- * group.
+ * Generates a batch of commands. Half of the batches use a single collection type, so that their writes are coalesced
+ * in one `WriteGroup`.
  */
 function nextBatch(commands: RandomCollectionCommands, random: SeededRandom): string[][] {
   const wanted = random.chance(0.5) ? /./ : random.pick([/^(H|DEL|EXP)/, /^(L|R|EXI)/, /^S/, /^Z/, /^X(A|L|T|D|RA)/])

@@ -91,7 +91,7 @@ function deleteConsumer(call: CollectionCall): void {
   call.out.integer(consumer?.pending ?? 0)
 }
 
-// XINFO
+// Handlers and reply helpers of the XINFO subcommands
 
 /** A field value in an XINFO reply. A function is called to write the value itself. */
 type InfoValue = number | string | Buffer | undefined | (() => void)

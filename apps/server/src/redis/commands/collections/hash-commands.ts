@@ -10,7 +10,7 @@ import { anyOrder, anyResult, type CollectionSpec } from './specs.js'
 const fieldsOf = (call: CollectionCall) => new Fields(call.read(1, 'hash'))
 const writeValue: WriteValue = (out, value) => out.bulkBytes(value)
 
-/** Returns how many fields are new. */
+/** Sets the field-value pairs of HSET or HMSET, and returns how many fields are new. */
 function setFields(call: CollectionCall): number {
   const { args } = call
   if (args.count % 2 === 1)

@@ -126,7 +126,7 @@ class Claim {
     }
   }
 
-  /** Saves the group if it changed, and writes the claimed entries to the reply. */
+  /** Saves the consumer group if it changed, and writes the claimed entries to the reply. */
   end(group: StreamGroup, hasChanged = false): void {
     const { args, out } = this.#call
     const isOnlySeen = this.claimed.length === 0 && isSeenTimeStale(group.consumer(args.view(3)), this.now)

@@ -27,8 +27,8 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
     complexity: 'O(log N) for each member that it uses, where N is the size of the collection.',
     emitsOwnEvents: true,
     usesPages: true,
-    // No collection command is a blind write: even replacing a collection reads its head record to remove the old
-    // pages.
+    // No collection command is a blind write: even replacing a collection reads its root record, to remove the old
+    // B-tree pages.
     overwrites: () => false,
     runOnKeys(context, args, out) {
       const invocation = new CollectionCall(context, args, out)
@@ -41,8 +41,8 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
 }
 
 /**
- * Like `keyCommand`, but lets non-blocking commands with one or two keys join write groups. Use it only for commands
- * that validate their arguments and keys before they change anything.
+ * Like `keyCommand`, but lets non-blocking commands with one or two keys coalesce their writes in a `WriteGroup`. Use
+ * it only for commands that validate their arguments and keys before they change anything.
  */
 export function groupedCommand(spec: CollectionSpec): KeyCommandSpec {
   const [, lastKey] = spec.keys ?? [1, 1]

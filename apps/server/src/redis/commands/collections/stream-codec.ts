@@ -103,9 +103,9 @@ export function saveStream(call: CollectionCall, stream: Stream, event?: string,
 }
 
 /**
- * Returns whether to update the seen time of a consumer that found no entries. The update is a write, which wakes all
- * clients blocked on the stream, so it happens at most once per period. Periods are aligned to the clock, so that
- * consumers write together instead of waking each other in turn.
+ * Returns whether to update the last-seen time of a stream consumer whose read found no entries. The update is a write,
+ * which wakes all clients blocked on the stream, so it happens at most once per period (5 s if blocking, else 100 ms).
+ * Periods are aligned to the clock, so that consumers write together instead of waking each other in turn.
  */
 export function isSeenTimeStale(consumer: Consumer | undefined, nowMs: number, isBlocking = false): boolean {
   return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? 5000 : 100))

@@ -62,7 +62,10 @@ const idBytes = 16
 const newId = new Uint8Array(idBytes)
 const newIdView = viewOf(newId)
 
-/** Sets `newId` to the lowest allowed id. Returns how many of its leading bytes the argument fixes. */
+/**
+ * Sets `newId` to the lowest id that XADD's id argument allows. Returns how many leading bytes of the id that argument
+ * fixes.
+ */
 function beginNewId({ args, context }: CollectionCall, index: number): number {
   const requested = requestedId(args, index)
   if (requested === undefined) {

@@ -6,7 +6,7 @@ import type { CollectionCall } from './collection-call.js'
 import { type CollectionSpec, noFixedKeys } from './specs.js'
 import { idAt, isSeenTimeStale, saveStream, writeEntries, writeEntry, writeId } from './stream-codec.js'
 
-/* XREAD and XREADGROUP */
+/* XREAD and XREADGROUP on stored streams. Their handlers never wait: `Waiters` implements the BLOCK option. */
 
 interface ReadOptions {
   limit: number

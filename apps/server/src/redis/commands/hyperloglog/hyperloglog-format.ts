@@ -4,7 +4,10 @@ import { ReplyError } from '../../record-type.js'
 
 export const indexBits = 14
 export const registerCount: number = 1 << indexBits
-/** Highest rank that a register can hold. */
+/**
+ * Highest value that a HyperLogLog register can hold: the position of the lowest set bit in an element's hash, above
+ * the index bits.
+ */
 export const rankMax: number = 64 - indexBits + 1
 
 const magic = Buffer.from('HYLL')

@@ -29,8 +29,8 @@ async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   node.dbsizeCache.clear()
   if (node.partitions !== undefined) session.writeStates.fill(writeState.acknowledged)
   await node.router.clear(database)
-  // Mark the session as having written again, so that the reply also waits until the deletions of later event loop
-  // turns are durable.
+  // Set `wrote` again: `clear` may have deleted keys in later event loop turns, and the reply must wait until those
+  // deletions are durable too.
   session.wrote = true
   return (out) => out.ok()
 }

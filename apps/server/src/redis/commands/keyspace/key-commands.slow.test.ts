@@ -118,7 +118,7 @@ test('a command over keys uses those that its table entry names, and does not re
   const read = new Set<string>()
   const touch = (bytes: Uint8Array, start = 0, end = bytes.length) => {
     const key = Buffer.from(bytes.subarray(start, end)).toString('latin1')
-    // Ignore hidden keys, because the lock on a collection's key covers its pages.
+    // Ignore internal keys, because the lock on a collection's key also covers its B-tree pages.
     if (!isHiddenKey(bytes, start, end)) touched.add(key)
     return key
   }
@@ -206,7 +206,8 @@ describe('a command over keys in a strong partition', () => {
           atLeader.run(call, view, () => view.nowMs),
           shown(call),
         ).toBe(expected)
-        // The same versions must change, because WATCH and conditions compare versions.
+        // The command must change the versions of the same keys at a leader as on a plain store, because WATCH and
+        // conditional writes compare versions.
         expect(
           versions(view).map((after, at) => after !== seen[at]),
           shown(call),

@@ -25,7 +25,8 @@ export function narrowedBy(
   let tags = 0
   for (let tag = 0; tag < 16; tag++) if (type === undefined || type === typeOfTag(tag)) tags |= 1 << tag
   return {
-    // Do not narrow to a prefix that is empty or starts with a zero byte, as hidden keys do.
+    // Do not narrow the scan to a prefix that is empty or starts with a zero byte, because internal records have keys
+    // that start with one.
     ...(start[0] && { prefix: Buffer.concat([databasePrefix, start]) }),
     filter: { pattern: Buffer.from(pattern ?? anyKey), skippedBytes: databasePrefix.length, tags },
   }

@@ -29,11 +29,14 @@ const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stoppe
 /** Time limit of one SCAN call, after which it may return fewer than COUNT keys. */
 const scanMs = 5
 /**
- * Work that one SCAN call may spend on preparation, such as sorting the memtable, regardless of `scanMs`. A few
- * thousand recent writes thus never cause an empty reply.
+ * Work that one SCAN call may spend on preparation, such as sorting the memtable, even beyond the time limit `scanMs`.
+ * Sorting a few thousand recent writes thus never causes an empty reply.
  */
 const scanWorkMin = 4 * prepareStepWork
-/** Maximum work of one SCAN call, however fast the machine is. */
+/**
+ * Maximum work of one SCAN call, however fast the machine is, in the units that the store's scan reports in
+ * `Pause.work`.
+ */
 const scanWorkMax = 32 * prepareStepWork
 /** Longest string that Redis reports as `embstr`. Longer ones are `raw`. */
 const embeddedBytesMax = 44
@@ -54,7 +57,7 @@ const scannedMax = 10_000
 const randomChoices = 64
 /** Estimated size of a record, excluding its key and value. */
 const recordOverheadBytes = 48
-/** Number of leaves per tree that MEMORY USAGE reads, unless SAMPLES asks for more. */
+/** Number of leaf pages that MEMORY USAGE reads in each of a collection's B-trees, unless SAMPLES asks for more. */
 const sampledLeaves = 64
 
 function del(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
@@ -283,7 +286,7 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   return (out) => out.null()
 }
 
-/** Builds RENAME or RENAMENX. The record keeps its expiry and tag. */
+/** Builds RENAME or RENAMENX. The record keeps its expiry and value type. */
 const rename =
   (onlyNew: boolean) =>
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {

@@ -2,8 +2,8 @@ import { noConnection } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
 /**
- * Wraps a whole-keyspace command so that running it inside EXEC records a partition note, which marks usage that needs
- * a single partition. Returns other commands unchanged.
+ * Wraps a whole-keyspace command so that its use inside EXEC is recorded as a `PartitionNote`: a warning about usage
+ * that a cluster with several partitions rejects. Returns other commands unchanged.
  */
 export function withPartitionNote(spec: CommandSpec): CommandSpec {
   if (spec.isWholeKeyspace !== true) return spec

@@ -2,12 +2,18 @@ import { databasePrefixes, type Entry } from '@caskade/engine'
 import { firstIn, isListedIn, type ListableStore, listPage, type Steps } from '@caskade/engine/internal'
 import { keysOf } from '../../../keyspace/keys.js'
 
-/** Maximum number of keys for which the draw is exactly uniform. */
+/** Maximum number of keys for which RANDOMKEY's choice is exactly uniform. */
 const exactKeysMax = 256
-/** Maximum number of draws. A draw fails if it hits a record of another database, or an internal transaction record. */
+/**
+ * Maximum number of random draws for one RANDOMKEY. A draw fails if it hits a record of another database, or an
+ * internal transaction record.
+ */
 const triesMax = 20
 const countedMax = exactKeysMax + 1
-/** Maximum number of rejection sampling rounds. After that, the last branch picked is accepted. */
+/**
+ * Maximum number of rejection sampling rounds when choosing among key prefixes. After that, the last prefix picked is
+ * accepted.
+ */
 const picksMax = 8 * countedMax
 
 interface Branch {
@@ -15,7 +21,7 @@ interface Branch {
   readonly limit: number
 }
 
-/** The first keys under a branch's prefix. */
+/** A key prefix, with the first records that begin with it. */
 interface Group {
   readonly prefix: Uint8Array
   readonly entries: readonly Entry[]
@@ -66,7 +72,8 @@ function* draw(store: ListableStore, database: number, random: () => number): St
     const branches = yield* branchesOf(store, group)
     if (branches.length === 0) break
     const counted: Group[] = []
-    // Rejection sampling: only the branches that are picked need their keys counted.
+    // Choose among the longer prefixes (`branches`) by rejection sampling, so that only those that are picked need
+    // their keys counted.
     for (let picks = 0; picks < picksMax; picks++) {
       const index = Math.floor(random() * branches.length)
       counted[index] ??= yield* groupOf(store, database, branches[index]!)
@@ -80,17 +87,21 @@ function* draw(store: ListableStore, database: number, random: () => number): St
 function* groupOf(store: ListableStore, database: number, branch: Branch): Steps<Group> {
   const { entries } = yield* listPage(store, { ...branch, keysOnly: true })
   const wanted = keysOf(database)
-  // The weight is at least 1, because keys of this database may follow the listed keys of other databases.
+  // Give the prefix a weight of at least 1: even if all scanned keys belong to other databases, keys of this database
+  // may follow them.
   const weight = Math.max(1, entries.filter((entry) => isListedIn(wanted, entry)).length)
   return { prefix: branch.prefix, entries, weight }
 }
 
-/** Splits the keys of a group into branches by the first byte in which they differ. */
+/**
+ * Splits the keys under a prefix by the first byte in which they differ, and returns a longer prefix (a branch) for
+ * each part.
+ */
 function* branchesOf(store: ListableStore, { prefix, entries }: Group): Steps<Branch[]> {
   const first = entries[0]!.key
   const last = (yield* firstIn(store, { prefix, reverse: true }))?.key ?? first
   const shared = first.subarray(0, commonLength(first, last))
-  // A key that equals the shared prefix is a branch by itself.
+  // A key that equals the shared prefix has no next byte, so it forms a subset (`Branch`) of its own.
   const branches: Branch[] = first.length === shared.length ? [{ prefix: shared, limit: 1 }] : []
   const bound = new Uint8Array(shared.length + 1)
   bound.set(shared)

@@ -30,7 +30,10 @@ const scanAt =
     client.call('SCAN', cursor, 'MATCH', 'key:*', 'COUNT', '4')
 const firstCursor = async (client: RespClient) => stringsIn(await scanAt(client)('0'))[0]!
 
-/** Continues a scan to its end, using the given steps in rotation, and returns the keys found. */
+/**
+ * Continues a SCAN to its end, fetching each page of results with the next function in `steps`, and returns the keys
+ * found.
+ */
 async function rest(steps: readonly Step[], from = '0'): Promise<string[]> {
   const found: string[] = []
   for (let [cursor, turn] = [from, 0]; turn === 0 || cursor !== '0'; turn++) {

@@ -11,15 +11,18 @@ import type { RespNode, Session } from '../../sessions/session.js'
 export interface ScanPosition {
   /** The stored key after which the scan resumes. Empty at the start. */
   readonly after: Uint8Array
-  /** The partitions to scan, or `undefined` for all. A cluster client scans only those that its first node led. */
+  /**
+   * The partitions to scan, or `undefined` for all. A Redis Cluster client scans only the partitions led by the node on
+   * which its scan began.
+   */
   readonly partitions: ReadonlySet<number> | undefined
   /** Number of times that the scan may still restart after losing its cursor. */
   readonly restartsLeft: number
 }
 
 /**
- * A peer request about a SCAN cursor. With `place`, the scan position as JSON, the peer stores the cursor. Without it,
- * the peer returns the position.
+ * A peer request about a SCAN cursor. If `place` (the scan position as JSON) is set, the peer stores it under the
+ * cursor. Otherwise the peer returns the position that it has stored.
  */
 export interface CursorRequest {
   readonly about: 'scan-cursor'
@@ -97,8 +100,8 @@ export const findCursor = async (node: RespNode, cursor: string): Promise<string
   node.cursors.find(cursor) ?? requestPosition(node, cursor)
 
 /**
- * Queries all live peers for a cursor's position. The first peer that knows the cursor ends the wait, so an
- * unresponsive node delays only its own scans.
+ * Queries all live peers for a SCAN cursor's position. The first peer that knows the cursor ends the wait, so an
+ * unresponsive node delays only the scans whose cursors no other node knows.
  */
 function requestPosition(node: RespNode, cursor: string): Promise<string | undefined> {
   const partitions = node.partitions!

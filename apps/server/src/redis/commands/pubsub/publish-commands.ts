@@ -38,7 +38,8 @@ export function messageRefusal(
  */
 function publish({ node, inExecOrScript }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
-  // Skip the check if a leader has already committed the EXEC, whose messages were checked beforehand.
+  // Skip `messageRefusal` if a leader has already committed this EXEC, because its messages were validated before the
+  // commit.
   const problem = inExecOrScript && !out.canRollBack ? undefined : messageRefusal(node, args, 'ERR')
   if (problem !== undefined) limitReply(out, problem)
   else if (!inExecOrScript) out.integer(pubsub.publish(messageOf(args)))

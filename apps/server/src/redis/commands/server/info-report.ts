@@ -172,8 +172,8 @@ const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
 /**
- * Estimates the size of each database (only DBSIZE is exact). Clients send INFO when they connect, and an ordered read
- * sorts the memtable, so this avoids scanning where it can, unless the keyspace section was requested by name
+ * Estimates the size of each database (only DBSIZE is exact). Avoids scanning where it can, because clients send INFO
+ * when they connect and an ordered read sorts the memtable. Always scans if the keyspace section was requested by name
  * (`isNamed`).
  */
 function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
@@ -196,7 +196,8 @@ function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly Databa
   const sizes = yield* readSizes(node, isNamed)
   const hasDatabases = sizes.some((size, database) => database > 0 && size.keys > 0)
   if (hasDatabases) node.databaseUses++
-  // Reset the counter, unless a client has used another database meanwhile.
+  // Only database 0 has keys, so reset `databaseUses`, unless a client has used another database while the sizes were
+  // being read.
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
   return yield* withExpiries(node.store, sizes)
 }

@@ -5,7 +5,7 @@ import { hasReference, startReference } from '../../../testing/reference-redis.j
 import { deployments } from '../../../testing/test-node.js'
 import { doubleText } from '../../double-text.js'
 
-/* Tests the features added in Redis 7.2 that the random commands do not cover. */
+/* Tests the features added in Redis 7.2 that the randomised differential tests against Redis do not cover. */
 
 async function reference(): Promise<{ resp: { port: number } }> {
   const resp = await startReference()

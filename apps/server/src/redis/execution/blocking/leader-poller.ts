@@ -25,11 +25,11 @@ const isUnavailable = (error: unknown): boolean => error instanceof RequestError
  * Polls the leaders of a blocked client's keys, by running the non-blocking form of its command:
  * docs/server/blocking.md#how-it-works.
  *
- * `Waiters` creates one poller per blocked command in a cluster. An attempt that finds nothing has either checked each
- * key at its leader after subscribing to that key, or has woken the waiter for another attempt.
+ * `Waiters` creates one poller per blocked command in a cluster. No write is missed: a poll that finds nothing has
+ * either checked each key at its leader after subscribing to writes of that key, or has scheduled another poll.
  */
 export class LeaderPoller {
-  /** Whether the command itself has been sent to a leader. False while its keys have only been read. */
+  /** Whether the blocking command itself has been sent to a leader. False while its keys have only been read. */
   hasRunCommand = false
   readonly #waiter: Waiter
   readonly #keySubscriptions: KeySubscriptions
@@ -44,7 +44,10 @@ export class LeaderPoller {
     this.#keys = [...waiter.keys.keys()]
   }
 
-  /** Makes the first attempt, even if the timeout has already expired. Any error reply is passed to the client. */
+  /**
+   * Polls the leaders for the first time, even if the command's timeout has already expired. Any error reply is passed
+   * to the client.
+   */
   async firstAttempt(): Promise<void> {
     const waiter = this.#waiter
     this.#isFirst = true
@@ -69,8 +72,8 @@ export class LeaderPoller {
   }
 
   /**
-   * Runs the stream command itself. A read of the keys would not help, because a stream exists even without new
-   * entries.
+   * Polls by running the XREAD or XREADGROUP itself. Checking whether the keys exist would not help, because a stream
+   * exists even without new entries.
    */
   async #tryStreams(): Promise<void> {
     const isSubscribed = () => this.#keys.every((key) => this.#keySubscriptions.isSubscribed(key))
@@ -101,8 +104,8 @@ export class LeaderPoller {
   }
 
   /**
-   * Whether the command moves an element between partitions, and thus writes a lock to the journal even if there is no
-   * element.
+   * Whether the command moves an element between partitions, and thus writes a lock to the replicated log even if there
+   * is no element.
    */
   get #takesLocks(): boolean {
     const { command, args, database } = this.#waiter
@@ -112,8 +115,8 @@ export class LeaderPoller {
   }
 
   /**
-   * Subscribes to the keys, reads them concurrently, and pops from the first that has an element. Returns true if the
-   * attempt is finished.
+   * Subscribes to writes of the keys, reads the keys concurrently, and pops from the first that has an element. Returns
+   * true if no further key needs to be tried.
    */
   async #readAndPop(keys: readonly string[]): Promise<boolean> {
     if (!this.#mayRun) return true
@@ -129,7 +132,8 @@ export class LeaderPoller {
       else if (await this.#pop(key)) return true
     }
     if (unavailable !== undefined) await this.#retryLater(unavailable)
-    // Retry if a subscription is lost: a new leader may have served a read, while the subscription went to the old one.
+    // Retry if the subscription to a key's writes is lost: a new leader may have served the read, while the
+    // subscription went to the old leader.
     else if (!keys.every((key) => this.#keySubscriptions.isSubscribed(key))) await this.#wakeLater()
     return false
   }
@@ -149,17 +153,23 @@ export class LeaderPoller {
     return reads
   }
 
-  /** Like `#attempt`, but also updates the prediction of whether the key has an element. */
+  /**
+   * Runs the command for this key like `#attempt`, and also records whether the key is likely to have an element next
+   * time.
+   */
   async #pop(key: string): Promise<boolean> {
-    // Predict an empty key: a client that had to wait probably gets the only element. If other elements remain, the pop
-    // causes a notification.
+    // On a retry, assume that the key will be empty afterwards: a client that had to wait probably gets the only
+    // element. If other elements remain, the pop causes a notification.
     if (!this.#isFirst) this.#keySubscriptions.expect(key, false)
     const isDone = await this.#attempt(key)
     if (this.#isFirst) this.#keySubscriptions.expect(key, isDone)
     return isDone
   }
 
-  /** Runs the command for this key. Returns true if the attempt is finished. */
+  /**
+   * Runs the blocking command once for this key, without waiting. Returns true if the client has its reply or has
+   * stopped waiting.
+   */
   async #attempt(key: string): Promise<boolean> {
     if (!this.#mayRun) return true
     const waiter = this.#waiter

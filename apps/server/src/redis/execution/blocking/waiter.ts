@@ -39,7 +39,7 @@ export class Waiter {
    * duplicates.
    */
   readonly keys = new Map<string, number>()
-  /** The outcome of the wait. Once it is set, no further attempt is made. An undefined `reply` means a timeout. */
+  /** The outcome of the wait. Once it is set, the command is not retried. An undefined `reply` means a timeout. */
   result: { readonly reply: Uint8Array | undefined } | undefined
   readonly #runtime: Runtime
   readonly #deadlineMs: number
@@ -72,8 +72,8 @@ export class Waiter {
   }
 
   /**
-   * Returns the command's arguments with only the key at argument `at`. Moves and stream reads keep all their
-   * arguments.
+   * Returns the command's arguments with only the key at argument `at`. Moves such as BLMOVE, and stream reads, keep
+   * all their arguments.
    */
   argumentsFor(at: number): CommandArguments {
     const { command, args } = this
@@ -85,8 +85,8 @@ export class Waiter {
   }
 
   /**
-   * Like `argumentsFor`, but for a retry. A retried XREADGROUP must not recreate a consumer that was deleted meanwhile.
-   * It is marked by a second BLOCK option, which leaders of the previous release also accept.
+   * Like `argumentsFor`, but for a retry. A retried XREADGROUP must not recreate a consumer that was deleted meanwhile,
+   * so the retry is marked by a second BLOCK option, which leaders of the previous release also accept.
    */
   retryArguments(at: number): CommandArguments {
     if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
@@ -121,8 +121,8 @@ export class Waiter {
   replyFor(reply: Uint8Array): Uint8Array | undefined {
     if (isNullReply(reply)) return undefined
     if (this.command.name === 'xreadgroup' || this.command.blocking!.keyCount !== undefined) return reply
-    // Treat a key whose type has changed as empty. Moves are exempt above, because they do not wait for their target
-    // key.
+    // Treat a key whose type has changed as empty, and keep waiting. Moves such as BLMOVE returned their error above,
+    // because it may concern the destination key, for which they do not wait.
     return keyName(reply, 0, Math.min(reply.length, 10)) === '-WRONGTYPE' ? undefined : reply
   }
 

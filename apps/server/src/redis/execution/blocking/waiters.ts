@@ -9,9 +9,12 @@ import type { BlockedClients, RespNode, Session } from '../../sessions/session.j
 import { LeaderPoller } from './leader-poller.js'
 import { Waiter } from './waiter.js'
 
-/** Interval at which a waiter retries without a notification, in case its leader has changed or FLUSHALL has run. */
+/**
+ * Interval at which a blocked client's command is retried without a notification, in case the key's leader has changed
+ * or FLUSHALL has run.
+ */
 const retryMs = 1000
-/** Retry interval for a waiter that is queued behind other waiters on all its keys. */
+/** Retry interval for a blocked client that is queued behind other blocked clients on all its keys. */
 const queuedRetryMs = 5000
 /** Estimated memory that a waiter needs per key, besides its arguments. */
 const keyBytes = 300
@@ -26,7 +29,7 @@ const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * ar
  * through a `LeaderPoller`, and key subscriptions wake it early.
  */
 export class Waiters implements BlockedClients {
-  /** The waiters whose first attempt has found no data. */
+  /** The blocked clients whose command has been tried at least once and found no data. */
   readonly blocked = new Set<Waiter>()
   /** Number of waiters that wait on the local store of a standalone node. */
   standaloneCount = 0
@@ -37,7 +40,10 @@ export class Waiters implements BlockedClients {
   readonly #node: () => RespNode
   readonly #keySubscriptions: KeySubscriptions
   #out: ReplyWriter | undefined
-  /** True while a waiter's command runs. An attempt that finds nothing must not mark its keys as ready. */
+  /**
+   * True while a blocked client's command is being retried, so that a retry that finds nothing does not mark its keys
+   * as having new data.
+   */
   #isAttempting = false
 
   constructor(node: () => RespNode, keySubscriptions: KeySubscriptions) {
@@ -97,7 +103,7 @@ export class Waiters implements BlockedClients {
     }
   }
 
-  // Standalone node
+  // Waiting on a standalone node, where blocked clients are served directly after a write
 
   async #waitStandalone(waiter: Waiter): Promise<void> {
     this.standaloneCount++
@@ -116,8 +122,8 @@ export class Waiters implements BlockedClients {
   }
 
   /**
-   * Marks the command's keys as ready if they have waiters. Call for each write command while `standaloneCount` is not
-   * 0.
+   * Adds the command's keys to `#readyKeys` if clients are blocked on them. Call for each write command while
+   * `standaloneCount` is not 0.
    */
   signalKeysAsReady(command: Command, args: CommandArguments, database: number): void {
     if (this.#isAttempting || !this.#keySubscriptions.isLocal) return
@@ -134,8 +140,8 @@ export class Waiters implements BlockedClients {
   }
 
   /**
-   * Serves the waiters on all ready keys, including keys that become ready meanwhile. Call between two commands, so
-   * that no other client takes an element first.
+   * Serves the clients blocked on the keys that have been written, including keys written while serving them. Call
+   * between two commands, so that no other client takes an element first.
    */
   serveReadyKeys(): void {
     for (const key of this.#readyKeys) {
@@ -193,7 +199,7 @@ export class Waiters implements BlockedClients {
     return this.#out.cut(0)
   }
 
-  // Cluster
+  // Waiting in a cluster, where blocked clients poll the leaders of their keys
 
   async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
     const poller = new LeaderPoller(waiter, this.#keySubscriptions)
@@ -211,8 +217,8 @@ export class Waiters implements BlockedClients {
   }
 
   /**
-   * Wakes the key's stream readers, and its oldest waiter for each other type. That waiter wakes the next when it
-   * leaves.
+   * Wakes all stream readers that are blocked on the key, and the oldest waiter for each other collection type. That
+   * waiter wakes the next one when its wait ends.
    */
   #wake(key: string): void {
     const woken = new Set<string>()

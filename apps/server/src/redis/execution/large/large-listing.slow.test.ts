@@ -7,7 +7,7 @@ import { testNode } from '../../../testing/test-node.js'
 let cluster: TestCluster
 
 beforeAll(async () => {
-  // A request that scans 3,200 keys, or reads the entire list, becomes a large command.
+  // A request that scans 3,200 keys, or reads the entire list, is offloaded to the worker thread.
   vi.stubEnv('CASKADE_TEST_LEADER_PAGES', '100')
   cluster = await createTestCluster({ nodes: 3, partitions: 1, config: { requestTimeoutMs: 60_000 } })
   vi.unstubAllEnvs()

@@ -10,7 +10,10 @@ export interface ThreadListener {
   onError(error: Error): void
 }
 
-/** Owns the worker thread for large commands, which it starts on demand and stops when idle. Runs one job at a time. */
+/**
+ * Owns the worker thread that runs commands too expensive for a leader's event loop. Starts the thread on demand, and
+ * stops it when idle. Runs one job at a time.
+ */
 export class LargeThread {
   #running: (ThreadData & { readonly worker: Worker }) | undefined
   #listener: ThreadListener | undefined

@@ -3,12 +3,15 @@ import { ScanCursors } from '../../scan-cursors.js'
 import type { NodeCalls } from './thread-messages.js'
 
 /**
- * Number of most recent cursors that remain valid after the command. A scan that continues from an older cursor
- * restarts.
+ * Number of an offloaded command's most recent SCAN cursors that remain valid after the command ends. A scan that
+ * continues from an older cursor restarts.
  */
 const sharedMax = 256
 
-/** The SCAN cursors of one large command. Unknown cursors are looked up on the main thread. */
+/**
+ * The SCAN cursors of one command that is offloaded to the worker thread. Unknown cursors are looked up on the main
+ * thread.
+ */
 export class ThreadCursors implements Pick<ScanCursors, 'remember' | 'find' | 'restartsLeft'> {
   readonly #own: ScanCursors
   readonly #calls: NodeCalls

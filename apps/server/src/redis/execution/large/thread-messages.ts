@@ -7,7 +7,7 @@ import type { EventLog } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
 import type { Denial } from '../../users/user.js'
 
-/* Messages between the main thread and the worker thread for large commands. */
+/* Messages between the main thread and the worker thread that runs commands too expensive for a leader's event loop. */
 
 /**
  * The worker's response channel. The worker blocks until `responseFlag` is non-zero, and then reads the response from
@@ -18,7 +18,7 @@ export interface ThreadData {
   readonly responseFlag: Int32Array
 }
 
-/** A large command, together with the node settings that the worker needs to run it. */
+/** A command to run in the worker thread, together with the node settings that it needs there. */
 export interface ThreadJob extends LargeJob {
   readonly limits: RespLimits
   readonly valueBytesMax: number
@@ -55,8 +55,8 @@ export type NodeCallHandlers = {
 }
 
 /**
- * Side effects of a large command that the main thread applies after the run: messages to publish on commit, and
- * whether to wake the garbage collector.
+ * Side effects of a command in the worker thread, which the main thread applies afterwards: pub/sub messages to publish
+ * on commit, and whether to wake the task that deletes orphaned B-tree pages.
  */
 export interface DeferredEffects {
   readonly messages: readonly PublishedMessage[]

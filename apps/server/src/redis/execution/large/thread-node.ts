@@ -64,14 +64,14 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
 }
 
 /**
- * Runs one large command in the worker thread.
+ * Runs one command that a leader has offloaded, in the worker thread.
  *
  * It builds a `CommandHost` from the job's settings, so the same handlers run as at a leader. `runLarge` may call `run`
  * several times, until all records have been fetched. Side effects are therefore collected in `deferred` instead of
  * being applied. State that exists only on the main thread is reached through `NodeCalls`.
  */
 export class ThreadNode {
-  /** The deferred side effects of the latest run. */
+  /** The side effects of the latest call of `run`, which the main thread applies afterwards. */
   deferred: DeferredEffects = { messages: [], leavesGarbage: false }
   readonly newId: () => Buffer
   readonly cursors: ThreadCursors
@@ -99,7 +99,8 @@ export class ThreadNode {
     const node = this.#newNode(store)
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)
-      // Run as an EXEC, so that a script gets its full time limit in a single attempt.
+      // Run as an EXEC, so that a script gets its full time limit immediately, instead of being retried with growing
+      // limits.
       const reply = node.scripts.scheduler.runExec(() => {
         node.scripts.scheduler.admitExec()
         return commandRunner(node).run(view, bytes, partition)

@@ -16,7 +16,8 @@ import { compact, type DeferredEffects, type NodeCallHandlers, type ThreadMessag
 const killed: LargeRunEvent = { kind: 'done', reply: Buffer.from(`-ERR ${killedMessage}\r\n`), staged: [], parts: [] }
 
 /**
- * Runs the large commands of this node's clients in a worker thread: docs/cluster/transactions.md#large-commands
+ * Runs commands of this node's clients in a worker thread, if they are too expensive for a leader's event loop:
+ * docs/cluster/transactions.md#large-commands
  *
  * `RespServer` creates this runner, and the cluster's transaction code calls it, for one command at a time.
  */
@@ -42,8 +43,8 @@ export class ThreadRunner implements LargeRunner {
 }
 
 /**
- * The main thread's side of one large command: relays record requests, serves the worker's calls, and applies side
- * effects.
+ * The main thread's side of one command that runs in the worker thread: relays record requests, serves the worker's
+ * calls, and applies side effects.
  */
 class ThreadRun implements LargeRun, ThreadListener {
   readonly #node: RespNode
@@ -90,8 +91,8 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 
   /**
-   * Serves a call from the worker. If this run ends meanwhile, the result is dropped, because the thread may already
-   * belong to the next run.
+   * Serves a call from the worker thread. If this command ends meanwhile, the result is dropped, because the thread may
+   * already be running the next command.
    */
   async #handleCall(name: keyof NodeCallHandlers, args: unknown[]): Promise<void> {
     try {

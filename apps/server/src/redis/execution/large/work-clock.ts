@@ -15,8 +15,8 @@ function threadCpuMs(): number | undefined {
 }
 
 /**
- * The clock for a large script's time limit. It stops while the worker waits for the main thread, and on Linux also
- * while the worker waits for a CPU.
+ * The clock for the time limit of a script that runs in the worker thread. It stops while the worker waits for the main
+ * thread, and on Linux also while the worker waits for a CPU.
  */
 export class WorkClock {
   #waitedMs = 0

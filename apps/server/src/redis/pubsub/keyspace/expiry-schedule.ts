@@ -15,7 +15,7 @@ export class ExpirySchedule {
   readonly #bytesMax: number
   readonly #times = new Map<string, number>()
   readonly #groups = new Map<number, Set<string>>()
-  /** Lower bound on the groups that hold keys. */
+  /** Lower bound on the numbers of the time buckets that hold keys. */
   #firstGroup = Number.POSITIVE_INFINITY
   #bytes = 0
 
@@ -63,8 +63,8 @@ export class ExpirySchedule {
   }
 
   /**
-   * Returns the keys of all groups whose interval has ended, earliest group first. The keys stay scheduled until they
-   * are deleted.
+   * Returns the keys of all time buckets whose interval has ended, earliest bucket first. The keys stay scheduled until
+   * they are deleted.
    */
   due(now: number): string[] {
     const last = Math.floor(now / groupMs)

@@ -17,15 +17,15 @@ export interface ExpiryNode extends EventLog {
 const keysInARowMax = 1000
 /** Minimum pause between two scans of the store. */
 const pauseMsMin = 1000
-/** Delay before a failed scan is retried. */
+/** Delay before a failed scan for expiring keys is retried. */
 const retryMs = 60_000
 
 /**
  * Detects key expiry for the `expired` keyspace event. The store itself reports nothing: it merely hides expired keys.
  *
- * `KeyspaceNotifications` creates the watch while that event is enabled, and reports each write to it. Background scans
- * find all other keys. Every replica tracks the expiry times of its keys, so that a new leader can take over, but only
- * the leader emits events. Keys include their database prefix, and are decoded as latin1.
+ * `KeyspaceNotifications` creates an instance while that event is enabled, and reports each write to it. Background
+ * scans find all other keys. Every replica tracks the expiry times of its keys, so that a new leader can take over, but
+ * only the leader emits events. Keys include their database prefix, and are decoded as latin1.
  */
 export class ExpiryWatch {
   readonly #node: ExpiryNode
@@ -57,7 +57,7 @@ export class ExpiryWatch {
   }
 
   /**
-   * Updates a key's expiry time, first emitting the event if its old value had already expired. Call this for each
+   * Updates a key's expiry time, first emitting `expired` if its old value had already expired. Call this for each
    * write that reaches the store. `expiresAt` is 0 for a deletion.
    */
   written(key: string, expiresAt: number, writtenAt: number): void {
@@ -73,8 +73,9 @@ export class ExpiryWatch {
   }
 
   /**
-   * Whether to scan the store. The first scan finds the keys written before the watch started. Later scans find the
-   * keys that did not fit into the schedule, and start halfway to the earliest of their expiry times.
+   * Whether to scan the store for expiring keys. The first scan finds the keys written before expiry tracking started.
+   * Later scans find the keys that did not fit into the in-memory schedule, and start halfway to the earliest of their
+   * expiry times.
    */
   get #isScanDue(): boolean {
     const last = this.#scannedAt

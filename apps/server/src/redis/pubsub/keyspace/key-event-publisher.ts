@@ -17,8 +17,8 @@ export interface PublishingNode extends Pick<KeylessNode, 'effects' | 'pubsub'> 
 /**
  * Publishes keyspace events on Redis's `__keyspace@…` and `__keyevent@…` channels.
  *
- * Command bodies run through `observe`, which records their key accesses and defers the resulting events until the
- * writes commit. The thread for large commands uses this class directly, and a node uses the subclass
+ * Command handlers run through `observe`, which records their key accesses and defers the resulting events until the
+ * writes commit. The worker thread for offloaded commands uses this class directly, and a node uses the subclass
  * `KeyspaceNotifications`.
  */
 export class KeyEventPublisher {
@@ -37,7 +37,7 @@ export class KeyEventPublisher {
     this.isOn = /[KE]/.test(classes)
   }
 
-  /** Returns the expiry watch to notify of writes to this store, if any. */
+  /** Returns the `ExpiryWatch`, if any, that must be told of writes to this store in order to emit `expired` events. */
   protected watchOf(_store: CommandStore): ExpiryWatch | undefined {
     return undefined
   }

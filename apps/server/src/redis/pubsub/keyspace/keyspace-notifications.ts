@@ -67,7 +67,7 @@ export class KeyspaceNotifications extends KeyEventPublisher {
   }
 
   /**
-   * Removes the keys of a flushed database from the expiry watch on a standalone node. `undefined` stands for all
+   * Stops tracking the expiry times of a flushed database's keys, on a standalone node. `undefined` stands for all
    * databases.
    */
   flushed(database: number | undefined): void {
@@ -83,8 +83,8 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     this.#expiries?.written(latin1(source, start, end), expiresAt, writtenAt)
 
   /**
-   * Returns the watch only for direct writes to the local store. Replicated writes reach each replica's watch through
-   * `#applied`.
+   * Returns the tracker of expiry times (`ExpiryWatch`) only for direct writes to the local store. Replicated writes
+   * are instead reported to it by `#applied`, when each replica applies them.
    */
   protected override watchOf(store: CommandStore): ExpiryWatch | undefined {
     return baseStoreOf(store) === this.#node().store ? this.#expiries : undefined
