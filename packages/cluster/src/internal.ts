@@ -36,7 +36,7 @@ export type {
 export { runLarge, storedKeys } from './strong/transactions/large-store.js'
 export { defaultWriteSizes } from './strong/transactions/large-writes.js'
 
-// Names that version 0.2.0 exported. New code uses `gates`.
+// Minimum protocol versions of features, under the names that version 0.2.0 exported. New code uses `gates`.
 export const evictionProtocol: number = gates.eviction.protocol
 export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol

@@ -1,9 +1,9 @@
 import type { MemberNumber } from '../port/identity.js'
 
 /**
- * Paxos proposal number of one attempt to change or read the register. Higher ballots win. Ballots are unique:
- * `counter` restarts at 0 with the proposer's process, but `boot` counts process starts and is durable before the
- * process sends anything.
+ * Paxos proposal number of one attempt to change or read the topology by consensus. Higher ballots win. Ballots are
+ * unique: `counter` restarts at 0 with the proposer's process, but `boot` counts process starts and is durable before
+ * the process sends anything.
  */
 export interface Ballot {
   readonly counter: number
@@ -11,7 +11,7 @@ export interface Ballot {
   readonly boot: number
 }
 
-/** A ballot that is lower than that of any attempt. */
+/** A ballot that is lower than every ballot that a proposer uses. */
 export const noBallot: Ballot = { counter: 0, member: 0, boot: 0 }
 
 /** Orders ballots by counter, member and boot number. The result is negative if `a` is lower. */

@@ -57,7 +57,10 @@ export function alterBucket(topology: Topology, name: string, change: Partial<Bu
 
 export const isAltering = ({ buckets }: Topology): boolean => buckets.some(({ change }) => change !== undefined)
 
-/** Gives buckets that are being altered their requested `n`, `r` and `w`, once all moves have finished. */
+/**
+ * Completes pending changes of bucket quorums: once all partition moves have finished, each bucket that is being
+ * altered gets its requested `n`, `r` and `w`.
+ */
 export function endAlterations(topology: Topology): Topology {
   if (topology.moves.length > 0 || !isAltering(topology)) return topology
   const buckets = topology.buckets.map(({ change, ...bucket }) => {

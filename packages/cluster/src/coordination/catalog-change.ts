@@ -6,7 +6,10 @@ import { topologyLimits } from './topology-limits.js'
 
 export interface SetCatalog {
   readonly type: 'setCatalog'
-  /** The catalog revision that this change replaces, or 0 if there is no catalog yet. */
+  /**
+   * The revision of the catalog (cluster-wide metadata such as index definitions) that this change replaces, or 0 if
+   * there is no catalog yet.
+   */
   readonly revision: number
   readonly value: Catalog
 }

@@ -17,9 +17,15 @@ export class ChangeRun implements RegisterReply {
   readonly #id: ChangeId
   readonly #deadlineMs: number
   readonly #done: (result: ChangeResult, now: Now) => void
-  /** Whether a topology containing this change was proposed, so that it may be chosen despite the failure. */
+  /**
+   * Whether a topology containing this change was proposed. If so, consensus may still choose it even after this node's
+   * operation has timed out.
+   */
   #proposed = false
-  /** Whether the register was read after the change was requested, which makes a refusal final. */
+  /**
+   * Whether the latest topology was read by consensus after the change was requested. Only then is a refusal final,
+   * because this node's own copy may be stale.
+   */
   #hasFreshRead = false
 
   constructor(

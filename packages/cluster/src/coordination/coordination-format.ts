@@ -61,7 +61,7 @@ export interface PromiseMessage extends AcceptedMessage {
 export interface JoinMessage {
   /** Id of the joining node's data directory (see `Member.life`). */
   readonly life: string
-  /** The newest incarnation of the joining node that the node knows of, or 0 if none. */
+  /** The highest incarnation number that the joining node knows the cluster to have given it, or 0 if none. */
   readonly after: number
   /** Name of the etcd that the joining node is configured to use, or empty if none. */
   readonly etcd: string
@@ -79,7 +79,7 @@ export interface JoinMessage {
 export interface JoinRefusedMessage {
   readonly code: string
   readonly message: string
-  /** The newest incarnation of the node in the topology. */
+  /** The highest incarnation number that the topology records for the joining node. */
   readonly incarnation: number
 }
 

@@ -33,7 +33,7 @@ import { decodeTopology } from './topology-format.js'
 
 /** Maximum number of pending topology changes on one node. */
 const changesMax = 256
-/** Timeout of the topology change for another node's join request. That node retries by itself. */
+/** Timeout of the topology change that adds a joining node. After a timeout, the joining node repeats its request. */
 const joinTimeoutMs = 10_000
 
 export interface CoordinationDeps {
@@ -53,8 +53,8 @@ export interface CoordinationDeps {
 }
 
 /**
- * Delay before a voter reads the register, if it has accepted a topology but has not learned that one of that epoch was
- * chosen. Jitter makes the delay up to twice as long.
+ * Delay before a voter runs a consensus read, if it has accepted a topology but has not learned which topology was
+ * chosen for that epoch. Jitter makes the delay up to twice as long.
  */
 const checkAcceptedMs = 3000
 
@@ -72,7 +72,7 @@ const ignoredReply: RegisterReply = { done() {}, conflict() {}, failed() {} }
 export class Coordination implements ColdReceiver {
   readonly #deps: CoordinationDeps
   readonly #acceptor: Acceptor | undefined
-  /** Either `#proposer` or `#etcd`, depending on where the topology is stored. */
+  /** The consensus register that holds the topology: `#etcd` if etcd stores it, and otherwise `#proposer`. */
   readonly #register: Register
   readonly #proposer: Proposer | undefined
   readonly #etcd: EtcdRegister | undefined
@@ -137,9 +137,9 @@ export class Coordination implements ColdReceiver {
   }
 
   /**
-   * Reads the register if this voter has accepted a topology that is not known to be chosen. The proposer may have
-   * acknowledged that topology and then crashed, along with all nodes that knew of it. The read makes the chosen
-   * topology take effect.
+   * Reads the consensus register if this voter has accepted a topology that is not known to be chosen. The proposer may
+   * have reported success and then crashed, along with all nodes that knew the outcome. Without the read, that chosen
+   * topology would not take effect.
    */
   #checkAccepted(now: Now): void {
     if (this.#acceptedEpoch <= this.topology.epoch) this.#checksAtMs = Number.POSITIVE_INFINITY

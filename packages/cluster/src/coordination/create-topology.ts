@@ -18,22 +18,25 @@ export interface NewNode {
 }
 
 export interface NewCluster {
-  /** The founding members, which get the numbers 1, 2, … and `firstLife` as their data directory id. */
+  /** The cluster's initial members, which get the numbers 1, 2, … and `firstLife` as their data directory id. */
   readonly nodes: readonly NewNode[]
   readonly partitions: number
   readonly buckets?: readonly Bucket[]
   readonly settings?: Settings
-  /** Whether the cluster also has strong partitions, each with a leader. */
+  /** Whether the cluster also has strongly consistent partitions, each with a leader. */
   readonly strong?: boolean
   /** Name of the etcd that stores the topology (see `Topology.etcd`). */
   readonly etcd?: string | undefined
-  /** The cluster protocol. Defaults to the highest that this release supports. */
+  /** The cluster-wide protocol version. Defaults to the highest that this release supports. */
   readonly protocol?: number | undefined
-  /** The catalog of the standalone store whose records the cluster starts with. */
+  /**
+   * The metadata (such as index definitions and history settings) of the standalone store whose records the cluster
+   * starts with.
+   */
   readonly catalog?: Catalog | undefined
 }
 
-/** The data directory id (`Member.life`) of all founding members. */
+/** The data directory id (`Member.life`) of all members that bootstrap a cluster. */
 export const firstLife = '0'.repeat(16)
 
 /** Creates the topology of epoch 1. The result is deterministic, so each founding node can compute it independently. */

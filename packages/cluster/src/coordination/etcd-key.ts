@@ -28,8 +28,8 @@ export interface EtcdKey {
 }
 
 /**
- * Returns the error message for a node whose etcd (`own`) differs from its cluster's. `undefined` stands for the
- * built-in register.
+ * Returns the error message for a node whose etcd (`own`) differs from its cluster's. `undefined` means no etcd: the
+ * nodes store the topology themselves.
  */
 export function registerMismatchMessage(cluster: string | undefined, own: string | undefined): string {
   if (cluster === undefined)

@@ -19,10 +19,13 @@ export interface EtcdRegisterDeps {
   readonly chosen: (topology: Topology, now: Now) => void
 }
 
-/** Interval of background reads of the key, which detect etcd outages and changes that no peer has announced. */
+/**
+ * Interval of background reads of the topology's etcd key, which detect etcd outages and changes that no peer has
+ * announced.
+ */
 const checkMs = 1000
 const retryMs = 250
-/** Outage duration after which etcd may have been restored from a backup. */
+/** After an etcd outage of at least this duration, the node assumes that etcd may have been restored from a backup. */
 const longOutageMs = 3000
 
 /**
@@ -107,7 +110,7 @@ export class EtcdRegister implements Register {
     if (this.#nextRequestAtMs <= now.monotonicMs) this.#sendRequest()
   }
 
-  // Requests
+  // Sending reads and writes to etcd
 
   #sendRequest(): void {
     const stored = this.#stored
@@ -131,8 +134,8 @@ export class EtcdRegister implements Register {
   }
 
   /**
-   * Marks a request as in flight, and returns its callback. The response is evaluated against the topology and the
-   * reads known at this point, because it may predate any that arrive later.
+   * Marks an etcd request as in flight, and returns its callback. The callback captures the current topology and the
+   * waiting operations, because etcd's response may be older than any topology or read that arrives in the meantime.
    */
   #callbackFor(isWrite: boolean): KeyCallback {
     const [known, requested] = [this.#known, [...this.#waiting]]
@@ -145,7 +148,7 @@ export class EtcdRegister implements Register {
     }
   }
 
-  // Responses
+  // Handling etcd's responses
 
   #onFailure(reason: string, isWrite: boolean, { monotonicMs }: Now): void {
     this.#content = undefined
@@ -220,8 +223,8 @@ const withEtcdName = (etcd: string, topology: Topology): Topology =>
   topology.etcd === etcd ? topology : { ...topology, etcd, epoch: topology.epoch + 1, previousVoters: topology.voters }
 
 /**
- * Decodes the key's topology. Returns `undefined` if it is absent or malformed, or if it names another etcd, in which
- * case it is a copy whose original may have changed.
+ * Decodes the topology in the etcd key. Returns `undefined` if it is absent or malformed, or if it names another etcd.
+ * In the last case it was copied from that etcd, where a newer topology may exist.
  */
 function topologyIn({ name, value }: KeyContent): Topology | undefined {
   try {

@@ -14,7 +14,7 @@ import { ascending } from './partition-config-changes.js'
 export interface GiveUp {
   readonly type: 'giveUp'
   readonly members: readonly MemberNumber[]
-  /** Status of the survivors' replicas. */
+  /** The status of each partition replica on the surviving members. */
   readonly copies: readonly PartitionCopy[]
 }
 
@@ -34,9 +34,9 @@ export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]
   members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)
 
 /**
- * Returns the quorum sets that replace `voters` after a give-up. A majority of each set must respond. If the voters
- * have lost their majority, each survivor forms its own set, so the proposer finds every value that any survivor has
- * accepted.
+ * Returns the quorum sets that replace `voters` when the cluster is forced to continue without the `lost` members. A
+ * majority of each set must respond. If the voters have lost their majority, each survivor forms its own set, so the
+ * proposer finds every value that any survivor has accepted.
  */
 export function votersWithout(topology: Topology, voters: readonly MemberNumber[], lost: readonly MemberNumber[]) {
   return keepsMajority(voters, lost) ? [voters] : survivorsOf(topology, lost).map((member) => [member])
@@ -52,7 +52,8 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
     // A configuration is blocked if leader recovery would wait for a lost replica (rule 13).
     const isBlocked = ({ owners }: PartitionConfig) =>
       owners.some((replica) => lost.includes(replica)) && !keepsMajority(owners, [...lost, ...withoutIntactLog])
-    // A survivor's term exceeds the topology's if it came from a newer topology that only lost members know.
+    // A survivor can have a higher term than the topology, if that term came from a newer topology that only the lost
+    // members know.
     const term = Math.max(configs.at(-1)!.term, ...surviving.map((copy) => copy.term))
     if (!configs.some(isBlocked) && term === configs.at(-1)!.term) return []
     const [best] = surviving.filter(({ last, damaged }) => last.number > 0 || damaged).sort(bestFirst)
@@ -70,8 +71,8 @@ export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber
 }
 
 /**
- * Marks the lost members as `leaving`, and forces a new configuration on each blocked partition. Other partitions lose
- * no data: ordinary reconfiguration replaces their lost replicas.
+ * Marks the lost members as `leaving`, and forces a new replica configuration on each partition that cannot recover
+ * without them. Other partitions lose no data: ordinary reconfiguration replaces their lost replicas.
  */
 export function giveUp(topology: Topology, change: GiveUp): Topology {
   const lost = change.members
@@ -88,8 +89,8 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
 }
 
 /**
- * Returns the forced configuration of a blocked partition. It replaces all earlier configurations, so its leader waits
- * for no lost replica.
+ * Returns the forced configuration of a partition that cannot recover without its lost replicas. It replaces all
+ * earlier configurations, so its leader waits for no lost replica.
  */
 function firstConfig(
   { rows, target }: Topology,

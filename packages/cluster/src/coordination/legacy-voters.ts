@@ -3,8 +3,8 @@ import type { Member } from '../port/topology.js'
 import { votersWanted } from './voter-policy.js'
 
 /**
- * Chooses the initial voters for protocols before 9. The algorithm must never change, because founders that run
- * different releases must compute the same voters.
+ * Chooses the initial voters for protocols before 9. The algorithm must never change, because nodes that bootstrap a
+ * cluster together must compute the same voters even if they run different releases.
  */
 export function legacyFirstVoters(members: readonly Member[]): MemberNumber[] {
   const chosen: Member[] = []

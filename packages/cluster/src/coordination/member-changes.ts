@@ -65,8 +65,8 @@ export function newestIncarnation({ members }: Topology, id: NodeId): number {
 }
 
 /**
- * Starts moving a live or dead member's partitions to other members. The member remains their replica until they have
- * moved.
+ * Starts moving all partitions off a member, which may be alive or dead. The member remains a replica of each partition
+ * until that partition has moved.
  */
 export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 'drained' = 'leaving'): Topology {
   if (['leaving', as].includes(memberOf(topology, number).state)) return topology
@@ -76,7 +76,10 @@ export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 
   return retarget(left)
 }
 
-/** Gives a member that is drained or out its share of the partitions again. */
+/**
+ * Assigns partitions again to a member that was drained, or whose partitions were re-replicated after a long outage
+ * (state `out`).
+ */
 export function refill(topology: Topology, number: MemberNumber): Topology {
   const { state } = memberOf(topology, number)
   if (state === 'leaving') throw new ChangeRefusal('CASKADE_BAD_REQUEST', `member ${number} is being removed`)
@@ -132,7 +135,7 @@ export function readdress(topology: Topology, number: MemberNumber, addresses: A
   }
 }
 
-/** Recomputes the target placement. Moves in progress continue. */
+/** Recomputes the desired replicas (`target`) of all partitions. Moves in progress continue. */
 export function retarget(
   topology: Topology,
   returning: readonly MemberNumber[] = [],
@@ -145,14 +148,15 @@ export function retarget(
 export function withTarget(topology: Topology, target: Claim): Topology {
   const { claim, rows, buckets, moves, epoch } = topology
   if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
-  // Without multi-master buckets there are no records to move, so the claim changes to the target immediately.
+  // Without multi-master buckets there are no multi-master records to move, so the current placement (`claim`) becomes
+  // the desired one (`target`) immediately.
   const changedAt = target.map((replicas, i) =>
     sameMembers(replicas, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
   )
   return { ...topology, target, claim: target, changedAt }
 }
 
-/** Promotes joining members to `up` once they hold all their target partitions. */
+/** Promotes joining members to `up` once they have the data of all partitions that are assigned to them. */
 export function promoteJoining(topology: Topology): Topology {
   const isAwaitingData = (number: MemberNumber) =>
     topology.target.some((wanted, i) => wanted.includes(number) && !holdsAllRecords(topology, i, number))
@@ -170,14 +174,14 @@ export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const all = voterCandidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
-  // While a member is out, keep the voters unless the new ones are better spread. `markOut` chose them, and only it
-  // knew which members were alive.
+  // While a member is `out` (long dead, and re-replicated), keep the current voters unless the new ones are better
+  // spread. `markOut` chose them knowing which members were alive, which this function does not know.
   const areEligible = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
   if (areEligible && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
     return topology
   // Three voters tolerate one failure, so a voter that is being replaced keeps voting until its successor is eligible.
   const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
-  // No member is eligible if all members are being replaced. The old voters stay in that case too.
+  // If all members are being replaced, none is eligible and `voters` is empty. Keep the old voters in that case too.
   return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
 }
 

@@ -17,10 +17,11 @@ import { ChangeRefusal } from './change-outcome.js'
 export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
 
 /**
- * Applies a move step to the partitions. `readyAt` is the epoch in which their replicas were ready for the step.
+ * Applies one step of a multi-master replica move to these partitions. `readyAt` is the epoch in which their replicas
+ * were ready for the step.
  *
  * A delayed proposal is refused if a move has changed since `readyAt`: a restarted move may be in the same phase
- * although its replicas have pulled nothing yet.
+ * although its new replicas have fetched no records yet.
  */
 export function applyMoveStep(
   topology: Topology,
@@ -56,7 +57,10 @@ export function applyMoveStep(
   return endAlterations({ ...topology, claim, changedAt, moves: ascending })
 }
 
-/** Returns the partitions whose replicas differ from the target and that are not moving yet, in ascending order. */
+/**
+ * Returns the partitions whose current replicas differ from the desired ones and that are not moving yet, in ascending
+ * order.
+ */
 export function movesWanted({ claim, target, moves }: Topology): number[] {
   const moving = new Set(moves.map(({ partition }) => partition))
   const wanted: number[] = []

@@ -12,12 +12,15 @@ interface ConfigStepBase {
   readonly term: number
 }
 
-/** Settles a configuration: its leader has finished recovery, so older configurations are dropped. */
+/**
+ * Marks a partition's latest configuration as committed ("settled"): its leader has finished recovery, so older
+ * configurations are dropped.
+ */
 export interface SettleStep extends ConfigStepBase {
   readonly settled: true
 }
 
-/** Adds a configuration with the next term. */
+/** Appoints a partition's leader, and optionally new replicas, by adding a configuration with the next term. */
 export interface AppointStep extends ConfigStepBase {
   readonly leader: MemberNumber
   /** The new replicas. If absent, they stay the same. */
@@ -52,8 +55,8 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
 }
 
 /**
- * Appends the next configuration. Unsettled configurations with the same replicas are redundant, and are dropped.
- * Together with `isValidNextReplicaSet`, this leaves at most three configurations.
+ * Appends a partition's next configuration. Earlier uncommitted (not `settled`) configurations with the same replicas
+ * are redundant, and are dropped. Together with `isValidNextReplicaSet`, this leaves at most three configurations.
  */
 function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: AppointStep): PartitionConfigs {
   const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)

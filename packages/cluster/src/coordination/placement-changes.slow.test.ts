@@ -228,7 +228,7 @@ describe('a cluster of release 0.2.0', () => {
   const digest = (topology: Topology) =>
     createHash('sha256').update(encodeTopology(topology)).digest('hex').slice(0, 16)
 
-  // These digests were computed by commit e2f16eff.
+  // These digests were computed with the code of commit e2f16eff.
   test('gets the same topologies from this program until its protocol is raised', () => {
     expect(digest(released)).toBe('73d9707ae020ab3b')
     expect(digest(changed(released, joinOf(flat, 10), { type: 'leave', member: 2 }))).toBe('973d1714f66ac2fc')

@@ -11,8 +11,8 @@ export interface Replacement {
 }
 
 /**
- * Computes the target placement and the copyset ring (`circle`) for the current members and settings. `returning` lists
- * the members that get their share back.
+ * Computes each partition's desired replicas (`target`) and the copyset ring (`circle`) for the current members and
+ * settings. `returning` lists the members that get their share of partitions back.
  */
 export function placementOf(
   topology: Topology,
@@ -32,7 +32,8 @@ export function placementOf(
   const targetMembers = new Set(topology.target.flat())
   const { circle, target } = nextPlacement(placed, settings.replicas, {
     circle: previousRing,
-    // Truncating drops the replicas that returning members make unnecessary, because `targetWithHeld` lists them last.
+    // When members return, a partition may list too many replicas. `targetWithHeld` puts the unnecessary ones last, so
+    // truncating the list drops them.
     target: topology.target.map((replicas) =>
       withReplacement(
         returning.length > 0
@@ -44,7 +45,8 @@ export function placementOf(
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
     retired: previousRing.filter((number) => states.get(number) === 'leaving' && !targetMembers.has(number)).length,
   })
-  // A member that is out or drained may return, so it keeps its ring position after the same neighbour.
+  // A member that is drained or `out` (long dead) may return, so it keeps its position on the copyset ring, after the
+  // same neighbour.
   const fullRing = [...circle]
   for (const [i, number] of previousRing.entries())
     if (states.get(number) === 'out' || states.get(number) === 'drained')

@@ -30,7 +30,10 @@ export const defaultProposerConfig: ProposerConfig = {
   backoffMaxMs: 3000,
 }
 
-/** The outputs of a proposer. These callbacks must not re-enter the proposer. */
+/**
+ * Callbacks through which a proposer sends its requests and reports chosen topologies. They must not re-enter the
+ * proposer.
+ */
 export interface ProposerSink {
   prepare(voter: Member, ballot: Ballot): void
   accept(voter: Member, ballot: Ballot, value: Uint8Array): void
@@ -41,7 +44,7 @@ export interface ProposerSink {
 type VoterSet = readonly MemberNumber[]
 
 interface Operation extends RegisterOperation {
-  /** The voters' reports since the operation began. Present only for a read. */
+  /** The epochs that voters have reported as accepted since the operation began. Present only for a read. */
   readonly reports?: VoterReports
 }
 
@@ -51,7 +54,10 @@ interface Attempt {
   /** A majority of each of these sets must promise. */
   prepareSets: VoterSet[]
   readonly promised: Set<MemberNumber>
-  /** The newest value that any voter reported as accepted, if it is newer than the base. */
+  /**
+   * The newest topology that any voter reported as accepted, if it is newer than `base`, the last one known to be
+   * chosen.
+   */
   newest: Topology | undefined
   newestAt: Ballot
   /**
@@ -142,8 +148,8 @@ export class Proposer implements Register {
   }
 
   /**
-   * Stops waiting for members that were given up. All survivors must have fenced them, and no survivor may have a newer
-   * topology than this node (see `GiveUp`).
+   * Stops waiting for members that an operator has declared lost. All survivors must already reject messages from those
+   * members, and no survivor may have a newer topology than this node (see `GiveUp`).
    */
   continueWithout(members: readonly MemberNumber[], now: Now): void {
     this.#givenUp = [...this.#givenUp, ...members]
@@ -164,7 +170,7 @@ export class Proposer implements Register {
 
   /**
    * Completes the reads for which a majority of voters has reported nothing newer than `#base` (see `VoterReports`). A
-   * read whose own attempt is running continues, because it may be completing an accepted value.
+   * read whose own Paxos round is running is left to continue, because that round may be completing an accepted value.
    */
   #endReportedReads(now: Now): void {
     const base = this.#base
@@ -234,8 +240,8 @@ export class Proposer implements Register {
       this.#completeOperation(this.#base, now)
       return
     }
-    // Also require promises from the proposed voters. An accepted value must be completed, so a value whose voters are
-    // dead would block all later changes.
+    // Also require promises from the voters that the new topology names. Paxos must complete a value once it is
+    // accepted, so a topology whose voters are dead would block all later changes.
     const nextVoters = value?.epoch === this.#base.epoch + 1 ? [value.voters] : []
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
@@ -288,7 +294,8 @@ export class Proposer implements Register {
     const { value } = this.#waiting[0]!
     const { base, newest } = attempt
     if (newest !== undefined) {
-      // Complete the accepted value first. It may not be chosen yet, and must be before another value builds on it.
+      // Propose the already accepted value first. It may not be chosen yet, and the next epoch may build only on a
+      // chosen value.
       attempt.proposal = newest
       attempt.acceptSets = [newest.previousVoters, newest.voters]
     } else if (value !== undefined && value.epoch === base.epoch + 1) {

@@ -9,7 +9,10 @@ import { chooseVoters, voterCandidates } from './voter-policy.js'
 
 /* Topology changes for automatic re-replication. See docs/cluster/placement.md#automatic-re-replication. */
 
-/** Marks dead members as out, so that their partitions are re-replicated to other members. */
+/**
+ * A topology change that puts dead members into the state `out`, so that their partitions are re-replicated to other
+ * members.
+ */
 export interface MarkOut {
   readonly type: 'markOut'
   readonly members: readonly MemberNumber[]
@@ -21,7 +24,10 @@ export interface MarkOut {
   readonly atMs: number
 }
 
-/** Gives members that were marked out their share of the partitions again. */
+/**
+ * A topology change that assigns partitions again to members that have returned after their partitions were
+ * re-replicated.
+ */
 export interface TakeBack {
   readonly type: 'takeBack'
   readonly members: readonly MemberNumber[]
@@ -34,12 +40,15 @@ export interface Maintenance {
   readonly untilMs: number
 }
 
-/** A member's outage count restarts after this time without being marked out. */
+/** A member's outage count is reset if this long passes without the member entering the state `out`. */
 const outageResetMs = 7 * 24 * 3600 * 1000
 const timesMax = 255
 const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 0 }
 
-/** Marks the members as out. Members that no longer qualify, because another change came first, are left unchanged. */
+/**
+ * Puts dead members into the state `out`, and assigns their partitions to other members. Members that no longer
+ * qualify, because another change came first, are left unchanged.
+ */
 export function markOut(topology: Topology, { members, dead, full = [], atMs }: MarkOut): Topology {
   requireProtocol(topology)
   let next = topology
@@ -70,7 +79,10 @@ function withLiveVoters(topology: Topology, dead: readonly MemberNumber[]): Topo
   return voters.length < 3 ? topology : { ...topology, voters }
 }
 
-/** Restores the members that are still out, skipping any that an operator has drained or removed meanwhile. */
+/**
+ * Assigns partitions again to returned members that are still in the state `out`. Members that an operator has drained
+ * or removed meanwhile are skipped.
+ */
 export function takeBack(topology: Topology, { members }: TakeBack): Topology {
   const out = members.filter((number) => memberOf(topology, number).state === 'out')
   return out.length === 0 ? topology : restoreShares(topology, out)

@@ -11,10 +11,10 @@ import type { Topology } from '../port/topology.js'
  * through `reply`, either synchronously or after a later input.
  */
 export interface Register {
-  /** Stops waiting for responses from these members, which were given up. */
+  /** Stops waiting for responses from these members, which an operator has declared lost. */
   continueWithout(members: readonly MemberNumber[], now: Now): void
   readonly wakeAtMs: number
-  /** Why calls fail, for error messages. */
+  /** Why operations on this register time out, as text for error messages. */
   readonly failureReason: string
   onTimer(now: Now): void
   /** Records a chosen value that another node has reported. */

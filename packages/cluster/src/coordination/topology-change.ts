@@ -49,8 +49,8 @@ export type TopologyChange =
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
   /**
-   * Advances multi-master moves. `readyAt` is the epoch in which the replicas were ready for the step (see
-   * `applyMoveStep`).
+   * Advances the replica moves of multi-master partitions by one step. `readyAt` is the epoch in which the replicas
+   * were ready for the step (see `applyMoveStep`).
    */
   | {
       readonly type: 'moves'

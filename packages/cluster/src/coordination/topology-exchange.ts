@@ -9,7 +9,10 @@ import { coordinationType, decodeFetch, encodeFetch } from './coordination-forma
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
 const metaName = 'topology'
-/** Timeout of a topology fetch. After it, the next frame with a newer epoch triggers another fetch. */
+/**
+ * Timeout for fetching the topology from a peer. After it, the next incoming message with a newer epoch triggers
+ * another fetch.
+ */
 const fetchAgainMs = 250
 /** Number of peers that each node notifies when it learns a new topology. */
 const helloFanout = 4
@@ -67,7 +70,7 @@ export class TopologyExchange implements ColdReceiver {
     return this.#topology
   }
 
-  /** Fetches the topology from a peer whose frame carried a higher epoch. */
+  /** Fetches the topology from a peer whose message header carried a higher epoch. */
   onNewerEpoch(from: NodeId, epoch: number, now: Now): void {
     if (epoch <= this.#topology.epoch) return
     if (epoch <= this.#fetchingEpoch && now.monotonicMs < this.#fetchedAtMs + fetchAgainMs) return

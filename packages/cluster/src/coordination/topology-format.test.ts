@@ -55,21 +55,21 @@ const golden = [
   '43505431', // magic
   'f362f2ea', // checksum
   '0500000002000000', // epoch
-  '03000000', // next member
-  '03', // replicas
+  '03000000', // next member number
+  '03', // replication factor
   '00010000', // movesMax
-  '0200', // members
+  '0200', // number of members, which follow
   '01000000 0000000000000001 01000000 0000000000000000 01 02006831 01007a 0d0031302e302e302e313a37333831',
   '02000000 0000000000000002 01000000 0000000000000000 01 02006832 01007a 0d0031302e302e302e323a37333831',
-  '0200', // partitions
-  '01 01000000  01 02000000', // claim
-  '0100 0100 02 01000000 02000000', // target of partition 1
-  '0100 0100 01 02 01000000 02000000', // its move
-  '0100000000000000 0500000002000000', // changedAt
-  '0100 010061 0100 02 01 02 01 0201020201 02 40 0500756e696f6e', // bucket
+  '0200', // number of partitions
+  '01 01000000  01 02000000', // current replicas of each partition (`claim`)
+  '0100 0100 02 01000000 02000000', // desired replicas (`target`) of partition 1
+  '0100 0100 01 02 01000000 02000000', // replica move of partition 1 that is in progress
+  '0100000000000000 0500000002000000', // epoch of each partition's last replica change (`changedAt`)
+  '0100 010061 0100 02 01 02 01 0201020201 02 40 0500756e696f6e', // one bucket with its quorums and conflict resolution
   '02 01000000 02000000', // previous voters
   '01 01000000', // voters
-  '01 00000000000000ff', // recent changes
+  '01 00000000000000ff', // ids of recent topology changes
 ]
   .join('')
   .replaceAll(' ', '')
@@ -128,7 +128,7 @@ test('golden: the rows of strong partitions follow at the end', () => {
   const bytes = encodeTopology(strong)
   expect(Buffer.from(bytes).toString('hex').slice(golden.length)).toBe(
     [
-      '01 0700000000000000 01 00 00', // count; term, settled, replicas as in the claim, leader
+      '01 0700000000000000 01 00 00', // number of configurations; then term, committed (`settled`), replicas (empty: same as `claim`), leader index
       '02 0200000000000000 01 00 00  0400000000000000 00 02 01000000 02000000 01',
     ]
       .join('')

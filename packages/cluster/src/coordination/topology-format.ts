@@ -43,7 +43,10 @@ const withOutages = 32
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
-/** A topology with its encoding, and the positions of the large sections that the next topology can reuse. */
+/**
+ * A topology with its encoding, and the positions of the large sections, which can be reused when the next topology is
+ * encoded or decoded.
+ */
 interface EncodedTopology {
   readonly topology: Topology
   readonly bytes: Uint8Array
@@ -53,7 +56,7 @@ interface EncodedTopology {
   readonly configStarts: Uint32Array
 }
 
-/** The topology fields that describe the current and the target placement. */
+/** The topology fields that describe each partition's current replicas (`claim`) and desired replicas (`target`). */
 type Placement = Pick<Topology, 'partitions' | 'claim' | 'target' | 'moves' | 'changedAt'>
 
 /*
@@ -144,7 +147,7 @@ function writePlacement(writer: ByteWriter, { partitions, claim, target, moves, 
 
 /**
  * Writes the configurations of all partitions, copying the bytes of unchanged ones from `before`, which must have the
- * same claim.
+ * same replica placement (`claim`).
  */
 function writeAllConfigs(
   writer: ByteWriter,
@@ -449,7 +452,8 @@ const readPrefix = (reader: ByteReader): BucketPrefix => ({
 })
 
 /**
- * Writes one partition's configurations. A replica list that equals the claim's (`claimReplicas`) is written as empty.
+ * Writes one partition's configurations. To save space, a replica list that equals the partition's current placement
+ * (`claimReplicas`) is written as an empty list.
  */
 function writeConfigs(writer: ByteWriter, configs: PartitionConfigs, claimReplicas: readonly MemberNumber[]): void {
   writer.u8(configs.length)

@@ -1,19 +1,19 @@
 /** Limits on the contents of a topology. The decoder checks every topology against them. */
 export const topologyLimits = {
-  /** Members that are not `removed`. */
+  /** Maximum number of members that are not `removed`. */
   members: 1024,
-  /** Members that are `removed` but still remembered. */
+  /** Maximum number of `removed` members that the topology still remembers. */
   removed: 256,
   buckets: 4096,
   prefixes: 256,
   replicas: 15,
   voters: 7,
-  /** Size of the catalog as JSON. */
+  /** Maximum size of the catalog (cluster-wide metadata such as index definitions), in bytes of JSON. */
   catalogBytes: 1 << 20,
   recentChanges: 64,
   moves: 16384,
-  /** Configurations per partition. */
+  /** Maximum number of configurations (term, leader and replicas) per partition. */
   rows: 3,
-  /** Length of a bucket name, host, zone or address, in bytes. */
+  /** Maximum length of a bucket name, host, zone or address, in bytes. */
   name: 255,
 } as const

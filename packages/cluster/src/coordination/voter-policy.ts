@@ -37,8 +37,8 @@ export function chooseVoters(
   topology: Pick<Topology, 'protocol' | 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // Do not reduce the number of voters if it is above five, which only an administrator can set, or if the protocol is
-  // below 9, because earlier releases would undo a reduction at their next change.
+  // Do not reduce the number of voters in two cases. More than five voters are an administrator's explicit choice.
+  // Below protocol 9, nodes of earlier releases would undo a reduction with their next topology change.
   const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
   const count = mayReduce
     ? voterCount(eligible, topology.settings.replicas)

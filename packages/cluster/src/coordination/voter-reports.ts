@@ -3,7 +3,8 @@ import type { PromiseMessage } from './coordination-format.js'
 import { decodeTopology } from './topology-format.js'
 
 /**
- * The accepted epochs that voters have reported since a read began. Rejections report them just as promises do.
+ * Collects, for one read of the topology, the epoch of the value that each voter has last accepted. Voters report it in
+ * every prepare response, even a rejection.
  *
  * Any chosen topology of epoch e + 1 was accepted by a majority of the voters of epoch e. If a majority of those voters
  * reports no epoch above e, none had been chosen when the read began, so the read can finish without winning a ballot.

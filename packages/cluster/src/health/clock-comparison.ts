@@ -13,7 +13,10 @@ import {
 import { type ClusterClock, canBeOutvoted } from './cluster-clock.js'
 
 const readingTtlMs = 5000
-/** A starting node that finds no majority of agreeing clocks waits this long for more readings before it falls back. */
+/**
+ * A starting node that finds no majority of agreeing clocks waits this long for more readings, and then picks a time
+ * without a majority.
+ */
 const disagreementMs = 1000
 
 /**
@@ -68,8 +71,8 @@ export class ClockComparison {
     const clock = this.#clock
     for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingTtlMs) this.#readings.delete(member)
     const readings = [...this.#readings.values()]
-    // Apply the peers' corrections, so that an outvoted clock cannot make a correct one look wrong while other members
-    // are down.
+    // Use each peer's corrected time. Otherwise, while other members are down, a peer whose system clock is known to be
+    // wrong could make this node's correct clock look wrong.
     this.offsetMs = clockOffsetMs(readings.map((each) => ({ ...each, peerMs: each.peerMs + (each.correctionMs ?? 0) })))
     const members = [...presentMembers(topology).values()]
       .filter((member) => isPlaced(member) || this.#hasReading(member.number))
@@ -77,8 +80,8 @@ export class ClockComparison {
     clock.isGuarded = canBeOutvoted(topology, this.#self)
     if (presentMembers(topology).size < 3 && clock.isGuarded) {
       // In a two-node cluster, the second node follows the clock of the first, which is the only voter and, with the
-      // default replication factor, leads all partitions. Otherwise its store could run ahead, and spread that time
-      // once a third node joins.
+      // default replication factor, leads all partitions. Otherwise the second node's timestamps could run ahead, and
+      // would spread to the cluster once a third node joins.
       const first = this.#readings.get(topology.voters[0]!)
       if (first !== undefined) clock.correct(correctionTo(first))
       this.#isOutvoted = false

@@ -46,8 +46,8 @@ export function clockOffsetMs(readings: readonly ClockReading[]): number {
 
 /**
  * Returns what this node must add to its clock to match a majority of `members`: 0 if it belongs to that majority, or
- * `undefined` if no majority agrees. For hysteresis, a clock that `isCorrected` must come twice as close before it is
- * used again.
+ * `undefined` if no majority agrees. For hysteresis, a clock that is currently being corrected (`isCorrected`) must
+ * come within half the usual tolerance before its correction returns to 0.
  */
 export function majorityCorrectionMs(
   readings: readonly ClockReading[],
@@ -80,9 +80,9 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number)
 }
 
 /**
- * Whether the current correction is wrong: a majority of clocks differs from the uncorrected local clock by less than a
- * third of the correction. The clock jump that caused the correction was then real, as after a suspend, even if those
- * clocks are too far apart to agree.
+ * Whether the correction that this node adds to its system clock is wrong. It is wrong if a majority of clocks is near
+ * the uncorrected system clock (within a third of the correction), even if they do not agree with each other. The clock
+ * jump that caused the correction was then real, as after a suspend.
  */
 export const isCorrectionRefuted = (
   readings: readonly ClockReading[],

@@ -14,8 +14,8 @@ export interface MachineClocks {
 }
 
 /**
- * Fraction by which the rates of the wall clock and the monotonic clock may differ before the difference counts as a
- * jump.
+ * Fraction by which the rates of the wall clock and the monotonic clock may differ. A larger difference counts as a
+ * wall clock jump rather than as drift.
  */
 const driftShare = 0.125
 
@@ -45,7 +45,10 @@ export class ClusterClock {
   isKnown = true
   /** Monotonic time of a startup or clock jump that has not been checked against the other members yet. */
   unconfirmedSinceMs: number | undefined
-  /** Whether jumps of the system clock are cancelled. If false, `now` follows them immediately. */
+  /**
+   * Whether `now` hides sudden jumps of the system clock, by adjusting the correction. If false, `now` follows them
+   * immediately.
+   */
   isGuarded = false
   readonly #machine: MachineClocks
   #readAtMs: number

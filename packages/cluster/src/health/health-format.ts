@@ -9,13 +9,13 @@ import { type HealthMetrics, type UnfitReason, unfitReasons } from './verdict-po
 export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
 
 const version = 1
-/** The bit for `isWarming`, in the byte that also holds the unfit reasons. */
+/** The bit for `isWarming`, in the byte that also has one bit per failed health check. */
 const warmingBit = 0x80
 
 /** A member's report on its own health. */
 export interface HealthReport extends HealthMetrics {
   readonly reasons: readonly UnfitReason[]
-  /** Whether the member is still preloading its tables after startup. See warmup-policy.ts. */
+  /** Whether the member is still preloading its SSTables after startup. See warmup-policy.ts. */
   readonly isWarming: boolean
 }
 

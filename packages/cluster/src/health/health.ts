@@ -39,11 +39,11 @@ export interface HealthOptions {
   /** Returns the CPU time used so far, in milliseconds. See `StarvationMeter`. */
   readonly cpuMs?: () => number
   /**
-   * Fsyncs the store with the node's metadata, regardless of the durability setting. If absent, `ReplicaStore.sync` is
-   * relied on.
+   * Fsyncs the store that holds the node's metadata, regardless of the durability setting, to probe for disk stalls. If
+   * absent, the probe relies on `ReplicaStore.sync`.
    */
   readonly stateSync?: Omit<SyncSource, 'quietMs'>
-  /** Returns how many bytes of tables remain to be preloaded. See `Store.warmupBytesLeft`. */
+  /** Returns how many bytes of SSTables remain to be preloaded after startup. See `Store.warmupBytesLeft`. */
   readonly warmupBytesLeft?: (() => number) | undefined
   /** Disables crash loop detection, for test clusters whose nodes are killed on purpose. */
   readonly ignoresCrashes?: boolean | undefined
@@ -55,7 +55,7 @@ export interface HealthDeps extends HealthOptions {
   readonly store: ReplicaStore
   readonly send: SendCold
   readonly event: NodeSink['event']
-  /** Called when any member's unfit reasons have changed. */
+  /** Called when the set of health checks that any member fails has changed. */
   readonly changed: () => void
 }
 
@@ -68,8 +68,8 @@ const fastPingMs = 2000
 /** Maximum time for which requests wait until the other members have confirmed this node's clock. */
 const confirmWaitMsMax = 500
 /**
- * Number of rounds for which a peer's report stays valid. Ages are counted in rounds, so that a pause of this process
- * expires no reports.
+ * Number of one-second health check rounds for which a peer's report stays valid. Ages are counted in rounds rather
+ * than in time, so that a pause of this process expires no reports.
  */
 const reportRounds = 4
 const pingsMax = 64
@@ -134,7 +134,7 @@ export class Health implements ColdReceiver, Fitness {
     this.#syncs.push(new SyncWatch(source))
   }
 
-  // Verdicts
+  // The health of each member, as leader placement and re-replication query it
 
   reasonsOf(member: MemberNumber): readonly UnfitReason[] {
     return (member === this.#deps.self ? this.#ownReport : this.#reports.get(member))?.reasons ?? noReasons
@@ -158,7 +158,7 @@ export class Health implements ColdReceiver, Fitness {
     return report?.reasons.length === 0 && this.#isRecent(report) && isHealthier(report, this.#ownReport)
   }
 
-  /** Whether another member is fit, so that clients have a better node to go to. */
+  /** Whether another member passes all health checks, so that clients have a better node to go to. */
   get hasFitPeer(): boolean {
     return this.#peers.some(({ reasons }) => reasons.length === 0)
   }
@@ -185,15 +185,15 @@ export class Health implements ColdReceiver, Fitness {
     return protocolOf(this.#deps.topology()) >= gates.health.protocol
   }
 
-  // Timers
+  // Periodic measurements and pings
 
   get wakeAtMs(): number {
     return Math.min(this.#meter.wakeAtMs, this.#pingsAtMs)
   }
 
   /**
-   * Runs due measurements and pings, and returns whether the clock may have been corrected. Must be called first in
-   * each turn.
+   * Runs due measurements and pings, and returns whether the clock may have been corrected. Must be called before the
+   * node's other work in each event loop turn.
    */
   onTimer({ monotonicMs: nowMs }: Now): boolean {
     this.#meter.onTurn(nowMs)
@@ -261,7 +261,8 @@ export class Health implements ColdReceiver, Fitness {
   #syncMs(elapsedMs: number, peers: readonly HealthReport[]): number {
     // When a peer's fsyncs begin to stall, probe the local disk too, because both may share the cause.
     const isUrgent = this.isStalled(this.#deps.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
-    // A paused process cannot observe an fsync completing, so a pause counts as only one round.
+    // Count at most one round (a second) of waiting: a paused process cannot observe an fsync completing, so the pause
+    // would look like a disk stall.
     return Math.max(...this.#syncs.map((watch) => watch.check(Math.min(elapsedMs, roundMs), isUrgent)))
   }
 
@@ -269,7 +270,7 @@ export class Health implements ColdReceiver, Fitness {
     if (this.#isEnabled) this.#deps.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
   }
 
-  // Messages
+  // Exchanging pings and pongs with the other members
 
   receive(from: NodeId, type: number, body: Uint8Array, { monotonicMs: nowMs }: Now, member: MemberNumber): void {
     if (member === 0) return

@@ -11,8 +11,8 @@ export class StarvationMeter {
   #usedMs: number
 
   /**
-   * `cpuMs` returns the CPU time used so far. Delays caused by the node's own work are not starvation, because that
-   * load would move along with leadership.
+   * `cpuMs` returns the CPU time used so far. Delays caused by the node's own work do not count as starvation, because
+   * transferring leadership would only move that load to another node.
    */
   constructor(nowMs: number, cpuMs: () => number = () => 0) {
     this.wakeAtMs = nowMs

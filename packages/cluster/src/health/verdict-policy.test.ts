@@ -12,7 +12,7 @@ const usual: HealthSample = {
   peers: [calm, calm],
 }
 
-/** Returns the seconds at which the verdict changes. */
+/** Returns the seconds at which the set of failed health checks changes. */
 function changes(seconds: number, sampleAt: (second: number) => Partial<HealthSample>): number[] {
   let verdict = fitVerdict
   return Array.from({ length: seconds }, (_, second) => second).filter((second) => {

@@ -1,6 +1,9 @@
 /* Decides whether a node that answers heartbeats is fit to lead: docs/cluster/health.md#the-verdict. */
 
-/** The reasons why a node can be unfit, in the order of their bits in `health-format.ts`. */
+/**
+ * The reasons why a live node can be too unhealthy to lead partitions, in the order of their bits in
+ * `health-format.ts`.
+ */
 export const unfitReasons = ['disk-stalled', 'starved', 'wrong-clock', 'crash-loop'] as const
 export type UnfitReason = (typeof unfitReasons)[number]
 
@@ -26,7 +29,7 @@ export interface HealthSample extends HealthMetrics {
   readonly peers: readonly HealthMetrics[]
 }
 
-/** Hysteresis state for one unfit reason. */
+/** Hysteresis state of one health check. While `isSet`, the node counts as too unhealthy to lead. */
 interface Latch {
   readonly isSet: boolean
   /**
@@ -52,7 +55,10 @@ interface Rule {
 const syncStallMs = 5000
 const starvedShareMin = 0.3
 const crashesMin = 3
-/** A sample counts for at most this time, so a single long pause is not starvation. */
+/**
+ * One health sample counts for at most this time, so that a single long process pause is not mistaken for CPU
+ * starvation.
+ */
 const sampleMsMax = 2500
 const recoveryMsMax = 600_000
 const tripsResetMs = 3_600_000
@@ -107,14 +113,17 @@ function nextLatch(latch: Latch, { isPresent, tripMs, recoveryMs }: Rule, sample
   }
 }
 
-/** Returns the reasons why the node is unfit. The list is empty if the node is fit. */
+/** Returns the health checks that the node currently fails. The list is empty if the node is healthy enough to lead. */
 export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
   unfitReasons.filter((reason) => verdict[reason].isSet)
 
-/** Whether the node is unfit and still has the symptom, as opposed to waiting out its recovery time. */
+/** Whether the node fails a health check and still has the symptom, as opposed to waiting out its recovery time. */
 export const hasActiveSymptom = (verdict: HealthVerdict): boolean =>
   reasonsOf(verdict).some((reason) => verdict[reason].clearMs === 0)
 
-/** Whether a fit peer shows no early sign of a stall or of starvation, so that moving leadership there helps. */
+/**
+ * Whether a peer that passes its health checks also shows no early sign of a disk stall or CPU starvation, so that
+ * moving leadership there helps.
+ */
 export const isHealthier = (peer: HealthMetrics, own: HealthMetrics): boolean =>
   peer.syncMs === 0 && (peer.starvedShare < starvedShareMin || own.syncMs >= syncStallMs)

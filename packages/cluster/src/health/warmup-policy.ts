@@ -10,8 +10,8 @@ export interface WarmupProgress {
 }
 
 /**
- * A node with at most this many bytes left to preload counts as warm, because it loads them before a leadership
- * transfer would finish.
+ * A node with at most this many bytes of SSTables left to preload counts as warmed up, because it loads them before a
+ * leadership transfer would finish.
  */
 const negligibleBytes = 16 << 20
 const stallMs = 60_000

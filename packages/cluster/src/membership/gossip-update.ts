@@ -34,8 +34,9 @@ export const compareAliveVersions = (a: AliveVersion, b: AliveVersion): number =
   a.incarnation - b.incarnation || a.boot - b.boot || a.run - b.run || a.refutation - b.refutation
 
 /**
- * Whether `update` overrides `known`: the later alive version wins, and then the worse verdict. This order is total, so
- * nodes that have received the same updates agree.
+ * Whether `update` overrides `known`. The update with the higher `AliveVersion` wins. For equal versions, the later
+ * state in the order alive, suspect, dead, left wins. This order is total, so nodes that have received the same updates
+ * agree.
  */
 export function supersedes(update: GossipUpdate, known: GossipUpdate): boolean {
   const order = compareAliveVersions(update, known)
@@ -43,8 +44,8 @@ export function supersedes(update: GossipUpdate, known: GossipUpdate): boolean {
 }
 
 /**
- * Whether `other` has the same incarnation as `own`, but comes from a process start that is not recorded on `own`'s
- * disk.
+ * Whether `other` comes from a process of the same node and incarnation that `own`'s disk does not know of: it has a
+ * higher boot number, or the same boot number with another process id.
  */
 export const isLaterProcess = (other: AliveVersion, own: AliveVersion): boolean =>
   other.incarnation === own.incarnation && (other.boot > own.boot || (other.boot === own.boot && other.run !== own.run))

@@ -29,7 +29,7 @@ export interface MembershipConfig {
   readonly deadMemoryMs: number
   /** Maximum size of the gossip updates piggybacked on one message. */
   readonly piggybackBytesMax: number
-  /** Highest local health score. */
+  /** Upper limit of the `LocalHealth` score, which lengthens a slow node's probe timeouts. */
   readonly healthMax: number
 }
 

@@ -15,8 +15,8 @@ const update: GossipUpdate = {
 }
 const message = { sequence: 258, target: '00000000000000c3', updates: [update] }
 const golden = [
-  '02010000', // sequence
-  '00000000000000c3', // target
+  '02010000', // probe sequence number
+  '00000000000000c3', // id of the node to ping
   '0100', // number of updates
   '00000000000000a1 01 02000000 03000000 04030201 05000000 00000000000000b2 0300683a37',
 ]

@@ -169,8 +169,8 @@ export class Membership implements Liveness {
     const { sequence, target, updates } = decodeMembership(body)
     // After a process pause, messages may arrive before the overdue timer fires.
     this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
-    // Reply before applying the received updates. A node that runs on an old copy of its disk must learn of its later
-    // process, and not just get its own alive version back.
+    // Reply before applying the received updates. If the sender runs on an old copy of its disk, the reply must still
+    // show the later process that this node knows of, so that the sender detects that it is stale.
     if (type === membershipType.pushPull) this.#sendFullState(from, membershipType.pushPullReply)
     for (const update of updates) this.#onUpdate(update, now)
     switch (type) {
@@ -218,7 +218,7 @@ export class Membership implements Liveness {
 
   /**
    * Announces a graceful shutdown, so that other nodes need not detect it as a failure. The node must keep running for
-   * a few more turns to finish gossiping it.
+   * a few more event loop turns to finish gossiping it.
    */
   leave(now: Now): void {
     this.#self = { ...this.#self, verdict: 'left' }
@@ -372,7 +372,8 @@ export class Membership implements Liveness {
 
   #scheduleWake(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
-    // A node detects its own pauses through late timers, so it wakes frequently while it suspects another node.
+    // Wake frequently while suspecting another node. This node detects its own pauses through late timers, and must not
+    // count a pause against the suspect.
     if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
     for (const { endsAtMs, notifyAtMs } of this.#suspects.values()) wakeAtMs = Math.min(wakeAtMs, endsAtMs, notifyAtMs)
     this.#wakeAtMs = Math.max(wakeAtMs, now.monotonicMs)

@@ -1,7 +1,10 @@
 import type { NodeId } from '../port/identity.js'
 import { type SuspicionBounds, suspicionTimeoutMs } from './suspicion-timeout.js'
 
-/** A suspect is not notified within this time of its deadline, because the refutation would arrive too late. */
+/**
+ * A suspected node is not sent another reminder of the suspicion within this time of its deadline, because its
+ * refutation would arrive too late.
+ */
 const notifyMsMin = 250
 
 /** The suspicion timer of one node, which shrinks as more accusers confirm the suspicion. */

@@ -69,23 +69,23 @@ export interface CoordinatedNodeOptions {
   /** The member that this node replaces when it joins. */
   readonly replaces?: number | undefined
   /**
-   * The first topology of a new cluster, which must be the same on all founders. Pass it only at a node's very first
-   * start. A node that has lost its data must join instead, because it has forgotten its votes and writes. Ignored if
-   * the disk already has an identity.
+   * The first topology of a new cluster, which must be the same on all nodes that bootstrap it. Pass it only at a
+   * node's very first start. A node that has lost its data must join instead, because it has forgotten its votes and
+   * writes. Ignored if the disk already has an identity.
    */
   readonly create?: Topology
-  /** The etcd key that stores the topology. Without it, the voters store the topology register. */
+  /** The etcd key that stores the topology. Without it, the cluster's voters store the topology by Paxos. */
   readonly etcdKey?: EtcdKey | undefined
   readonly merges?: ReadonlyMap<string, MergeFunction>
   /** Options for strong partitions. Without them, the node takes no part in strong partitions. */
   readonly strong?: StrongOptions
   /**
-   * Options for health monitoring. Without them, the node has no health verdict, uses `Now.wallMs` unchecked, and takes
-   * no part in relaying.
+   * Options for health monitoring. Without them, the node runs no health checks, uses `Now.wallMs` without comparing it
+   * to other clocks, and does not relay messages around broken links.
    */
   readonly health?: HealthOptions | undefined
   /**
-   * Whether the cluster has given up a node as lost. Relayed frames from such a node are dropped here; the caller must
+   * Whether an operator has declared a node lost. Relayed frames from such a node are dropped here; the caller must
    * drop its direct frames.
    */
   readonly isGivenUp?: (id: NodeId) => boolean
@@ -130,13 +130,14 @@ export class CoordinatedNode {
   #recopy: Recopy | undefined
   #health: Health | undefined
   #relay: Relay | undefined
-  /** Multi-master requests that wait until cluster time is confirmed. */
+  /** Multi-master requests that wait until the other members have confirmed or corrected this node's clock. */
   readonly #heldRequests: ClientRequest[] = []
   /** Earliest deadline among `#heldRequests`. */
   #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
   /**
-   * Whether the start of the strong partitions is waiting for cluster time. Meanwhile `Health` schedules the wake-ups.
+   * Whether the start of the strong partitions is waiting for other members to confirm this node's clock. Meanwhile
+   * `Health` schedules the wake-ups.
    */
   #awaitsTime = false
   /** Whether this process has read the topology from the consensus register. */
@@ -148,8 +149,8 @@ export class CoordinatedNode {
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
   /**
-   * Protocol of the topology against which this node's addresses were last compared. A later protocol may be able to
-   * store more addresses.
+   * The cluster's protocol version when this node last checked its addresses in the topology. After an upgrade it
+   * checks again, because a later protocol may store more addresses (such as TLS ones).
    */
   #readdressProtocol = Number.POSITIVE_INFINITY
   readonly #earlyChanges: TopologyChangeRequest[] = []
@@ -230,7 +231,9 @@ export class CoordinatedNode {
     }
   }
 
-  /** The members whose frames reach this node only through a relay. */
+  /**
+   * The members whose direct link to this node is broken, so that their messages arrive only through a third member.
+   */
   get brokenLinks(): BrokenLink[] {
     return this.#relay?.brokenLinks ?? []
   }
@@ -334,8 +337,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Runs the health timers, and releases the held requests once cluster time is known or their first deadline has
-   * passed. Returns the current time with any clock correction applied.
+   * Runs the health timers, and starts the requests in `#heldRequests` once this node's clock is confirmed or their
+   * first deadline has passed. Returns the current time with any clock correction applied.
    */
   #tickHealth(options: HealthOptions, inputNow: Now): Now {
     const { clock } = options
@@ -401,8 +404,8 @@ export class CoordinatedNode {
       this.#tickStrong(now)
     }
     this.#node!.tick(now)
-    // If the store syncs synchronously, the responses of this node's own voter are already durable, and can be sent in
-    // the same turn.
+    // If the store syncs synchronously, this node's own Paxos votes are already durable. Tick again, so that the
+    // messages which they trigger leave in the same event loop turn.
     if (this.#coordination?.onDurable(now)) this.#node!.tick(now)
   }
 
@@ -639,8 +642,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts the strong partitions once cluster time is known. After a store error, such as a full disk, the start is
-   * retried later.
+   * Starts the strong partitions, after waiting for other members to confirm this node's clock. After a store error,
+   * such as a full disk, the start is retried later.
    */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
     this.#awaitsTime = this.#health?.awaitsTime(now) === true
@@ -662,8 +665,9 @@ export class CoordinatedNode {
   }
 
   /**
-   * Reads the consensus register by proposing an empty topology change. Damaged journals may have lost promises up to
-   * the latest terms in the register, so the node must know those terms before it starts.
+   * Reads the latest topology by consensus, by proposing an empty change. A corrupt replication log may have lost this
+   * node's promises for any term up to the latest in the topology, so the node must know those terms before it starts
+   * its partitions.
    */
   #readRegister(now: Now): void {
     const onDone = (result: ChangeResult) => {
@@ -732,8 +736,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Wipes the member state and halts, because the disk is an old copy. The disk may be missing any votes, dots and
-   * deletions, so its data must not be used. The next start joins as a new member.
+   * Wipes the member state and halts, because the disk is an old copy. The disk may be missing any votes, write ids
+   * (version vector dots) and deletions, so its data must not be used. The next start joins as a new member.
    */
   #onSupplanted(): void {
     const { store, sink } = this.#options

@@ -5,8 +5,8 @@ import type { FrameHeader } from '../wire/frame-format.js'
 import { messageType } from '../wire/message-type.js'
 
 /**
- * The message types that are buffered, because a client waits for their response. All other messages are resent by
- * their senders.
+ * The message types that are buffered if they arrive before this node can handle them, because a client waits for their
+ * response. All other messages are resent by their senders.
  */
 const requestTypes: ReadonlySet<number> = new Set([
   messageType.get,

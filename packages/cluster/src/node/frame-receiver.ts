@@ -49,8 +49,8 @@ export interface Receivers {
 export class FrameReceiver {
   newerEpoch: ((from: NodeId, epoch: number, now: Now) => void) | undefined
   /**
-   * Whether forwarded writes must wait, because cluster time is unknown and this node could give them a wrong
-   * timestamp.
+   * Whether forwarded writes must wait, because other members have not confirmed this node's clock, and it could give
+   * the writes a wrong timestamp.
    */
   isAwaitingTime = (_now: Now): boolean => false
   /** Number of multi-master reads and replicated writes received from other nodes since startup. */
@@ -93,8 +93,8 @@ export class FrameReceiver {
   }
 
   /**
-   * Dispatches the buffered requests that were waiting for a newer topology, for their receiver to start, or for
-   * cluster time.
+   * Dispatches the buffered requests that were waiting for a newer topology, for their handler to start, or for this
+   * node's clock to be confirmed.
    */
   dispatchEarly(now: Now): void {
     if (this.#early.isEmpty) return

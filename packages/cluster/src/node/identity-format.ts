@@ -3,7 +3,7 @@ import type { StoredIdentity } from './identity-store.js'
 import type { FoundingPlan } from './node-info.js'
 
 /*
- * docs/cluster/peer-formats.md#identity-format
+ * Encoding of a node's stored identity: docs/cluster/peer-formats.md#identity-format. `life` is the data directory id.
  *
  * u32 magic "CPI1" | 8 cluster id | 8 node id | 8 life | u32 member | u32 incarnation
  */
@@ -36,7 +36,7 @@ export function decodeIdentity(stored: Uint8Array): StoredIdentity | undefined {
 }
 
 export interface StoredPromise {
-  /** Id of the node that made the promise. */
+  /** Id of the node that promised to bootstrap a cluster with the plan in `founding`. */
   readonly id: NodeId
   readonly founding: FoundingPlan
 }
@@ -44,7 +44,10 @@ export interface StoredPromise {
 export const encodePromise = (promise: StoredPromise): Uint8Array =>
   Buffer.from(JSON.stringify({ version: 1, ...promise }))
 
-/** Decodes a stored bootstrap promise. Returns `undefined` for another format version. */
+/**
+ * Decodes the cluster bootstrap plan that this node has stored as its promise. Returns `undefined` for another format
+ * version.
+ */
 export function decodePromise(stored: Uint8Array): StoredPromise | undefined {
   const { version, ...promise } = JSON.parse(Buffer.from(stored).toString())
   return version === 1 ? promise : undefined

@@ -74,8 +74,8 @@ export function incrementBoot(store: ReplicaStore): number {
 
 /**
  * Wipes a disk that is an old copy, so that the next start joins as a new member. Otherwise the disk could resurrect
- * records whose deletion it has missed. The identity is removed last: after a crash in between, the node finds itself
- * supplanted again and repeats the wipe.
+ * records whose deletion it has missed. The identity is removed last: after a crash in between, the node again detects
+ * that its disk is stale, and repeats the wipe.
  */
 export function wipeMemberState(store: ReplicaStore, partitions: number): void {
   for (let partition = 0; partition < partitions; partition++) store.dropPartition(partition)

@@ -107,8 +107,8 @@ export class JoiningNode {
       ...labels,
       replaces: this.#replaces,
     })
-    // The request is sent only after a sync: its random `life` must be durable, or the node could join a second time
-    // after a restart.
+    // The join request is sent only after a sync: the random data directory id (`life`) in it must be durable, or the
+    // node could join a second time after a restart.
     this.#outbox.begin(queue, coordinationType.join, body.length, true)?.bytes(body)
     this.#outbox.end()
   }

@@ -81,8 +81,8 @@ export class MultiMasterNode {
   #seenDurable = 0
 
   /**
-   * @throws CASKADE_CORRUPTION or CASKADE_IO if the node cannot read its minting epoch, repair promises or hints. It
-   * must not start without them.
+   * @throws CASKADE_CORRUPTION or CASKADE_IO if the node cannot read its stored multi-master state: the epoch under
+   * which it assigns write ids, its anti-entropy watermarks, or its hints. It must not start without them.
    */
   constructor(options: MultiMasterNodeOptions) {
     const { identity, config, random, store, sink, topology, liveness } = options
@@ -181,7 +181,10 @@ export class MultiMasterNode {
     this.#frames.newerEpoch = listener
   }
 
-  /** Holds forwarded writes while `isAwaitingTime` returns true, because they could get a wrong timestamp. */
+  /**
+   * Delays writes that other nodes have forwarded while `isAwaitingTime` returns true, because this node's unconfirmed
+   * clock could give them a wrong timestamp.
+   */
   holdWritesWhile(isAwaitingTime: (now: Now) => boolean): void {
     this.#frames.isAwaitingTime = isAwaitingTime
   }

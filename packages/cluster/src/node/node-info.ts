@@ -18,7 +18,7 @@ export interface NewNodeInfo {
   readonly promise?: FoundingPlan | undefined
 }
 
-/** The settings on which all founders of a cluster must agree. */
+/** The settings on which all nodes that bootstrap a cluster together must agree. */
 export interface FoundingSettings {
   /** The addresses of `--join`, sorted and without duplicates. */
   readonly join: readonly string[]
@@ -57,9 +57,12 @@ export interface MemberNodeInfo {
   readonly hasMajority: boolean
   /** Whether every partition has a leader. Absent if unknown. */
   readonly hasLeaders?: boolean
-  /** The cluster's bootstrap plan, if the node is one of the founders. */
+  /** The cluster's bootstrap plan, if the node is one of those that bootstrapped it. */
   readonly founding?: FoundingPlan | undefined
-  /** Set while a node without peers checks whether it has records that are too large to replicate. */
+  /**
+   * Set while a node without peers checks whether it has records that are too large to replicate. Joining nodes wait
+   * meanwhile.
+   */
   readonly isChecking?: true
   /** Why no node can join: this node has found a record that is too large to replicate. */
   readonly refusal?: string
@@ -102,8 +105,8 @@ export function isStranger(own: ClusterAffiliation, caller: MemberNodeInfo): boo
 }
 
 /**
- * Whether the cluster that `nodeInfo` reports keeps serving all records without the node `former`. `former` is matched
- * by its ids if they are known, and otherwise by its address.
+ * Whether the cluster that `nodeInfo` describes keeps serving all records without the node `former`. `former` is
+ * matched by its cluster id and node id if they are known, and otherwise by its address.
  */
 export function canRunWithout(
   nodeInfo: NodeInfo,

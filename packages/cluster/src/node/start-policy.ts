@@ -41,12 +41,15 @@ export interface StartingNode {
 
 export type StartStep =
   /**
-   * Wait and probe again. `reason` must have no addresses before its first colon, because untrusted clients see that
-   * part.
+   * Wait and probe again. `reason` must have no addresses before its first colon, because the text up to that colon is
+   * shown to untrusted clients.
    */
   | { readonly do: 'wait'; readonly reason: string }
   | { readonly do: 'refuse'; readonly reason: string }
-  /** Promise this plan. The caller must fsync the plan before showing it in the node info. */
+  /**
+   * Promise to bootstrap the cluster with this plan. The caller must fsync the plan before showing it to other nodes in
+   * its node info.
+   */
   | { readonly do: 'promise'; readonly founding: FoundingPlan }
   | { readonly do: 'found'; readonly founding: FoundingPlan }
   | {
@@ -69,8 +72,8 @@ const isMember = (result: DiscoveryResult): result is ReachedNodeWith<MemberNode
   isReached(result) && result.nodeInfo.state === 'member'
 
 /**
- * Derives the cluster id from a bootstrap plan, so that all founders compute the same id. The id is random because the
- * node ids are.
+ * Derives the cluster id from a bootstrap plan, so that all bootstrapping nodes compute the same id. The id is random
+ * because the node ids are.
  */
 export const clusterIdOf = ({ ballot, founders }: FoundingPlan): string =>
   founders
@@ -141,8 +144,9 @@ function stepForExistingCluster(
   const { nodeInfo } = seeds.reduce((best, each) => (each.nodeInfo.epoch > best.nodeInfo.epoch ? each : best))
   const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
-  // This node may be a founder of the member's cluster. It may have promised another plan since, but that plan cannot
-  // get the member's promise.
+  // This node may be one of those that bootstrapped the responding member's cluster. If so, follow that cluster's plan
+  // even if this node has promised another one since: the member will never promise the other plan, so it cannot
+  // succeed.
   const founding = [own.promise, ...seeds.map((each) => each.nodeInfo.founding)].find(
     (each) =>
       each !== undefined &&
@@ -201,8 +205,8 @@ function stepForFounding(
     ? { ...plan, ballot: highest + 1 }
     : plan
   if (!same(own.promise, founding)) return { do: 'promise', founding }
-  // The founder with the lowest id starts last, because in a two-node cluster it can serve by itself. By then, a second
-  // disk has recorded the cluster.
+  // The node with the lowest id starts last, because in a two-node cluster it can serve by itself. It thus serves only
+  // after a second node has recorded the cluster on disk.
   const mayBegin = promises.every((each) => same(each, founding)) && founders[0]!.id !== own.self.id
   return mayBegin ? { do: 'found', founding } : wait(awaitingFoundersReason)
 }

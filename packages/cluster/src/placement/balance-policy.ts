@@ -15,8 +15,8 @@ interface Transfer {
 }
 
 /**
- * Maximum number of valid transfers that one search compares. The limit bounds the search time in a claim with many
- * copysets.
+ * Maximum number of valid replica transfers that one search for the cheapest transfer compares. The limit bounds the
+ * search time in a placement with many copysets.
  */
 const choicesMax = 256
 
@@ -27,9 +27,9 @@ const isUnder = ({ node }: Candidate): boolean => node.load < loadMin(node.share
 const excess = ({ node }: Candidate): number => (node.load - node.share) / (node.share + node.load)
 
 /**
- * Turns a draft into a valid claim (the table of each partition's replicas), moving one replica at a time. Each
- * partition gets `n` replicas within the per-host and per-zone limits, and each member's load ends within its bounds.
- * Members that already share partitions are preferred, which keeps the number of copysets small.
+ * Turns a draft placement into a valid one (a `Claim`: the table of each partition's replicas), moving one replica at a
+ * time. Each partition gets `n` replicas within the per-host and per-zone limits, and each member's load ends within
+ * its bounds. Members that already share partitions are preferred, which keeps the number of copysets small.
  */
 export function balanceClaim(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
   const builder = new ClaimBuilder(members, draft.length, n, draft)

@@ -102,7 +102,7 @@ describe('load', () => {
 })
 
 describe('a member joins or leaves', () => {
-  // Also covers claims that earlier joins and leaves have shaped, and not only fresh ones.
+  // Also covers placements that earlier joins and leaves have shaped, and not only fresh ones.
   test('moves at most 1.1 of a fair share, nothing between other members, and keeps the load', () => {
     let all = members(3)
     let claim = claimPartitions(all, partitions, n)
@@ -210,7 +210,7 @@ test('invalid arguments are refused', () => {
   expect(() => claimPartitions(members(3), 1024, 3, claimPartitions(members(3), 512, 3))).toThrow(RangeError)
 })
 
-// This result must be the same in all releases, because each bootstrap node computes the first claim independently.
+// This result must be the same in all releases, because each bootstrap node computes the first placement independently.
 test('golden: five members on three hosts', () => {
   const all = [1, 2, 3, 4, 5].map((number) => member(number, 'z', `h${number % 3}`))
   expect(`\n${describeClaim(all, claimPartitions(all, 8, 3))}`).toMatchInlineSnapshot(`

@@ -78,7 +78,9 @@ function compareDeficit(a: Candidate, b: Candidate): number {
  */
 const deficit = ({ share, load }: Candidate['node']) => Math.round((share - load) * 1024) / 1024
 
-/** Moves replicas to a new member until it has its share, taking them from the members furthest above their shares. */
+/**
+ * Moves replicas to a new member until it has its fair share, taking them from the members furthest above their shares.
+ */
 function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
   while (newcomer.node.load + 1 <= newcomer.node.share) {
     const donors = builder.candidates.filter((each) => !each.isNew && deficit(each.node) < 0).sort(byExcess)

@@ -17,10 +17,11 @@ interface Bin {
   price: number
 }
 
-/** A partition to be assigned to a bin. */
+/** A partition to be assigned to a copyset (`Bin`). */
 interface Item {
   /**
-   * For each bin, the number of this partition's replicas that need not move if the partition is assigned to that bin.
+   * For each copyset (`Bin`), the number of this partition's replicas that need not move if the partition is assigned
+   * to it.
    */
   readonly kept: ReadonlyMap<Bin, number>
   bin: Bin | undefined
@@ -53,7 +54,7 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
   })
   roundSizes(bins, shares, previous.length)
   match(items, replicaCount)
-  // Assign the unmatched partitions round-robin, so that a range of slots is spread over the cluster.
+  // Assign the remaining partitions to copysets round-robin, so that a range of hash slots is spread over the cluster.
   let turn = 0
   return items.map((item) => {
     while (item.bin === undefined) {
@@ -65,8 +66,8 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
 }
 
 /**
- * Rounds each bin's ideal size up or down. A bin keeps its current size if the load bounds allow it, because resizing
- * moves a partition.
+ * Rounds each copyset's ideal number of partitions up or down. A copyset keeps its current number if the members' load
+ * bounds allow it, because a change moves a partition.
  */
 function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
   const loads = new Map<MemberNumber, number>()
@@ -79,9 +80,10 @@ function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): v
     const deviation = (loads.get(replica) ?? 0) - shares.get(replica)!
     return 3 * outside(replica) + (deviation * deviation) / 256
   }
-  /** Changes the bin's size by `by`, and returns the resulting change in cost. */
+  /** Changes the copyset's number of partitions by `by`, and returns the resulting change in cost. */
   const resize = (bin: Bin, by: number): number => {
-    // If the bin must give up partitions however its size is rounded, its current partitions do not affect the cost.
+    // If the copyset has more partitions than even its rounded-up size, it must give some up either way, so ignore its
+    // current partitions in the cost.
     const present = bin.present < bin.exact + 1 ? bin.present : 0
     let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
@@ -133,9 +135,10 @@ function put(item: Item, bin: Bin): true {
 }
 
 /**
- * Assigns items to bins by maximum-weight matching (the Hungarian method). The weight is the number of replicas that
- * stay in place, and an item may enter a bin if their two prices add up to that weight. Weights are integers up to
- * `replicaCount`, so `replicaCount` phases suffice. Items that would keep no replica remain unassigned.
+ * Assigns partitions (items) to copysets (bins) by maximum-weight matching (the Hungarian method). The weight is the
+ * number of replicas that stay in place, and an item may enter a bin if their two prices (dual variables) add up to
+ * that weight. Weights are integers up to `replicaCount`, so `replicaCount` phases suffice. Items that would keep no
+ * replica remain unassigned.
  */
 function match(items: readonly Item[], replicaCount: number): void {
   const visited = new Set<Bin>()

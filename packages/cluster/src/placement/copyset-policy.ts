@@ -36,7 +36,10 @@ export function firstPlacement(members: readonly PlacementMember[], partitions: 
 }
 
 export interface PlacementHistory extends Placement {
-  /** The actual replicas of each partition, which differ from `target` while earlier moves are in flight. */
+  /**
+   * The actual replicas of each partition, which differ from the desired ones (`target`) while earlier moves are in
+   * flight.
+   */
   readonly held?: Claim
   /** Members that have not yet received their share of replicas. */
   readonly joining?: readonly MemberNumber[]
@@ -45,9 +48,9 @@ export interface PlacementHistory extends Placement {
 }
 
 /**
- * Computes the placement after a change of members or of the replication factor `n`. The target uses the ideal copysets
- * of the copyset ring if `movementBound` allows, and otherwise only converges on them. The host, zone and load limits
- * hold in either case.
+ * Computes the placement after a change of members or of the replication factor `n`. Partitions get the ideal copysets
+ * of the copyset ring if that moves no more replicas than `movementBound` allows. Otherwise only some partitions do,
+ * and later changes converge on the ideal. The host, zone and load limits hold in either case.
  */
 export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
@@ -93,7 +96,8 @@ function nextTarget(
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
-  // Overlapping changes, such as the joins of all nodes of a machine, are planned as one, from the actual replicas.
+  // If earlier moves are still in flight, as when all nodes of a machine join, plan them and this change as one,
+  // starting from the actual replicas.
   const combined = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
   const fitsCombined = (claim: Claim): boolean =>
     combined === undefined || movesBetween(held, claim) <= combined.allowed
@@ -153,7 +157,8 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
         gaps -= filled
         open.delete(partition)
         steps.push(partition)
-        // Take only a few steps that worsen the balance in each pass, because later steps may restore it.
+        // In each sweep over the partitions, switch only a few that worsen the load balance, because later switches may
+        // restore it.
         if (harm > 0 && steps.length - stepsBefore >= allowed / 16) break
       } else {
         add(next, -1)

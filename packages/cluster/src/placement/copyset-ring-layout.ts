@@ -38,8 +38,9 @@ export function tracksOf(members: readonly PlacementMember[], n: number): Track[
 }
 
 /**
- * Spaces a track's members evenly around a circle of length 1, as near as possible to their positions in `copysetRing`.
- * Returns their order and the position of the first member.
+ * Spaces the members of one `Track` (such as a zone that holds one replica of every partition) evenly around a circle
+ * of length 1, as near as possible to their positions in `copysetRing`. Returns their order and the position of the
+ * first member.
  */
 function spaced(
   copysetRing: readonly PlacementMember[],
@@ -57,7 +58,10 @@ function spaced(
 
 const wrap = (point: number): number => point - Math.floor(point + epsilon)
 
-/** Interleaves the tracks evenly around the ring, preserving the order within each track. */
+/**
+ * Reorders the ring so that the members of each `Track` (such as a zone that holds one replica of every partition) are
+ * evenly spaced, preserving their order within the track.
+ */
 export function interleaved(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): PlacementMember[] {
   return tracks
     .map((track) => spaced(copysetRing, track))
@@ -67,12 +71,14 @@ export function interleaved(copysetRing: readonly PlacementMember[], tracks: rea
 }
 
 /**
- * Returns the copysets in ring order, at most one per member. The copyset at each point of the ring consists of the
- * `width` nearest members of each track. `copysetRing` must be a result of `interleaved`.
+ * Returns the copysets in ring order, at most one per member. The copyset at each point of the ring takes the `width`
+ * nearest members from each `Track` (a group, such as a zone, that holds `width` replicas of every partition).
+ * `copysetRing` must be a result of `interleaved`.
  */
 export function copysetsOf(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
   const replicaCount = tracks.reduce((sum, { width }) => sum + width, 0)
-  // If all shares are equal, any `replicaCount` consecutive members include the right number from each track.
+  // If all members have the same fair share, any `replicaCount` consecutive members include the right number from each
+  // `Track` (such as a zone), so the ring can be treated as one track.
   const areEqual = tracks.every(({ members, width }) => members.size * replicaCount === copysetRing.length * width)
   const trackLayouts = (areEqual ? [{ members: new Set(copysetRing), width: replicaCount }] : tracks).map((track) => {
     const { order, start } = spaced(copysetRing, track)

@@ -11,7 +11,10 @@ import type { PlacementMember } from './ring.js'
 
 type CopysetRing = readonly PlacementMember[]
 
-/** Work limit for finding a new member's ring position with several tracks: the positions tried times the ring size. */
+/**
+ * Work limit for finding a new member's ring position if the ring has several `Track`s, such as three zones. Work is
+ * measured as the positions tried times the ring size.
+ */
 const searchMax = 8000
 
 /**
@@ -30,8 +33,8 @@ const roundRobin = (groups: readonly CopysetRing[]): CopysetRing =>
     .map(({ member }) => member)
 
 /**
- * Inserts a member into the ring at the position that causes the fewest host and zone conflicts, and where the copysets
- * differ least from `claim`.
+ * Inserts a member into the copyset ring at the position that violates the per-host and per-zone limits least, and
+ * where the resulting copysets differ least from the existing placement (`claim`).
  */
 export function withNewMember(
   copysetRing: CopysetRing,
@@ -49,7 +52,8 @@ export function withNewMember(
     return countConflicts(order, width, spread, at, width) - before
   })
   if (tracks.length > 1) {
-    // Spread a host's new nodes evenly over their track, which shifts the track least relative to the other tracks.
+    // Spread a host's new nodes evenly among the members of their `Track` (such as their zone). That shifts those
+    // members least relative to the other tracks, so fewer copysets change.
     choices = cheapest(
       choices,
       (choice) =>
@@ -144,8 +148,8 @@ export function resolveConflicts(
 }
 
 /**
- * Reduces the conflicts by moving or swapping one member over the shortest possible distance. Returns `undefined` if no
- * such change helps.
+ * Reduces the violations of the per-host and per-zone limits by moving or swapping one member over the shortest
+ * possible ring distance. Returns `undefined` if no such change helps.
  */
 function withFewerConflicts(order: CopysetRing, width: number, spread: SpreadLimits): CopysetRing | undefined {
   const suspects = [...order.keys()].filter((at) => countConflicts(order, width, spread, at, width) > 0)

@@ -23,8 +23,8 @@ export class PairCounts {
   }
 
   /**
-   * Measures the similarity of two claims: the sum, over all ordered pairs of members, of the smaller of the two
-   * counts.
+   * Measures the similarity of two replica placements: the sum, over all ordered pairs of members, of the smaller of
+   * the pair's two counts of shared partitions.
    */
   overlap(other: PairCounts): number {
     let sum = 0

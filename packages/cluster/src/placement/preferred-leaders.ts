@@ -3,8 +3,8 @@ import type { MemberNumber } from '../port/identity.js'
 import { groupsBy } from './quota-policy.js'
 
 /**
- * Whether partitions have preferred leaders. With one replica, or if every member has every partition, the choice of
- * leaders does not affect the number of replication peers.
+ * Whether placement should assign each partition a preferred leader, to minimize each node's replication peers. That
+ * gains nothing with one replica, or if every member has every partition.
  */
 export const hasPreferredLeaders = (claim: Claim, copysetRing: readonly MemberNumber[]): boolean =>
   claim[0]!.length > 1 && copysetRing.length > claim[0]!.length
@@ -47,7 +47,8 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
   const open = new Set(counts.keys())
   /**
    * Shifts one leadership along the shortest chain of transfers from `start` to a member that leads at least two fewer
-   * partitions. If there is no such chain, removes all members reached from `open`.
+   * partitions. If there is no such chain, all members that the search reached are removed from the set `open`, and are
+   * not tried again.
    */
   const shiftLeadership = (start: MemberNumber): void => {
     const via = new Map<MemberNumber, { from: MemberNumber; byLeader: PartitionsByLeader } | undefined>([

@@ -16,8 +16,8 @@ export type PlacementFailure = 'machines' | 'zones'
 const recipientsPerCopyset = 4
 
 /**
- * Returns the target placement with all replicas of the member `removed` reassigned, or the reason why that is
- * impossible. No other replica moves.
+ * Returns the desired replicas of all partitions, with every replica on the member `removed` reassigned, or the reason
+ * why that is impossible. No other replica moves.
  *
  * Each replica goes to the least loaded member that is not `avoided`. A member that still holds the partition is
  * preferred, because it needs no data. The new replica takes the old one's position in the replica list.
@@ -57,8 +57,9 @@ export function targetWithout(
 }
 
 /**
- * Returns the input target for `retarget` when members return. A `returning` member is listed for each partition that
- * it still holds, ahead of replacements that are still copying the data, so that unnecessary copying is abandoned.
+ * Returns the draft placement from which `retarget` starts when members return. A `returning` member is listed for each
+ * partition that it still holds, ahead of replacements that are still copying the data, so that unnecessary copying is
+ * abandoned.
  */
 export function targetWithHeld(topology: Topology, returning: readonly MemberNumber[]): Claim {
   return topology.target.map((wanted, partition) => {

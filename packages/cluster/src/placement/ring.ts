@@ -19,7 +19,7 @@ export const tokensPerMember = 64
 
 /**
  * The consistent-hash ring (Karger et al., 1997), on which each member has many tokens (virtual nodes). The ring only
- * orders a partition's replicas. Which members are the replicas is decided by an explicit table, the claim.
+ * orders a partition's replicas. Which members are the replicas is decided by an explicit table, `Topology.claim`.
  */
 export interface Ring {
   readonly members: readonly PlacementMember[]

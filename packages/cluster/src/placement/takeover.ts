@@ -4,7 +4,10 @@ import { firstPlacement } from './copyset-policy.js'
 import { balanceLeaders, countLeaders, leastLoaded } from './leader-policy.js'
 import { preferredLeaders } from './preferred-leaders.js'
 
-/** A prediction for two stages of an outage. */
+/**
+ * A predicted value, such as the partitions' leaders, at two stages of an outage: right after failover, and after
+ * leader balancing.
+ */
 export interface Takeover<T> {
   /** The state right after failover, when the dead members' partitions have new leaders. */
   readonly atFailover: T

@@ -36,7 +36,8 @@ export class AbsenceMonitor {
     const { members, buckets } = routes.topology
     const present = members.filter(({ state }) => state !== 'removed')
     const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#deps, number))
-    // If this node is isolated or was suspended, it may itself be the absent one, so it must not count the time.
+    // If this node is isolated or was suspended, the other members only seem absent, so that time must not count
+    // towards their removal.
     const canTrustVerdicts = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * checkEveryMs
     this.wakeAtMs = nowMs + checkEveryMs
     for (const member of this.sinceMs.keys())

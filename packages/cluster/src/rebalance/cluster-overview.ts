@@ -12,9 +12,11 @@ import type { RecopyStatus } from './recopy-policy.js'
 export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' | 'address' | 'state'> {
   /** How long the member has been considered dead, in milliseconds, or `undefined` if it is alive. */
   readonly deadForMs: number | undefined
-  /** The health checks that the member fails. Absent if it is fit. For a dead member, only a crash loop is listed. */
+  /**
+   * The health checks that the member fails. Absent if it passes all. For a dead member, only a crash loop is listed.
+   */
   readonly unfitReasons?: readonly string[]
-  /** Whether the member is still preloading its tables after startup. Absent if it is warm or dead. */
+  /** Whether the member is still preloading its SSTables after startup. Absent if it has finished, or is dead. */
   readonly isWarming?: boolean
   /** Number of partitions that the member leads. */
   readonly leads: number
@@ -24,8 +26,8 @@ export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' 
    */
   readonly holds: number
   /**
-   * The state of re-replication. Present only for a member that is dead, marked out, or unable to store writes (see
-   * `Health.cannotStore`).
+   * The state of re-replicating this member's partitions. Present only for a member that is dead, in the state `out`,
+   * or unable to store writes (see `Health.cannotStore`).
    */
   readonly recopy?: Omit<RecopyStatus, 'member'>
 }
@@ -58,7 +60,7 @@ export interface ClusterOverview {
   readonly spareZones: number
   /** In a two-node cluster: which node votes, and which node only keeps a non-voting replica. */
   readonly pair?: NodePair
-  /** See `Topology.etcd`. */
+  /** Name of the etcd that stores the topology, if any. See `Topology.etcd`. */
   readonly etcd?: string
   /** Why this node currently cannot use etcd. */
   readonly etcdProblem?: string
@@ -90,7 +92,8 @@ export function clusterOverview(
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     if (!hasLeader(topology.rows[partition]!, self, liveness, () => leads(partition))) withoutLeader++
-    // Multi-master records move separately, and may reach a new replica later than the strong records.
+    // A partition's multi-master records move separately from its strongly consistent records, and may reach a new
+    // replica later.
     const claimed = topology.claim[partition]!
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
     const complete = isBehind ? claimed : holders
@@ -135,7 +138,10 @@ export function clusterOverview(
   }
 }
 
-/** Returns how many nodes, machines or zones may fail while every quorum keeps enough live, fit members. */
+/**
+ * Returns how many nodes, machines or zones may fail while every quorum keeps enough members that are alive and pass
+ * their health checks.
+ */
 function quorumTolerance(topology: Topology, buckets: readonly Bucket[], liveness: LivenessView): Tolerance {
   const { members, rows, claim, moves, voters, etcd } = topology
   const fit = members.filter(({ number }) => isAlive(liveness, number) && isFit(liveness.fitness, number))
@@ -149,9 +155,10 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
     const usable = fit.filter(({ number }) => numbers.includes(number))
     tolerance = lowerTolerance(tolerance, toleranceOf(usable, needed))
   }
-  // A majority of the voters appoints new leaders.
+  // Failover needs a majority of the topology's voters, because they appoint the new leaders.
   if (etcd === undefined) need(voters, majorityOf(voters))
-  // A replica change that is not yet settled may be rolled back, so the earlier configurations need their quorums too.
+  // A replica change that is not yet committed (`settled`) may be rolled back, so the earlier configurations need their
+  // quorums too.
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
   // While the replication factor is being lowered, the surplus replicas may be removed at any moment.
   for (const [partition, wanted] of desiredReplicas(topology).entries())
@@ -171,7 +178,7 @@ function unfitReasonsOf(liveness: LivenessView, member: MemberNumber): Pick<Memb
 
 /**
  * Adds the member's re-replication status to its overview. A status can be up to a second old, so it is ignored for a
- * member that is healthy again and was not marked out.
+ * member that is healthy again and is not in the state `out`.
  */
 export function withRecopy(member: MemberOverview, statuses: readonly RecopyStatus[]): MemberOverview {
   const status = statuses.find((each) => each.member === member.number)

@@ -20,7 +20,7 @@ export interface ReadyMessage {
 
 export interface ReadyMove {
   readonly partition: number
-  /** The epoch of the step that the sender has completed. */
+  /** The topology epoch in which the move step that the sender has completed began. */
   readonly replicaEpoch: number
 }
 

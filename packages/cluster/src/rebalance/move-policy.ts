@@ -6,7 +6,7 @@ import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
 import { isPlaced } from '../port/topology.js'
 
-/** The move driver's local knowledge, in addition to the topology. */
+/** What the member that proposes the steps of replica moves knows locally, in addition to the topology. */
 export interface MoveView {
   readonly isAlive: (member: MemberNumber) => boolean
   /** The members that are ready for the next step of this partition's move. */
@@ -38,7 +38,7 @@ export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor 
   if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
   const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
   const pacedFreeSlots = Math.ceil(settings.movesMax / intervalFactor) - running.length
-  // Start no moves while a bucket is being altered, because the alteration completes only when no move is left.
+  // Start no moves while a bucket's quorums are being changed, because that change completes only when no move is left.
   const freeSlots = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const liveCounts = topology.claim.map((replicas) => replicas.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
@@ -76,16 +76,17 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
 }
 
 /**
- * Whether a move must wait for a dead replica that was automatically marked out. No operator has confirmed its loss, so
- * it may only be cut off. The move therefore waits if the unreachable replicas form a quorum of any bucket: they could
- * hold the only copy of a write, or keep serving reads.
+ * Whether a move must wait for a dead replica that the cluster has automatically written off (state `out`). No operator
+ * has confirmed its loss, so it may only be cut off. The move therefore waits if the unreachable replicas form a quorum
+ * of any bucket: they could hold the only copy of a write, or keep serving reads.
  */
 export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
   return topology.buckets.some((bucket) => {
     const { n, r, w, change } = bucket
     const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
-    // The unreachable replicas may not know that the bucket is being altered, and may still use the old quorums.
+    // The unreachable replicas may not know that the bucket's quorums are being changed, and may still use the old
+    // ones.
     const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
     return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)
   })

@@ -21,13 +21,13 @@ const proposerStaggerMs = 500
 export interface LivenessView {
   /** Returns how long the member has been considered dead, in milliseconds, or `undefined` if it is alive. */
   readonly deadForMs: (member: MemberNumber) => number | undefined
-  /** The members' health states. If absent, all members count as fit. */
+  /** The results of the members' health checks. If absent, all members count as healthy. */
   readonly fitness?: Fitness | undefined
 }
 
 /**
- * A member's local knowledge, in addition to the topology. Most of it concerns partitions of which the member is the
- * appointed leader.
+ * What a member knows locally, in addition to the topology, when it plans configuration changes. Most of it concerns
+ * partitions of which the member is the appointed leader.
  */
 export interface ConfigPolicyView extends LivenessView {
   readonly self: MemberNumber
@@ -89,8 +89,9 @@ export function nextConfigSteps(
 }
 
 /**
- * Whether a step can be delayed and batched with later steps into one topology change. That holds if the step
- * reconfigures an available partition, or settles such a change, because no client waits for it.
+ * Whether a configuration step can be delayed, and batched with later steps into one topology change. It can if no
+ * client waits for it: the step reconfigures a partition that is still available, or marks such a reconfiguration as
+ * committed.
  */
 export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
@@ -138,7 +139,7 @@ function layoutOf(topology: Topology): PartitionLayout {
 const countsOf = ({ ledPartitions }: PartitionLayout) =>
   new Map([...ledPartitions].map(([member, { length }]) => [member, length]))
 
-/** Whether any partition has fewer replicas than its target, or has a dead replica that is being replaced. */
+/** Whether any partition has fewer replicas than desired, or has a dead replica that is being replaced. */
 export function hasMissingReplicas(topology: Topology, liveness: LivenessView): boolean {
   const { hasFewerReplicas, ledPartitions } = layoutOf(topology)
   return (
@@ -153,8 +154,9 @@ export const ledBy = (topology: Topology, member: MemberNumber): readonly number
   layoutOf(topology).ledPartitions.get(member) ?? []
 
 /**
- * Returns a partition's learners: the live target members that receive its entries but do not vote yet. The learners of
- * all partitions catch up concurrently, so that one scan of a leader's store serves them all.
+ * Returns a partition's learners: the live members that should become its replicas, and that receive its log entries
+ * but do not vote yet. The learners of all partitions catch up concurrently, so that one scan of a leader's store
+ * serves them all.
  */
 export function learnersOf({ rows, target }: Topology, partition: number, liveness: LivenessView): MemberNumber[] {
   const { owners } = rows[partition]!.at(-1)!
@@ -162,8 +164,8 @@ export function learnersOf({ rows, target }: Topology, partition: number, livene
 }
 
 /**
- * Returns the partitions whose learners this leader postpones during re-replication. The partitions with the fewest
- * live replicas go first, and do not share the leader's store scan with the others.
+ * Returns the partitions whose copying to learners this leader postpones during re-replication. The partitions with the
+ * fewest live replicas are copied first, so that the others do not slow them down.
  */
 export function postponedBy(
   topology: Topology,
@@ -202,7 +204,7 @@ const hasMajority = (liveness: LivenessView, replicas: readonly MemberNumber[]) 
 export const isAvailable = (liveness: LivenessView, { leader, owners }: PartitionConfig) =>
   isAlive(liveness, leader) && hasMajority(liveness, owners)
 
-// Failover
+// Replacing leaders that are dead, stopping or unhealthy
 
 function failoverSteps(
   layout: PartitionLayout,
@@ -252,8 +254,8 @@ const canStore = (liveness: LivenessView, member: MemberNumber) =>
   isAlive(liveness, member) && !liveness.fitness?.isStalled(member)
 
 /**
- * Returns the fit members. If there are none, returns those whose disks work, or else all members: an unfit leader is
- * better than no leader.
+ * Returns the members that pass their health checks. If there are none, returns those whose disks work, or else all
+ * members: an unhealthy leader is better than no leader.
  */
 function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): readonly MemberNumber[] {
   const tiers = [members.filter((each) => isFit(view.fitness, each)), members.filter((each) => canStore(view, each))]
@@ -261,8 +263,9 @@ function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): read
 }
 
 /**
- * Narrows the successors of a leader that restarted before any failover. If the leader is still warming up, returns the
- * members that are warm. Otherwise, or if no member is warm, returns all members.
+ * Narrows the candidates for leading a partition whose leader, this member, restarted before any failover. If this
+ * member is still preloading its SSTables, returns the members that have finished preloading. Otherwise, or if there
+ * are none, returns all members.
  */
 function warmerThanSelf(
   { self, fitness }: ConfigPolicyView,
@@ -273,8 +276,8 @@ function warmerThanSelf(
 }
 
 /**
- * Returns the leadership transfers of an unfit leader. The leader keeps a partition unless a healthier replica can get
- * promises from a majority.
+ * Returns the leadership transfers that this member proposes when it fails its health checks. It keeps a partition
+ * unless a healthier replica can get promises from a majority.
  */
 function unfitLeaderSteps(
   layout: PartitionLayout,
@@ -291,7 +294,8 @@ function unfitLeaderSteps(
   const handled = new Set(failovers.map(({ partition }) => partition))
   return (ledPartitions.get(self) ?? []).flatMap((partition) => {
     const { term, owners } = lastConfigs[partition]!
-    // A stalled leader may never finish leader recovery, and then cannot know which replicas are caught up.
+    // A leader with a stalled disk may never finish leader recovery, and then cannot know which replicas are caught up.
+    // In that case, accept any replica that is not rejecting writes.
     const isReady = (replica: MemberNumber) =>
       view.isCaughtUp(partition, replica) ||
       (fitness.isStalled(self) && !lastConfigs[partition]!.settled && !view.refuses(replica))
@@ -307,8 +311,8 @@ function unfitLeaderSteps(
 
 /**
  * Returns a valid next replica set that has a live majority and includes `needed`, or `undefined` if there is none. It
- * tries, in order: the current replicas, the replicas of an earlier configuration that is still active, and the current
- * replicas minus one dead replica. The last option helps if exactly half of the replicas are alive.
+ * tries, in order: the current replicas, the replicas of an earlier configuration that the topology still lists, and
+ * the current replicas minus one dead replica. The last option helps if exactly half of the replicas are alive.
  */
 function viableReplicas(
   configs: PartitionConfigs,
@@ -326,7 +330,7 @@ function viableReplicas(
   )
 }
 
-// Partitions that this member leads
+// Steps for the partitions that this member leads: committing configurations, and adding or removing replicas
 
 function settleSteps(
   { lastConfigs, ledPartitions }: PartitionLayout,
@@ -399,18 +403,18 @@ export function hasReplicas({ owners }: PartitionConfig, wanted: readonly Member
 const without = (replicas: readonly MemberNumber[], removed: MemberNumber) =>
   replicas.filter((replica) => replica !== removed)
 
-// Leader balancing
+// Spreading leadership evenly over the members
 
 /**
- * Whether balancing may transfer leadership to `to`. It never transfers to an unfit member, or from a warm leader to a
- * member that is warming up.
+ * Whether leader balancing may transfer leadership to `to`. It never transfers to a member that fails its health
+ * checks, nor to one that is still preloading its SSTables unless the current leader is preloading too.
  */
 const mayBalanceTo = ({ fitness }: ConfigPolicyView, leader: MemberNumber, to: MemberNumber): boolean =>
   isFit(fitness, to) && (fitness?.isWarming(to) !== true || fitness.isWarming(leader) === true)
 
 /**
- * Cache of preferred leaders, keyed by the target, which many topologies share. An entry also stores the copyset ring,
- * which can change independently.
+ * Cache of preferred leaders, keyed by the desired placement (`target`), which many topologies share. An entry also
+ * stores the copyset ring, which can change independently.
  */
 const preferences = new WeakMap<Topology['target'], { circle: string; leaders: readonly MemberNumber[] }>()
 
@@ -443,8 +447,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
       return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
-  // A preferred leader keeps its last partition, or else balancing would fall back to `balanceByCount`. For a leader
-  // that is warming up, that fallback is intended.
+  // A preferred leader keeps at least one partition, because if it led none, all members would fall back to
+  // `balanceByCount`. A leader that is still warming up after a restart wants that fallback, and keeps none.
   const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
   return own
     .filter(isDue)

@@ -4,7 +4,7 @@ import { type PaceConfig, PlannedPace, type Urgency } from './planned-pace.js'
 interface Machine extends Partial<PaceConfig> {
   readonly commandsPerSecond?: number
   readonly baselineMs?: number
-  /** The highest pace that the machine's CPU can sustain. */
+  /** The highest rebalancing speed that the machine's CPU can sustain, as a multiple of the base copy rate. */
   readonly capacity?: number
 }
 
@@ -13,7 +13,9 @@ function pacedNode({ commandsPerSecond = 200, baselineMs = 1, capacity = 100, ..
   const pace = new PlannedPace({ passBytesPerSecond: 1000, isPassUnlimited: true, moveLatencyMs: 5, ...config })
   let activity = { commands: 0, roundTrips: 0, roundTripsMs: 0, movedBytes: 0, epoch: 0 }
   let nowMs = 0
-  /** Simulates `seconds` of activity, and returns the resulting pace. */
+  /**
+   * Simulates `seconds` of activity, and returns the resulting rebalancing speed, as a multiple of the base copy rate.
+   */
   const pass = (seconds: number, roundTripMs: number | (() => number), move: Urgency | 'none' = 'planned') => {
     for (let i = 0; i < seconds; i++) {
       const { commands, roundTrips, roundTripsMs, movedBytes } = activity

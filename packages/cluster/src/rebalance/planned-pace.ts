@@ -1,52 +1,61 @@
-/** The minimum pace, as a multiple of the base rate. It lets moves finish even in a cluster that is always slow. */
+/**
+ * The lowest rebalancing speed, as a multiple of the base copy rate. It lets moves finish even in a cluster that is
+ * always slow.
+ */
 const paceMin = 1 / 32
-/** Re-replication for a member that is marked out may exceed a configured rate limit by this factor. */
+/** Re-replicating a dead member's partitions may exceed a configured rate limit by this factor. */
 const recopyFactor = 4
 /**
  * A node counts as having no clients after `quietSecondsMin` seconds with at most `commandsMin` commands per second.
  */
 const [commandsMin, quietSecondsMin] = [20, 1.5]
 /**
- * Above `busyCommands` commands per second, the latency target shrinks proportionally, down to the fraction
- * `busyFractionMin`.
+ * Above `busyCommands` commands per second, the latency that rebalancing may add shrinks in inverse proportion to the
+ * load, down to the fraction `busyFractionMin`.
  */
 const [busyCommands, busyFractionMin] = [200, 1 / 40]
 /**
- * Half-life of the peak command rate during a move. The peak decays slowly, because the move itself may have slowed the
- * clients.
+ * Half-life of the remembered peak command rate while partitions move. The peak decays slowly, because a drop in the
+ * command rate may be caused by the move itself.
  */
 const peakSeconds = 60
 /**
- * A move's initial pace is `startFactor` times the fraction of the latency target that applies at the current load, but
- * at most 1.
+ * Sets the speed at which rebalancing starts, as a multiple of the base copy rate: this factor times the fraction of
+ * the latency budget that remains at the current load, but at most 1.
  */
 const startFactor = 4
 /**
- * A pause in a move that is shorter than this, such as for sorting or between two plans, still counts as moving, and
- * must not raise the latency baseline.
+ * A pause in rebalancing that is shorter than this, such as between two batches of changes, still counts as
+ * rebalancing. Heartbeat latency during the pause must not raise the estimate of the idle latency.
  */
 const gapSecondsMax = 3
-/** The pace is adjusted at most this often. */
+/** The rebalancing speed is adjusted at most this often. */
 const periodMs = 500
 /**
- * Fraction by which round trips may always exceed the baseline, because the jitter of a slow network exceeds the
- * latency target.
+ * Fraction by which heartbeat round trips may always exceed their idle baseline without slowing rebalancing. On a slow
+ * network, jitter alone would exceed the latency budget.
  */
 const jitterFraction = 0.2
 /**
- * If heartbeats are faster than the baseline by this factor, the baseline is stale and falls quickly, even during
- * moves.
+ * If heartbeats are faster than their estimated idle round trip by this factor, that estimate is stale and is lowered
+ * quickly, even during rebalancing.
  */
 const staleBaselineFactor = 2
-/** Bounds of the factor by which one period changes the pace. */
+/** Bounds of the factor by which one adjustment changes the rebalancing speed. */
 const [slowest, fastest] = [0.5, 2]
-/** Weight of one period in the baseline's moving average: without moves, and with moves at the minimum pace. */
+/**
+ * Weight of one period in the moving average of the idle heartbeat round trip: without rebalancing, and with
+ * rebalancing at its lowest speed.
+ */
 const [idleWeight, movingWeight] = [0.2, 0.015]
-/** Maximum number of replica changes in one plan of a leader that has clients, reached at pace 1 and above. */
+/**
+ * Maximum number of replica changes that a leader with clients proposes in one batch. The limit is lower while
+ * rebalancing is throttled below the base rate.
+ */
 const stepsMax = 128
 /**
- * Number of plan steps that one leadership transfer counts as, because it pauses its partition until all transfers of
- * the plan are done.
+ * Number of replica changes that one leadership transfer counts as against the batch limit. A transfer weighs more,
+ * because it pauses its partition until all transfers of the batch are done.
  */
 const stepsPerLeaderTransfer = 4
 /** Maximum number of partitions for which a leader with clients starts snapshots together. */
@@ -59,7 +68,7 @@ export interface PaceConfig {
   readonly passBytesPerSecond: number
   /** Whether copying may exceed the base rate. If not, the base rate is a limit. */
   readonly isPassUnlimited?: boolean
-  /** The latency target: how many milliseconds moves may add to the mean heartbeat round trip. */
+  /** The latency target: how many milliseconds moving partitions may add to the mean heartbeat round trip. */
   readonly moveLatencyMs?: number | undefined
 }
 
@@ -72,14 +81,14 @@ export interface Activity {
   /** Number of acknowledged heartbeats. `roundTripsMs` is the sum of their round-trip times. */
   readonly roundTrips: number
   readonly roundTripsMs: number
-  /** Bytes processed for moves, counted as for `PaceConfig.passBytesPerSecond`. */
+  /** Bytes processed for moving partitions, counted as for `PaceConfig.passBytesPerSecond`. */
   readonly movedBytes: number
   readonly epoch: number
 }
 
 /**
  * Why partitions are being copied: ordinary rebalancing (`planned`), under-replication (`lacking`), or re-replication
- * for a member that is marked out (`recopy`).
+ * of a long-dead member's partitions (`recopy`).
  */
 export type Urgency = 'planned' | 'lacking' | 'recopy'
 
@@ -93,14 +102,17 @@ export type Urgency = 'planned' | 'lacking' | 'recopy'
  */
 export class PlannedPace {
   hasClients = false
-  /** The current pace, as a multiple of the base rate. */
+  /** The current rebalancing speed, as a multiple of the base copy rate (`passBytesPerSecond`). */
   share = 1
-  /** The pace for pulling multi-master partitions, as a multiple of the base rate. It never falls below 1. */
+  /**
+   * The speed at which new replicas fetch multi-master partitions, as a multiple of the base copy rate. It never falls
+   * below 1.
+   */
   pullShare = 1
   readonly #config: PaceConfig
-  /** The pace that the heartbeat latency allows. */
+  /** The rebalancing speed that the heartbeat latency allows, as a multiple of the base copy rate. */
   #allowed = 1
-  /** Estimated heartbeat round-trip time without moves. */
+  /** Estimated heartbeat round-trip time while no partitions are moving. */
   #baselineMs: number | undefined
   #isAtFloor = false
   #quietSeconds = 0
@@ -114,14 +126,14 @@ export class PlannedPace {
     this.#config = config
   }
 
-  /** Maximum number of partitions that a leader reconfigures in one plan. */
+  /** Maximum number of partitions that a leader reconfigures in one batch of rebalancing changes. */
   get steps(): number {
     return this.hasClients
       ? Math.ceil(stepsMax * Math.min(1, this.share * Math.max(1, this.intervalFactor)))
       : Number.POSITIVE_INFINITY
   }
 
-  /** Maximum number of leadership transfers in one plan. */
+  /** Maximum number of leadership transfers in one batch of rebalancing changes. */
   get leaderTransfers(): number {
     return Math.ceil(this.steps / stepsPerLeaderTransfer)
   }
@@ -132,14 +144,14 @@ export class PlannedPace {
   }
 
   /**
-   * Multiplier for the time between plans, always a power of two. A high pace makes plans more frequent rather than
-   * larger, because larger plans would delay clients.
+   * Multiplier for the time between batches of rebalancing changes, always a power of two. A high speed makes batches
+   * more frequent rather than larger, because larger batches would delay clients.
    */
   get intervalFactor(): number {
     return this.share > 1 ? 1 / 2 : 2 ** Math.round(Math.log2(1 / this.share) / 2)
   }
 
-  /** Recomputes the pace. Call this frequently: it evaluates the latency at most once per `periodMs`. */
+  /** Recomputes the rebalancing speed. Call this frequently: it evaluates the latency at most once per `periodMs`. */
   update(activity: Activity, urgency: Urgency, nowMs: number): void {
     if (nowMs - this.#previousAtMs >= periodMs) {
       this.#adjust(activity, (nowMs - this.#previousAtMs) / 1000)
@@ -167,30 +179,33 @@ export class PlannedPace {
         ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds)
         : 0
     this.#peakPerSecond = Math.max(commandsPerSecond, faded)
-    // A busy node has a lower latency target, because any delay reduces the throughput of clients that wait for each
-    // reply.
+    // On a busy node, rebalancing may add less latency, because any delay reduces the throughput of clients that wait
+    // for each reply.
     const fraction = Math.max(busyFractionMin, Math.min(1, busyCommands / this.#peakPerSecond))
     const usedShare = (movedBytes - previous.movedBytes) / seconds / passBytesPerSecond
     if (roundTrips > previous.roundTrips) {
       const ms = (roundTripsMs - previous.roundTripsMs) / (roundTrips - previous.roundTrips)
       const factor = this.#factorFor(ms, fraction * moveLatencyMs, isMoving)
-      // Keep the pace near the achieved rate. If the CPU or the receiver is the bottleneck, a much higher pace would
-      // take long to come down.
+      // Keep the allowed copy rate near the achieved one. If the CPU or the receiver is the bottleneck, the allowed
+      // rate would otherwise keep rising, and take long to come down when clients suffer.
       if (isMoving) this.#allowed = Math.min(this.#allowed, Math.max(1, 1.5 * usedShare)) * factor
     }
-    // Without moves, return to the initial pace gradually, so that a move that has only paused does not jump back to
-    // it.
+    // While nothing moves, raise the speed to its initial value only gradually, so that throttled rebalancing that has
+    // merely paused does not resume at full speed.
     if (!isMoving) this.#allowed = Math.min(1, startFactor * fraction, this.#allowed * fastest)
   }
 
-  /** Updates the baseline with a mean round trip of `ms`, and returns the factor by which to change the pace. */
+  /**
+   * Updates the estimate of the idle heartbeat round trip with a measured mean of `ms`, and returns the factor by which
+   * to change the rebalancing speed.
+   */
   #factorFor(ms: number, targetMs: number, isMoving: boolean): number {
     const baselineMs = this.#baselineMs ?? ms
     const allowedMs = Math.max(targetMs, jitterFraction * baselineMs)
     const addedMs = ms - baselineMs
     const isIdle = !isMoving && (addedMs < 0 || this.#secondsSinceMove >= gapSecondsMax)
-    // At the minimum pace, let the baseline adapt slowly, because the delay probably has another cause, such as higher
-    // load.
+    // If rebalancing is already at its lowest speed, let the baseline (the estimated idle round trip) adapt slowly,
+    // because the delay probably has another cause, such as higher load.
     const weight = isIdle ? idleWeight : this.#isAtFloor ? movingWeight : 0
     // Lower a stale baseline quickly: it may date from a slow phase such as startup. Cap each rise, so that a few slow
     // seconds do not raise the baseline much.

@@ -392,7 +392,7 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
   expect(steps).toEqual(['start', 'advance', 'finish'])
 })
 
-/** Cuts member 1 off and marks it out. The returned function reconnects it. */
+/** Cuts member 1 off, and starts re-replicating its partitions (state `out`). The returned function reconnects it. */
 function markFirstOut({ of, propose }: ReturnType<typeof cluster>, protocol = 7) {
   of.link = (from, to) => from !== 1 && to !== 1
   of.verdicts.set(1, 'dead')

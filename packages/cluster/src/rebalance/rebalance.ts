@@ -11,13 +11,16 @@ import type { Move } from '../port/topology.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
 import { awaitsOutReplica, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
-/** Interval at which members report their readiness, and the driver checks for the next step. */
+/**
+ * Interval at which replicas report that they are ready for a move's next step, and the coordinating member checks
+ * whether to propose that step.
+ */
 const checkEveryMs = 200
 /** Timeout of a topology proposal, after which the step is proposed again. */
 const proposalTimeoutMs = 5000
 /**
- * Maximum pause between two proposals, which lets other members use the consensus register. Half of the pause is
- * random, so that two drivers do not collide repeatedly.
+ * Maximum pause between two topology proposals, which lets other members get their own changes through consensus. Half
+ * of the pause is random, so that two members that both coordinate moves do not collide repeatedly.
  */
 const pauseMaxMs = 600
 
@@ -50,7 +53,7 @@ export class Rebalance implements ColdReceiver {
   wakeAtMs = 0
   /** Submits a topology change. If `undefined`, this node proposes no steps. */
   propose: Propose | undefined
-  /** Returns `PlannedPace.intervalFactor`, which divides the number of concurrent moves. */
+  /** Returns `PlannedPace.intervalFactor`, the throttle by which the limit on concurrent moves is divided. */
   intervalFactor = (): number => 1
   /** Whether the member cannot store writes. Moves treat such a member as dead, because it would never become ready. */
   cannotStore = (_member: MemberNumber): boolean => false
@@ -58,7 +61,10 @@ export class Rebalance implements ColdReceiver {
   readonly #pulls: PullScheduler
   readonly #send: SendCold
   readonly #progress = new Map<number, MoveProgress>()
-  /** For each partition, the members that have reported being ready. Used by the driver. */
+  /**
+   * For each moving partition, the members that have reported being ready for the next step. Used only while this node
+   * coordinates the moves.
+   */
   readonly #readyReports = new Map<number, { replicaEpoch: number; members: Set<MemberNumber> }>()
   /** Whether any move is in flight or has yet to start. */
   #hasMoves: boolean
@@ -93,7 +99,7 @@ export class Rebalance implements ColdReceiver {
       this.#recordReady(self, ready)
       this.#drive(now)
     } else if (driver !== undefined && ready.length > 0) this.#sendReady(driver, ready)
-    // Every member keeps checking, because it may become the driver.
+    // Every member keeps checking while there are moves, because it may have to take over coordinating them.
     this.wakeAtMs = this.#hasMoves ? now.monotonicMs + checkEveryMs : Number.POSITIVE_INFINITY
   }
 
@@ -126,7 +132,8 @@ export class Rebalance implements ColdReceiver {
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {
       if (this.#progress.get(partition) !== begun) return
-      // If the pull is incomplete, forget it, so that the next timer starts another one.
+      // If fetching the partition's records did not complete, forget the progress, so that the next timer starts
+      // another fetch.
       if (isComplete) begun.lsn = store.ticket
       else this.#progress.delete(partition)
     })

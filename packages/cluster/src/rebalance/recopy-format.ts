@@ -19,12 +19,13 @@ export interface DiskUse {
 }
 
 /**
- * One node's observation about `member`. The meaning of `value` depends on `kind`:
+ * One node's observation about `member`, exchanged for re-replication. The meaning of `value` depends on `kind`:
  *
- * - `dead`: the member should be marked out in `value` milliseconds.
+ * - `dead`: re-replication of the member's partitions should begin in `value` milliseconds.
  * - `back`: the member has returned, and should get its partitions back in `value` milliseconds.
  * - `copied`: the sender has copied `value` thousandths of a partition to the learners that replace the member.
- * - `damaged`: the sender needs the member to repair its own multi-master records of partition `value`.
+ * - `damaged`: the sender's multi-master records of partition `value` are corrupt, and it needs the member to repair
+ *   them.
  */
 export interface MemberFinding {
   readonly member: MemberNumber

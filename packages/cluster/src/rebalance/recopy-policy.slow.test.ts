@@ -38,14 +38,17 @@ function changed(topology: Topology, change: TopologyChange | undefined, apply =
   return outcome.status === 'changed' ? outcome.topology : topology
 }
 
-/** Returns the topology after the first `count` strong partitions have reached their target replicas. */
+/** Returns the topology after the first `count` strong partitions have reached their desired replicas. */
 const copied = (topology: Topology, count = topology.partitions): Topology => ({
   ...topology,
   rows: initialConfigs(topology.target).map((configs, i) => (i < count ? configs : topology.rows[i]!)),
 })
 
 interface ReportOverrides {
-  /** The wait time that `reporter` reports for `member`, or `undefined` for no finding. */
+  /**
+   * The time until `member` should be replaced or taken back, according to `reporter`. `undefined` if it reports
+   * nothing about that member.
+   */
   wait?: (reporter: number, member: number) => number | undefined
   /** The used bytes of the member's 10,000-byte disk, on which a partition takes 10 bytes. */
   used?: (member: number) => number
@@ -210,7 +213,7 @@ test('the new owner is added before the dead one goes, so that no single owner c
   const [no, yes] = [() => false, () => true]
   const deadForMs = (member: number) => (member === 5 ? 0 : undefined)
   const view = {
-    // Member 4 is a neighbour of the dead node.
+    // Member 4 is the dead node's neighbour on the copyset ring, so they share partitions.
     self: 4,
     deadForMs,
     isSettled: yes,

@@ -10,11 +10,11 @@ import { awaitsOutReplica } from './move-policy.js'
 import type { MemberFinding, RecopyReport } from './recopy-format.js'
 
 /*
- * Decides when a dead member is marked out, which re-replicates its partitions, and when a returned member gets
- * partitions again. All functions are pure. See docs/cluster/placement.md.
+ * Decides when a dead member is put into the state `out`, which re-replicates its partitions, and when a returned
+ * member gets partitions again. All functions are pure. See docs/cluster/placement.md.
  */
 
-/** A member's local knowledge, in addition to the topology. */
+/** What a member knows locally, in addition to the topology, when it plans re-replication. */
 export interface RecopyView {
   readonly self: MemberNumber
   readonly dead: readonly MemberNumber[]
@@ -40,19 +40,27 @@ export type HoldReason =
   | 'bucket'
   | 'damage'
 
-/** The re-replication state of a member that is dead or marked out. */
+/**
+ * The re-replication state of a member that is dead, or whose partitions were reassigned after an outage (state `out`).
+ */
 export interface RecopyStatus {
   readonly member: MemberNumber
   readonly phase: 'waiting' | 'maintenance' | 'held' | 'copying' | 'copied' | 'returning'
-  /** Milliseconds until the member is marked out, or until it gets its partitions back. */
+  /**
+   * Milliseconds until the dead member's partitions are reassigned, or until the returned member gets its partitions
+   * back.
+   */
   readonly inMs?: number
   /** Why re-replication is on hold, in the phase `held`. */
   readonly brake?: HoldReason
-  /** The node that causes the hold, for the reasons `disk`, `no-report`, `new-owner-dead` and `damage`. */
+  /**
+   * The node because of which re-replication is on hold, for the reasons `disk`, `no-report`, `new-owner-dead` and
+   * `damage`.
+   */
   readonly brakeNode?: MemberNumber
   /**
-   * For a member that is marked out, the number of partitions still to be re-replicated. `progress` is the fraction
-   * done, from 0 to 1.
+   * Once the member's partitions are reassigned, the number of them still to be re-replicated. `progress` is the
+   * fraction done, from 0 to 1.
    */
   readonly partitionsLeft?: number
   readonly progress?: number
@@ -69,8 +77,8 @@ export interface RecopyPlan {
 const probationMaxMs = 24 * 3600 * 1000
 
 /**
- * Returns how long a member that is marked out must stay alive to get its partitions back. The time grows exponentially
- * with repeated outages, so a flapping member stays out.
+ * Returns how long a member whose partitions were re-replicated must stay alive to get them back. The time grows
+ * exponentially with repeated outages, so that a flapping member gets none.
  */
 export function probationMs({ outages }: Member, afterMs: number): number {
   if (afterMs === Number.POSITIVE_INFINITY) return 0
@@ -78,7 +86,10 @@ export function probationMs({ outages }: Member, afterMs: number): number {
   return Math.min(times === 1 ? afterMs / 20 : afterMs * 2 ** (times - 1), probationMaxMs)
 }
 
-/** Returns the re-replication state of every member that is dead or marked out, and the topology change that is due. */
+/**
+ * Returns the re-replication state of every member that is dead or already replaced (state `out`), and the topology
+ * change that is due.
+ */
 export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   const isDead = ({ number }: Member) => view.dead.includes(number)
   const out = topology.members.filter(({ state }) => state === 'out')
@@ -103,7 +114,7 @@ export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
   return due(returned).length > 0 ? { statuses, change: { type: 'takeBack', members: due(returned) } } : { statuses }
 }
 
-// Dead members that are not yet marked out
+// Planning for dead members whose partitions have not been reassigned yet
 
 interface DeadMemberPlan {
   readonly statuses: RecopyStatus[]
@@ -135,11 +146,11 @@ function planDead(
 }
 
 /**
- * Plans the dead members in the order in which they become due. Each is planned as if the earlier ones were already
- * marked out, so that the disks have space for all of them.
+ * Plans the re-replication of the dead members in the order in which their waiting times end. Each is planned as if the
+ * earlier members' partitions were already reassigned, so that the disks have space for all of them.
  *
- * Members in `withoutSpace` get no replicas. Members found to have too little space are added to that set for the next
- * attempt.
+ * Members in `withoutSpace` get no replicas. Members found to have too little space are added to that set for the
+ * caller's next try.
  */
 function planInOrder(
   topology: Topology,
@@ -161,8 +172,8 @@ function planInOrder(
       const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
       for (const each of full) withoutSpace.add(each)
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
-      // A missing report counts as a hold only once the member is due, because the first reports take a moment to
-      // arrive.
+      // A recipient that has not reported its disk usage blocks re-replication, but only once the waiting time is over,
+      // because the first reports take a moment to arrive.
       const unreported = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
       if (unreported !== undefined && wait === 0)
         return { member, phase: 'held', brake: 'no-report', brakeNode: unreported }
@@ -180,14 +191,15 @@ function clusterHoldReason(
   if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = partitionCountsOf(topology)
-  // Ignore members that only have multi-master moves on hold. Those moves may wait for an operator, and must not block
-  // the re-replication of other members.
+  // Do not count a replaced dead member whose only remaining work is blocked multi-master moves. Those moves may wait
+  // for an operator, and must not block the re-replication of other members.
   for (const { member, phase } of out)
     if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
   const holders = topology.members.filter(({ number }) => loads.has(number))
   const machines = new Set(holders.map(hostOf))
   const living = new Set(holders.filter(({ number }) => !dead.includes(number)).map(hostOf))
-  // Hold if the dead fraction of machines exceeds what a partition tolerates: one replica of three, or two of five.
+  // Suspend re-replication if the dead fraction of machines exceeds what a partition tolerates: one replica of three,
+  // or two of five.
   const [toleratedLosses, of] = topology.settings.replicas >= 5 ? [2, 5] : [1, 3]
   return of * (machines.size - living.size) > toleratedLosses * machines.size ? 'many-away' : undefined
 }
@@ -196,9 +208,9 @@ const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: M
   report?.findings.find((each) => each.member === member && each.kind === kind)?.value
 
 /**
- * Returns the milliseconds until a majority of the voters wants the change, so that no single clock, restart or broken
- * link decides. Until a majority has reported, returns this node's own estimate, which never makes a change due, or a
- * hold reason.
+ * Returns the milliseconds until a majority of the voters wants to replace the member (`dead`) or give it partitions
+ * again (`back`), so that no single clock, restart or broken link decides. Until a majority has reported, returns
+ * either this node's own estimate, which is never 0, or the reason why re-replication is on hold.
  */
 function agreedWait(
   { voters }: Topology,
@@ -211,7 +223,7 @@ function agreedWait(
   return waits[majorityOf(voters) - 1] ?? (own === undefined ? 'off' : own || 'majority')
 }
 
-// Members that are marked out
+// Planning for members whose partitions have been reassigned (state `out`)
 
 function planReturned(topology: Topology, view: RecopyView, members: readonly Member[]): RecopyStatus[] {
   if (members.length === 0) return []
@@ -225,8 +237,8 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
   return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
-    // Require the member's own `back` finding, which shows that it knows it is marked out and has not restarted
-    // meanwhile.
+    // Require the returned member's own `back` report, which shows that it knows that its partitions were reassigned,
+    // and that it has not restarted meanwhile.
     const own = valueIn(view.reports.get(member), member, 'back')
     if (own === undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: member }
     if (full.includes(member)) return { member, phase: 'held', brake: 'disk', brakeNode: member }

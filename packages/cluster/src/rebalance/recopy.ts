@@ -24,7 +24,8 @@ const reportTtlMs = 3500
 const proposerStaggerMs = 2000
 const proposalTimeoutMs = 3000
 /**
- * Minimum duration of a hold before it is logged. Brief holds are normal while liveness changes and reports propagate.
+ * Minimum time for which re-replication must be blocked before that is logged. Brief blocks are normal while liveness
+ * changes and reports propagate.
  */
 const holdLogDelayMs = 5000
 
@@ -56,10 +57,14 @@ export class Recopy implements ColdReceiver {
   statuses: readonly RecopyStatus[] = []
   readonly #deps: RecopyDeps
   readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
-  /** Monotonic start time of each running timer, keyed by member, kind of finding and the member's last outage. */
+  /**
+   * Monotonic time since which each member has been dead or back, keyed by member, `dead` or `back`, and the time of
+   * the member's last outage.
+   */
   #sinceMs = new Map<string, number>()
   /**
-   * When to log each status, keyed by member, phase, hold reason and tenth of progress. Infinity means already logged.
+   * When to log each re-replication status, keyed by member, phase, blocking reason and progress in steps of 10 %.
+   * Infinity means already logged.
    */
   #logsAtMs = new Map<string, number>()
   #dueSinceMs = Number.POSITIVE_INFINITY
@@ -138,8 +143,8 @@ export class Recopy implements ColdReceiver {
   }
 
   /**
-   * Sends this node's report to all live members. It is also sent if only other members have findings, because they
-   * need this node's disk usage.
+   * Sends this node's re-replication report to all live members. It is also sent if only other members report a dead or
+   * returned member, because they need this node's disk usage.
    */
   #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
     if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return

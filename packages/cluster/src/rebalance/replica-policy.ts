@@ -2,7 +2,10 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Member, Topology } from '../port/topology.js'
 import type { LivenessView } from './partition-config-policy.js'
 
-/** How long a member that is being removed must be dead before it is given up. The delay allows for a restart. */
+/**
+ * How long a member that is being removed must be dead before its replicas count as lost. The delay allows for a
+ * restart.
+ */
 const giveUpAfterMs = 120_000
 
 const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefined =>

@@ -45,7 +45,8 @@ export function toleratedFailures(quorumTolerance: Tolerance, members: readonly 
     a.brokenLinks?.some(({ node }) => node === b.node) === true
   const areLinked = (a: LocatedCondition, b: LocatedCondition): boolean =>
     a !== b && !hasBrokenLinkTo(a, b) && !hasBrokenLinkTo(b, a)
-  // Each broken link needs a relay that survives.
+  // Two nodes whose direct link is broken communicate through a third node, so at least one node that reaches both must
+  // survive.
   for (const a of living)
     for (const b of living.filter((each) => hasBrokenLinkTo(a, each))) {
       const relays = living.filter((each) => areLinked(each, a) && areLinked(each, b))

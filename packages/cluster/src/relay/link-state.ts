@@ -1,15 +1,26 @@
 import type { MemberNumber, NodeId } from '../port/identity.js'
 
-/* Times in this file are counted in rounds of `Relay`, so a pause of this process counts as at most one round. */
+/*
+ * Times in this file are counted in timer rounds of `Relay` (500 ms each), so a pause of this process counts as at most
+ * one round.
+ */
 
-/** Rounds without a direct frame after which a relay is sought. Health pings arrive every two rounds. */
+/**
+ * Number of 500 ms rounds without a direct frame from a peer after which this node looks for a member to relay its
+ * frames. Health pings arrive every two rounds.
+ */
 const silentRounds = 3
-/** Rounds without a reply after which a relay is abandoned. */
+/**
+ * Number of 500 ms rounds without a reply through a relaying member after which that member is abandoned as a relay.
+ */
 const replyRounds = 2
-/** Rounds for which a peer's request to use a relay stays valid. */
+/** Number of 500 ms rounds for which a peer's request to send through a relay stays valid. */
 const leaseRounds = 4
 
-/** One use of a relay, for one direction. Like a TCP connection, a route delivers a prefix of its frames, in order. */
+/**
+ * A one-way path to or from a peer through a third member (the relay). Like a TCP connection, it delivers a prefix of
+ * its frames, in order.
+ */
 export interface Route {
   readonly number: number
   readonly relay: LinkState
@@ -21,11 +32,14 @@ export interface Route {
 export class LinkState {
   readonly member: MemberNumber
   readonly id: NodeId
-  /** The only route from which this node accepts the peer's frames. */
+  /**
+   * The relayed path on which this node receives the peer's frames, if any. Frames from any other relayed path are
+   * dropped.
+   */
   inbound: Route | undefined
-  /** The route on which this node sends to the peer. */
+  /** The relayed path on which this node sends to the peer, or `undefined` while it sends directly. */
   outbound: Route | undefined
-  /** The highest route number that the peer has requested. */
+  /** The highest `Route.number` among the relayed paths that the peer has asked this node to send on. */
   lastOutbound = 0
   /** The relay reported in the last `link-broken` event, until `link-restored` is reported. */
   reportedRelay: LinkState | undefined
@@ -55,8 +69,8 @@ export class LinkState {
   }
 
   /**
-   * Whether the outbound route's lease has expired. New frames then wait until the relayed frames have arrived, to
-   * preserve their order.
+   * Whether the peer has stopped renewing its request to be sent frames through a relay. New frames then wait until the
+   * relayed ones have arrived, so that direct frames cannot overtake them.
    */
   get isDraining(): boolean {
     return this.outbound !== undefined && this.#roundsWithoutRequest > leaseRounds

@@ -4,7 +4,7 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* docs/cluster/peer-formats.md#relay-format */
+/* Wire format for forwarding frames through a third member: docs/cluster/peer-formats.md#relay-format. */
 
 /** Message types of the relay protocol. The body of each message is an `Envelope`. */
 export const relayType = {
@@ -31,9 +31,11 @@ export type EnvelopeKind = (typeof kinds)[number]
 export interface Envelope {
   readonly kind: EnvelopeKind
   readonly member: MemberNumber
-  /** Identifies one use of a relay. The receiver of the frames chooses ascending numbers. */
+  /**
+   * Identifies the relayed path, like a connection id. The receiver of the frames gives each new path a higher number.
+   */
   readonly route: number
-  /** The number of frames that were sent on the route before this envelope. */
+  /** The number of frames that were sent on the same relayed path (`route`) before this envelope. */
   readonly sequence: number
   /** The relayed frame. Empty unless the kind is `frame` or `bulk`. */
   readonly frame: Uint8Array

@@ -33,11 +33,11 @@ export interface RelayDeps {
 }
 
 const roundMs = 500
-/** Number of members that are tried as a relay in one round. */
+/** Number of members that are tried as a relay for a silent peer in one 500 ms round. */
 const queriesPerRound = 3
 /**
- * Route numbers reserved for each boot. A process creates at most one route per link and round, so this range lasts for
- * 17 years.
+ * Size of the range of `Route` numbers (ids of relayed paths) that each process start gets. A process creates at most
+ * one path per link every 500 ms, so this range lasts for 17 years.
  */
 const routesPerBoot = 2 ** 30
 const noBytes = new Uint8Array()
@@ -81,7 +81,7 @@ export class Relay implements ColdReceiver {
     )
   }
 
-  // Outgoing frames of the other state machines
+  // Sending the node's frames, directly or through a relay
 
   readonly send = (to: NodeId, frame: Uint8Array): void => {
     const link = this.#links.get(to)
@@ -104,7 +104,7 @@ export class Relay implements ColdReceiver {
     return link?.isDraining === true || this.#deps.sink.isFull?.(link?.outbound?.relay.id ?? to) === true
   }
 
-  // Transport events
+  // Reacting to frames and disconnects on the direct connections
 
   onDirectFrame(from: NodeId): void {
     this.#links.get(from)?.onDirectFrame()
@@ -131,9 +131,12 @@ export class Relay implements ColdReceiver {
     return mayHaveArrived
   }
 
-  // Rounds
+  // Periodic link checks, which find relays and release them
 
-  /** Runs a round if one is due. The relay needs no wake-up of its own, because `Health` schedules enough turns. */
+  /**
+   * Checks all links, at most once per `roundMs`. This class needs no timer of its own, because `Health` wakes the node
+   * often enough.
+   */
   onTimer(now: Now): void {
     if (now.monotonicMs < this.#roundAtMs) return
     this.#roundAtMs = now.monotonicMs + roundMs
@@ -180,7 +183,7 @@ export class Relay implements ColdReceiver {
     return responsive.slice(0, queriesPerRound).map((_, i) => responsive[(first + i) % responsive.length]!)
   }
 
-  // Messages
+  // Forwarding and receiving relayed messages
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     const hop = this.#links.get(from)
@@ -189,8 +192,8 @@ export class Relay implements ColdReceiver {
     const link = [...this.#links.values()].find((each) => each.member === envelope.member)
     if (link === undefined || this.#deps.isRefused(link.id)) return
     if (type === relayType.deliver) this.#onEnvelope(envelope, link, hop, now)
-    // A relay keeps no queue, so it drops the frame if the link is full. The receiver notices the gap and starts a new
-    // route.
+    // A relaying node keeps no queue, so it drops the frame if its send buffer is full. The receiver notices the gap in
+    // sequence numbers and sets up a new relayed path.
     else if (envelope.kind !== 'frame' || this.#deps.sink.isFull?.(link.id) !== true)
       this.#transmit(link, relayType.deliver, { ...envelope, member })
   }
@@ -234,7 +237,8 @@ export class Relay implements ColdReceiver {
 
   #accept(link: LinkState, route: Route, sequence: number, frame: Uint8Array): void {
     link.onRelayedFrame(route.relay)
-    // A gap ends the route. Commands after the gap must not run, because the lost commands may be resent.
+    // After a gap in the sequence numbers, abandon this relayed path. Commands after the gap must not run, because the
+    // lost commands may be resent and would then run out of order.
     if (sequence !== route.sequence) link.inbound = undefined
     else {
       // The first relayed frame closes the direct connection, or TCP could retransmit earlier commands after later
@@ -245,8 +249,8 @@ export class Relay implements ColdReceiver {
   }
 
   /**
-   * Switches outgoing frames to the requested route, or renews its lease. Returns false if this node has already left
-   * that route.
+   * Switches outgoing frames to the relayed path that the peer requests, or renews that path's lease. Returns false if
+   * this node has already stopped using that path.
    */
   #useRoute(link: LinkState, { relay, number }: Route, now: Now): boolean {
     if (number > link.lastOutbound) {

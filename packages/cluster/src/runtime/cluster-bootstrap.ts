@@ -9,25 +9,25 @@ import type { PeerTransport } from './peer-transport.js'
 /** Pause between two discovery rounds. */
 const retryMs = 250
 /**
- * Minimum time that a new node listens before it founds a cluster. An existing member probes the address of a missing
- * member at least this often.
+ * Minimum time that a new node listens before it bootstraps a cluster. If an existing cluster misses a member at this
+ * address, it probes the address within that time.
  */
 const listenMs = 2000
-/** Time for which a probe from an existing member keeps this node from founding a cluster. */
+/** Time for which a probe from a member of an existing cluster keeps this node from bootstrapping a new one. */
 const callerTtlMs = 10_000
 
 export interface ClusterBootstrapDeps {
   readonly transport: PeerTransport
   readonly join: readonly Address[]
   readonly nodeInfo: NewNodeInfo
-  /** Stores the founding promise. Resolves once it is fsynced. */
+  /** Stores the cluster bootstrap plan that this node agrees to. Resolves once it is fsynced. */
   persistPromise(promise: FoundingPlan): Promise<void>
   waits(reason: string): void
   event(name: string, details: Readonly<Record<string, string>>): void
 }
 
 /**
- * Discovers whether a non-member node should found a new cluster or join an existing one, for `ClusterFinder`. It
+ * Discovers whether a non-member node should bootstrap a new cluster or join an existing one, for `ClusterFinder`. It
  * probes the join addresses in rounds, and carries out the steps that `nextStartStep` decides on.
  */
 export class ClusterBootstrap {
@@ -54,8 +54,8 @@ export class ClusterBootstrap {
   }
 
   /**
-   * Resolves with the decision to found or to join. Rejects when `signal` is aborted, or with a `RangeError` if the
-   * node cannot join.
+   * Resolves with the decision to bootstrap a new cluster (`found`) or to join one. Rejects when `signal` is aborted,
+   * or with a `RangeError` if the node cannot join.
    */
   async run(signal: AbortSignal): Promise<StartStep & { do: 'found' | 'join' }> {
     const aborted = once(signal, 'abort').then((): [DiscoveryResult[], DiscoveryResult[]] => [[], []])

@@ -7,7 +7,7 @@ import type { NodeRequests } from './node-requests.js'
 const revisionRequest = Buffer.from('{"about":"catalog-revision"}')
 const requestTimeoutMs = 1000
 const changeTimeoutMs = 5000
-/** Maximum time to wait for a newer catalog that a peer has reported. */
+/** Maximum time to wait for the local topology to reach the catalog (metadata) revision that a peer has reported. */
 const catchUpMs = 2000
 /** Maximum time to wait for live nodes to confirm a catalog change. */
 const propagationTimeoutMs = 15_000
@@ -16,8 +16,8 @@ const everyMs = 10
 export const unavailable = (reason: string): CaskadeError => new CaskadeError('CASKADE_UNAVAILABLE', reason)
 
 /**
- * One member's access to the cluster's catalog, which is stored in the topology. `ClusterHistory` owns it, and the
- * server's `DatabaseEnv` delegates to it.
+ * One member's access to the cluster's catalog: metadata such as index definitions and history settings, which is
+ * stored in the topology. `ClusterHistory` owns it, and the server's `DatabaseEnv` delegates to it.
  *
  * Changes are compare-and-set operations on the catalog revision, and are retried after a conflict. See `DatabaseEnv`
  * for the guarantees of `change`, `spread` and `catchUp`.
@@ -81,7 +81,8 @@ export class ClusterCatalog {
     const responders = members.filter(
       ({ number }) => number === node.member || responses[peers.indexOf(number)] !== undefined,
     )
-    // Earlier protocols need no majority: they have no catalog, and their nodes do not understand the request.
+    // Require responses from a majority only if the cluster's protocol has a catalog. Nodes of earlier protocols do not
+    // understand the revision request.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')

@@ -43,9 +43,9 @@ export interface FinderNode {
  * - `StrangerWatch` detects that this node runs at the address of another cluster's member.
  */
 export class ClusterFinder {
-  /** The latest founding promise that this node has made. */
+  /** The latest cluster bootstrap plan that this node has agreed to and stored on disk. */
   promise: FoundingPlan | undefined
-  /** Why the node that this one is joining rejects joins, if it does. */
+  /** The reason for rejecting joins that the last discovered member has reported, if any. */
   refusal: string | undefined
   readonly #options: ClusterFinderOptions
   readonly #node: FinderNode
@@ -95,8 +95,8 @@ export class ClusterFinder {
   }
 
   /**
-   * Runs discovery for a non-member, and resolves with the decision to found or to join a cluster. `persistPromise`
-   * must store a founding promise durably.
+   * Runs discovery for a non-member, and resolves with the decision to bootstrap a new cluster (`found`) or to join
+   * one. `persistPromise` must durably store the bootstrap plan that this node agrees to.
    */
   async bootstrap(
     etcd: string | undefined,

@@ -39,16 +39,22 @@ import { FullDisks } from './full-disks.js'
 import { HistoryTimes } from './history-times.js'
 import type { NodeRequests } from './node-requests.js'
 
-/** The subset of a member's record store that the history needs. */
+/** The subset of a member's record store that the change history needs. */
 export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' | 'derivedBytes'>
 
 /** Interval at which the leaders are polled while readers wait for changes. */
 const pollMs = 20
 const readTimeoutMs = 2000
 const changeTimeoutMs = 5000
-/** Minimum interval between two trims of the history, because each trim is a topology change. */
+/**
+ * Minimum interval between two removals of old change history, because each one is a topology change and needs
+ * consensus.
+ */
 const trimEveryMs = 5000
-/** Time after the history is switched off during which a lagging node may still apply entries with history records. */
+/**
+ * Time after the change history is switched off during which a lagging node may still apply log entries that write
+ * history records.
+ */
 const lateMs = 10_000
 
 /**
@@ -69,7 +75,7 @@ export class ClusterHistory implements StoreHistory {
   readonly #feed: HistoryFeed
   readonly #space: HistorySpace
   readonly #warn: (error: Error) => void
-  /** The highest closed timestamp that this node has seen. */
+  /** The highest closed timestamp (up to which no leader will commit further writes) that this node has seen. */
   #closed = 0
   #polledAtMs = 0
   #added: TaskHandle[] | undefined
@@ -110,7 +116,7 @@ export class ClusterHistory implements StoreHistory {
     return { bytes: this.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
   }
 
-  // The catalog
+  // Changing the cluster's shared metadata (the catalog), and switching the change history on or off
 
   /** Applies `edit` to the cluster's catalog. `edit` is called again after a conflict. */
   changeCatalog(edit: CatalogEdit): Promise<void> {
@@ -130,11 +136,13 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Resolves once every leader, and therefore every future leader, writes under this node's current catalog. The result
-   * is an upper bound on the hybrid time of entries that were written under earlier catalogs.
+   * Resolves once every leader, and therefore every future leader, uses the index and history settings (the catalog)
+   * that this node has now. The result is an upper bound on the hybrid time of entries that were written under earlier
+   * settings.
    */
   async confirmCatalog(): Promise<number> {
-    // Poll twice: a leader that had answered the first poll may have run a transaction with a leader that had not.
+    // Poll all leaders twice: after answering the first poll, a leader may still have run a transaction together with a
+    // leader that had the old settings.
     await this.#list(undefined, 0, changeTimeoutMs)
     return (await this.#list(undefined, 0, changeTimeoutMs)).history!.latest
   }
@@ -149,8 +157,9 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Makes the second catalog change of switching the history on or off (rule 6). Any node can do so, because the node
-   * that began the switch may have crashed.
+   * Completes switching the change history on or off, which takes two catalog changes: the second records the time at
+   * which the switch took effect (rule 6). Any node can make it, because the node that began the switch may have
+   * crashed.
    */
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog
@@ -173,8 +182,8 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Waits until the history's start time is closed, which can take a while because clocks differ. After a timeout it
-   * returns anyway, and readers get an error with the reason.
+   * Waits until the closed timestamp of all leaders has reached the change history's start time, which can take a while
+   * because clocks differ. After a timeout it returns anyway, and readers get an error with the reason.
    */
   async #untilReadable(): Promise<void> {
     await until(this.#node.runtime, { timeoutMs: changeTimeoutMs, everyMs: pollMs }, async () => {
@@ -183,7 +192,7 @@ export class ClusterHistory implements StoreHistory {
     })
   }
 
-  // Reading
+  // Reading the change history from the partitions' leaders
 
   async status(): Promise<HistoryStatus> {
     // Refresh the closed timestamp. If a partition has no leader, report the last known one.
@@ -194,7 +203,7 @@ export class ClusterHistory implements StoreHistory {
   async read(request: HistoryRequest): Promise<HistoryPage> {
     // The local catalog may be stale: the client may just have switched the history on through another node.
     if (!this.catalog?.history?.since) await this.sharedCatalog.catchUp()
-    // Wait briefly if a switch is between its two catalog changes.
+    // Wait briefly if the history is being switched on, but its start time (`since`) is not recorded yet.
     await until(this.#node.runtime, { timeoutMs: 500, everyMs: pollMs }, () => this.catalog?.history?.since !== 0)
     if (!this.#node.isClosed) await this.#times.join()
     return this.#feed.read(request)
@@ -224,7 +233,7 @@ export class ClusterHistory implements StoreHistory {
     throw unavailable(`the history begins at ${beginning}, and the clock of a node has not reached that yet`)
   }
 
-  // Retention
+  // Background tasks that remove old change history
 
   /** Starts the background tasks once the topology has a catalog. Call it with each topology. */
   adopt({ catalog }: Topology): void {
@@ -248,8 +257,8 @@ export class ClusterHistory implements StoreHistory {
     if ((catalog.history?.since ?? catalog.historyEnd) === 0) return isNew ? undefined : this.#finishSwitch()
     this.#space.writtenBytes = this.#store.derivedBytes
     await trimmer.run(round)
-    // Copy the catalog into the local store, so that a checkpoint that is opened standalone can interpret its hidden
-    // records.
+    // Copy the cluster's catalog into the local store, so that a checkpoint that is opened standalone can interpret its
+    // internal records, such as history and index entries.
     const own = this.#store.records.catalog
     if (!this.#node.isClosed && settingsOf(own?.value) !== settingsOf(catalog)) await own?.change(() => catalog)
   }
@@ -267,13 +276,14 @@ export class ClusterHistory implements StoreHistory {
       clockMs,
       isDiskFull: () => this.#disks.isFullHere,
       canOthersWrite: () => this.#disks.canOthersWrite(),
-      // Trim by the closed timestamp, so that one fast clock cannot remove the history of all nodes.
+      // Measure retention against the leaders' closed timestamp rather than the local clock, so that one fast clock
+      // cannot remove the change history of all nodes.
       closedMs: async (isUrgent) => {
         if (unchangedMs() < trimEveryMs) return undefined
         const closed = this.#read(undefined, 0).then(({ end }) => wallMsOf(end.time))
         return isUrgent ? closed.catch(clockMs) : closed
       },
-      // There is nothing to wait for: a majority of voters has stored a topology before any node adopts it.
+      // Catalog changes are already durable: a majority of voters has stored a topology before any node adopts it.
       whenDurable: async () => {},
       leftoversUpTo: ({ historyEnd }) => (unchangedMs() < lateMs ? historyEnd : undefined),
     })

@@ -16,8 +16,8 @@ import { type MemberMarker, readMemberMarker, writeMemberMarker } from './member
 import { noopSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
 
 /*
- * A member whose state store is corrupt has forgotten its votes and promises, so it must not continue as that member.
- * It moves all its files aside, and rejoins like a wiped node.
+ * A member whose state store (its identity, votes and multi-master data) is corrupt has forgotten its votes and
+ * promises, so it must not continue as that member. It moves all its files aside, and rejoins like a wiped node.
  */
 
 /** Thrown when the node's state store is corrupt or has lost data. */
@@ -92,7 +92,10 @@ function damageOf(
   return engine.stats().sequence < marker.sequence ? 'it has lost writes that were synced' : undefined
 }
 
-/** Returns the `--join` addresses together with the member addresses in the marker, without duplicates. */
+/**
+ * Returns the `--join` addresses together with the member addresses in the `MEMBER` file (`marker`), without
+ * duplicates.
+ */
 export function knownAddresses(list: readonly Address[], marker: MemberMarker | undefined): readonly Address[] {
   const texts = new Set([...list.map(addressText), ...(marker?.addresses ?? [])])
   return [...texts].flatMap((text) => addressFrom(text) ?? [])

@@ -9,10 +9,10 @@ import { hiddenKey, hiddenKind } from '../strong/journal/locks.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 import { KeptRecords } from './kept-records.js'
 
-/** The key prefix of the cluster's hidden records, such as locks and idempotency tokens. */
+/** The key prefix of the cluster's internal (hidden) records, such as locks and idempotency tokens. */
 export const hiddenKeys = Buffer.from('\0caskade\0{')
 
-/** Whether the key `bytes[start, end)` has the prefix of hidden records, which clients must not use. */
+/** Whether the key `bytes[start, end)` has the prefix of the cluster's internal records, which clients must not use. */
 export const isReservedKey = (bytes: Uint8Array, start: number, end: number): boolean =>
   bytes[start] === 0 && hiddenKeys.compare(bytes, start, Math.min(end, start + hiddenKeys.length)) === 0
 
@@ -45,8 +45,8 @@ const partitionOf = (key: Uint8Array, start: number, end: number, partitions: nu
   partitionOfSlot(slotOfKey(key, start, end), partitions)
 
 /**
- * Returns a function that gives each partition's hidden key prefix. The prefix contains a hash tag that maps to the
- * partition.
+ * Returns a function that gives the key prefix of each partition's internal records. The prefix contains a hash tag
+ * that maps to the partition.
  */
 function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
   const found: Uint8Array[] = []
@@ -62,8 +62,9 @@ function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
 }
 
 /**
- * Returns a function that maps an idempotency token to the hidden key that stores its transaction's reply. A standalone
- * node writes that key itself, so the partition's leader still finds it after the node has become a cluster.
+ * Returns a function that maps an idempotency token to the internal key that stores its transaction's reply. A
+ * standalone node uses the same key, so the partition's leader still finds the reply after the node has become a
+ * cluster.
  */
 export function tokenKeys(partitions: number): (token: Uint8Array, partition?: number) => Uint8Array {
   const prefixOf = hiddenPrefixes(partitions)
@@ -94,7 +95,7 @@ export class EngineStrongStore implements StrongStore {
   willHeal = true
   #isDiscarding = false
   onRecord: RecordListener | undefined
-  /** Called with the key of each collection that is written, except for deletions. */
+  /** Called with the key of each collection (such as a hash, list or set) that is written, except for deletions. */
   onCollection: KeyListener | undefined
   readonly #options: EngineStrongStoreOptions
   readonly #cursor = new WriteCursor()
@@ -223,8 +224,8 @@ export class EngineStrongStore implements StrongStore {
   }
 
   /**
-   * Deletes a range of derived records that no replica needs any more. The deletion is not replicated: each node makes
-   * it independently.
+   * Deletes a range of history or index records that no replica needs any more. The deletion is not replicated: each
+   * node makes it independently.
    */
   removeRange(gte: Uint8Array, lt: Uint8Array): void {
     this.ticket++

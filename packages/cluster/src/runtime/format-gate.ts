@@ -4,14 +4,17 @@ import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3 | 4 | 5
 
-/** Returns the lowest manifest version that all releases without this protocol refuse to open. */
+/**
+ * Returns the lowest manifest version that locks out all releases which do not support this cluster protocol: they
+ * refuse to open such a store.
+ */
 function formatFor(protocol: number): FormatVersion {
   if (protocol >= gates.manifestV5.protocol) return 5
   if (protocol >= gates.manifestV4.protocol) return 4
   return protocol >= gates.manifestV3.protocol ? 3 : 2
 }
 
-/** A store or a record log. */
+/** A store or a record log whose on-disk format version can be raised. */
 interface Raisable {
   raiseFormat(version: FormatVersion): Promise<void>
 }
@@ -27,7 +30,7 @@ const retryMs = 5000
  * `onTopology`.
  */
 export class FormatGate {
-  /** The stores to raise. `NodeStores` sets each field when it opens that store. */
+  /** The stores whose format version is raised. `NodeStores` sets each field when it opens that store. */
   state: Raisable | undefined
   journal: Raisable | undefined
   records: Raisable | undefined
@@ -44,8 +47,9 @@ export class FormatGate {
   }
 
   /**
-   * Raises the stores to the topology's protocol, retrying after failures. Call it with each topology, including the
-   * stored one at startup: a crash or a repair may have left a store at an older version.
+   * Raises the stores' on-disk format to the version that the topology's protocol needs, retrying after failures. Call
+   * it with each topology, including the stored one at startup: a crash or a repair may have left a store at an older
+   * version.
    */
   onTopology(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
@@ -76,14 +80,14 @@ export class FormatGate {
   }
 
   /**
-   * Raises the stores in the order in which a node opens them. After a crash in between, an old release then stops
-   * before it changes any file.
+   * Raises the stores' format versions in the order in which a node opens them. After a crash in between, an old
+   * release then fails at the first store, before it changes any file.
    */
   async #raiseAll(version: FormatVersion): Promise<void> {
     for (const store of [this.state, this.journal, this.records]) await store!.raiseFormat(version)
   }
 
-  /** Stops retrying, and waits for a raise in progress. Call it before closing the stores. */
+  /** Stops retrying, and waits for any format change in progress. Call it before closing the stores. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelRetry?.()

@@ -40,13 +40,14 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
   await Promise.all(founders.map(({ begin }) => begin(clusterId, topology)))
 }
 
-/** Returns the first topology, which every founder derives from the same founding plan. */
+/** Returns a new cluster's first topology, which every bootstrapping node derives from the same agreed plan. */
 export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: FoundingPlan): Topology {
   return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
 }
 
 function firstTopology(cluster: NewCluster): Topology {
   const first = createTopology({ ...cluster, strong: true })
-  // The first configurations start out settled, because there are no earlier replicas for a leader to recover from.
+  // The partitions' first configurations start out as committed (`settled`), because there are no earlier replicas for
+  // a leader to recover from.
   return { ...first, rows: first.rows.map(([partitionConfig]) => [{ ...partitionConfig!, settled: true }]) }
 }

@@ -8,8 +8,8 @@ const [yes, no] = [Buffer.from('true'), Buffer.from('false')]
 const requestTimeoutMs = 1000
 
 /**
- * Asks the other members whether their disks are full. A node with a full disk leads no partitions, so it cannot learn
- * that from heartbeat acks.
+ * Asks the other members whether their disks are full, for a node whose own disk is full. Normally only leaders learn
+ * this, from their followers' heartbeat acks, but a node with a full disk leads no partitions.
  */
 export class FullDisks {
   readonly #node: NodeRequests

@@ -7,13 +7,13 @@ import type { Address } from './address.js'
 import type { PeerTransport } from './peer-transport.js'
 
 const metaName = 'given-up'
-/** Maximum time that a starting node waits for unresponsive members. */
+/** Maximum time that a starting node waits for members to tell it whether the cluster has declared it lost. */
 const requestTimeoutMs = 1000
 
 /**
- * The durable list of nodes that an operator has given up, which `RunningNode` uses to fence them. Those nodes may have
- * conflicting topologies and entries under the same epochs and numbers, so their connections and frames are rejected
- * permanently. A node that learns that it was given up adds its own id.
+ * The durable list of nodes that an operator has declared lost ("given up") to force a reconfiguration. Those nodes may
+ * have conflicting topologies and log entries under the same epochs and numbers, so `RunningNode` rejects their
+ * connections and frames permanently. A node that learns that it was given up adds its own id.
  */
 export class GivenUpNodes {
   readonly #store: ReplicaStore
@@ -32,7 +32,10 @@ export class GivenUpNodes {
     return this.#ids.has(id)
   }
 
-  /** Fences the nodes immediately. Returns whether the list is also durable; call it again until it returns true. */
+  /**
+   * Rejects these nodes from now on, and closes their connections. Returns whether the list is also durable; call it
+   * again until it returns true.
+   */
   add(ids: readonly NodeId[]): boolean {
     for (const id of ids.filter((each) => !this.has(each))) {
       this.#ids.add(id)
@@ -53,8 +56,9 @@ export class GivenUpNodes {
   }
 
   /**
-   * Whether to drop a frame. Once any node has been given up, frames from members outside the topology are dropped too:
-   * such a member may have joined the lost nodes, and may carry their topology.
+   * Whether to drop a frame because its sender was declared lost. Once any node has been declared lost, frames from
+   * members outside the topology are dropped too: such a member may have joined the lost nodes, and may carry their
+   * topology.
    */
   refuses(from: NodeId, frame: Uint8Array, topology: Topology | undefined): boolean {
     if (this.#ids.size === 0) return false
@@ -62,7 +66,10 @@ export class GivenUpNodes {
   }
 }
 
-/** Shakes hands with these members. If any of them has given this node up, the transport calls its sink's `givenUp`. */
+/**
+ * Runs a handshake with each of these members. If any of them reports that this node was declared lost, the transport
+ * calls `PeerTransportSink.givenUp`.
+ */
 export async function checkWhetherGivenUp(transport: PeerTransport, members: readonly Address[]): Promise<void> {
   const responses = Promise.allSettled(members.map((address) => transport.identify(address)))
   const ended = new AbortController()

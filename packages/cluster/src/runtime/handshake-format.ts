@@ -17,7 +17,9 @@ const idAt = 16
 const runAt = 24
 const randomAt = 28
 
-/** The callee's possible verdicts at the end of a handshake. The index is the byte on the wire. */
+/**
+ * The possible answers with which the called node accepts or rejects a handshake. The index is the byte on the wire.
+ */
 export const verdicts = [
   'welcome',
   'connected',
@@ -86,8 +88,9 @@ export const hasCommonVersion = ({ lowest, highest }: Hello, ownLowest: number):
   Math.min(highest, highestProtocol) >= Math.max(lowest, ownLowest)
 
 /**
- * Computes the HMAC that proves knowledge of the secret. `transcript` includes both hellos, which prevents replay on
- * another connection. The callee's proof also covers its verdict, so that the verdict cannot be altered.
+ * Computes the HMAC that proves knowledge of the secret. `transcript` includes both hello messages, which prevents
+ * replay on another connection. The callee's proof also covers its accept-or-reject byte, so that this answer cannot be
+ * altered.
  */
 export function proofOf(
   secret: string,
@@ -97,13 +100,16 @@ export function proofOf(
   return createHmac('sha256', secret).update(by).update(Buffer.concat(transcript)).digest()
 }
 
-/** Whether the peer can exchange node info. A protocol 5 node treats the request as an identity check. */
+/**
+ * Whether the peer can exchange `NodeInfo` for discovery. A protocol 5 node cannot, and treats such a request as a mere
+ * identity check.
+ */
 export const supportsNodeInfo = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
 
 export const nodeInfoLengthBytes = 4
 export const nodeInfoBytesMax = 1 << 20
 
-/** Encodes node info as `u32 length | JSON`. On the wire, its proof follows. */
+/** Encodes node info as `u32 length | JSON`. On the wire, its HMAC follows. */
 export function encodeNodeInfo(nodeInfo: NodeInfo): Buffer {
   const json = Buffer.from(JSON.stringify(nodeInfo))
   const length = Buffer.alloc(nodeInfoLengthBytes)
@@ -111,7 +117,7 @@ export function encodeNodeInfo(nodeInfo: NodeInfo): Buffer {
   return Buffer.concat([length, json])
 }
 
-/** Parses node info whose proof has already been verified. Returns `undefined` if the bytes are not valid node info. */
+/** Parses node info whose HMAC has already been verified. Returns `undefined` if the bytes are not valid node info. */
 export function decodeNodeInfo(json: Buffer): NodeInfo | undefined {
   try {
     const nodeInfo = JSON.parse(json.toString())

@@ -44,9 +44,9 @@ const reasons: Record<HandshakeVerdict, string> = {
 
 /** The handshake failed, so there is no connection. */
 export class HandshakeError extends Error {
-  /** The callee's verdict, if the handshake got that far. */
+  /** The callee's reason for rejecting the connection, if the handshake got that far. */
   readonly verdict: HandshakeVerdict | undefined
-  /** The peer's hello. Without a verdict, it is unauthenticated. */
+  /** The peer's hello message. If `verdict` is `undefined`, the message was not authenticated. */
   readonly hello: Hello | undefined
 
   constructor(reason: string, verdict?: HandshakeVerdict, hello?: Hello) {
@@ -87,7 +87,10 @@ async function readHello(socket: Socket): Promise<{ readonly received: Buffer; r
   return { received, hello }
 }
 
-/** Runs the caller's side of the challenge-response, and returns the callee's authenticated verdict. */
+/**
+ * Runs the caller's side of the challenge-response, and returns the callee's authenticated answer (`verdict`): whether
+ * it accepts the connection.
+ */
 async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, expectedId: NodeId | undefined) {
   const sent = encodeHello({ ...own, purpose }, randomBytes(16))
   socket.write(sent)
@@ -161,8 +164,8 @@ export interface HandshakeAcceptor {
 }
 
 /**
- * Runs the callee's side of a handshake, and returns the caller's hello. A caller that knows none of the secrets gets
- * no proof.
+ * Runs the callee's side of a handshake, and returns the caller's hello message. A caller that knows none of the
+ * secrets is sent no HMAC computed from them.
  */
 export async function acceptHandshake(
   socket: Socket,

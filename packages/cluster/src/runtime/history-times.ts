@@ -19,9 +19,9 @@ const joinTimeoutMs = 3000
 const retryMs = 50
 
 /**
- * Maintains two lists in the cluster's catalog for `ClusterHistory`: the history's timelines, and the spans in which
- * commit timestamps were ahead of the clocks. Decisions are based on time reports from the live members. See rules 8
- * and 9 in docs/engine/history.md.
+ * Maintains two lists in the cluster's catalog for `ClusterHistory`: the change history's timelines (its periods
+ * between restarts), and the spans in which commit timestamps were ahead of the clocks. Decisions are based on time
+ * reports from the live members. See rules 8 and 9 in docs/engine/history.md.
  */
 export class HistoryTimes {
   readonly #ownId: string
@@ -48,15 +48,18 @@ export class HistoryTimes {
     return protocolOf(this.#node.topology ?? {}) >= gates.timelines.protocol
   }
 
-  /** The catalog's history settings, or `undefined` if the history is not active or the protocol has no timelines. */
+  /**
+   * The change history's settings, or `undefined` if the history is not active or the cluster's protocol does not
+   * record timelines (periods between restarts).
+   */
   get #history(): CatalogHistory | undefined {
     const history = this.#catalog.value?.history
     return history?.since && this.hasTimelines ? history : undefined
   }
 
   /**
-   * Resolves once the local catalog contains the timeline in which the cluster is running, starting a new timeline if
-   * necessary. Call it before closing any timestamp.
+   * Resolves once the local catalog contains the current timeline (the change history's period since the last restart),
+   * starting a new timeline if necessary. Call it before asking leaders for a closed timestamp.
    */
   async join(): Promise<void> {
     const history = this.#history
@@ -91,8 +94,8 @@ export class HistoryTimes {
   }
 
   /**
-   * Records a span in the catalog if commit timestamps are ahead of the clocks. Call it about once a second. It
-   * contacts peers only if a timestamp is ahead of the local clock.
+   * If commit timestamps are ahead of the members' clocks, records the affected time span in the history settings. Call
+   * it about once a second. It contacts peers only if a timestamp is ahead of the local clock.
    */
   async recordClockLead(): Promise<void> {
     if (this.#node.clusterClock?.isKnown === false) return
@@ -111,8 +114,9 @@ export class HistoryTimes {
   }
 
   /**
-   * Returns the hybrid time after which timestamps ran ahead. That is the time of the last check, unless the local
-   * clock was ahead too or the process has just started, in which case `aheadSpanStart` determines it.
+   * Returns the hybrid time after which commit timestamps ran ahead of the clocks. That is when `recordClockLead` last
+   * checked them, unless the local clock was ahead too or the process has just started, in which case `aheadSpanStart`
+   * determines it.
    */
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
@@ -160,7 +164,8 @@ export class HistoryTimes {
       found,
       startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
-      // A saved time floor counts too, because only a process in the newest timeline asks others to save one.
+      // This process also belongs to the current timeline (period since the cluster's restart) if it has saved a lower
+      // bound for its timestamps, because only a process in the newest timeline asks others to save one.
       isInTimeline: this.#isInTimeline || hasSavedTimeFloor,
       ownId: this.#ownId,
       revision: this.#catalog.revision,

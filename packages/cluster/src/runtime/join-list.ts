@@ -9,13 +9,16 @@ import type { PeerTransport } from './peer-transport.js'
 
 /** Maximum number of IP addresses to probe per host name. */
 const addressesMax = 32
-/** Number of retries, and the pause between them, while `findSeed` waits for a node that is checking its records. */
+/**
+ * Number of retries, and the pause between them, while `findSeed` waits for a node that is checking whether its records
+ * are small enough to replicate.
+ */
 const checksMax = 200
 const checkMs = 100
 
 /**
  * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. `misses` is the
- * member that the caller is looking for (see `MemberNodeInfo`).
+ * missing member that this node expects to find there (see `MemberNodeInfo`).
  */
 export async function discoverNodes(
   transport: PeerTransport,

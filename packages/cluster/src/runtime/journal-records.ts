@@ -7,10 +7,16 @@ import { ByteWriter } from '../wire/byte-writer.js'
 
 /** Bytes per unit of a `RecordLog` offset: offsets advance by one for every 4 bytes of a record. */
 const bytesPerOffsetUnit = 4
-/** Number of bytes of a part to verify before its length is known. Most parts are shorter. */
+/**
+ * Number of bytes whose checksum is verified first when reading one journal record out of a larger log record, before
+ * its length is known. Most journal records are shorter.
+ */
 const firstVerifiedBytes = 256
 
-/** Returns the offset of the part that begins `bytes` bytes after the part at `offset`. */
+/**
+ * Returns the log offset of the journal record that begins `bytes` bytes after the one at `offset`, within the same log
+ * record.
+ */
 export const offsetAfter = (offset: number, bytes: number): number => offset + bytes / bytesPerOffsetUnit
 
 /**
@@ -26,9 +32,15 @@ export class JournalRecords {
   readonly #writer = new ByteWriter()
   readonly #blockWriter = new ByteWriter()
   readonly #reader = new ByteReader()
-  /** Two offsets per block: its start, and the end of its last part. */
+  /**
+   * Two offsets per block (a log record that packs several journal records): its start, and the end of its last journal
+   * record.
+   */
   readonly #blocks = new OffsetList()
-  /** Whether the log's last record is a block that this process began, and can try to extend. */
+  /**
+   * Whether the log's last record is a block of journal records that this process began, and to which it can try to
+   * append more.
+   */
   #hasBlock = false
 
   constructor(log: RecordLog) {
@@ -76,7 +88,10 @@ export class JournalRecords {
     return offset
   }
 
-  /** Appends already encoded parts, and returns the offset of the first. If it throws, nothing has changed. */
+  /**
+   * Appends journal records that are already encoded as parts of a block (one log record), and returns the offset of
+   * the first. If it throws, nothing has changed.
+   */
   appendParts(bytes: Uint8Array, start: number, end: number): number {
     const blocks = this.#blocks
     if (!this.#hasBlock || !this.#log.extend(bytes, start, end)) this.#beginBlock(bytes, start, end)
@@ -129,7 +144,7 @@ export class JournalRecords {
   /** Lets the log delete the records before `offset`. */
   dropBefore(offset: number): void {
     this.#log.dropBefore(offset)
-    // Always keep the last block's offsets, because more parts may be appended to it.
+    // Always keep the offsets of the last block, because more journal records may be appended to it.
     this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(offset), this.#blocks.length - 2))
   }
 }

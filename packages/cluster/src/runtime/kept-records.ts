@@ -37,7 +37,8 @@ export class KeptRecords {
     while (earlier.includes(pathAt(wallMs))) wallMs++
     await this.#store.checkpoint(pathAt(wallMs))
     this.#known = undefined
-    // Remove checkpoints that a crash interrupted. No records were erased in reliance on them.
+    // Remove checkpoints that a crash interrupted. That is safe, because records are erased only after their checkpoint
+    // is complete.
     for (const directory of earlier.filter(isUnfinished)) await rm(directory, { recursive: true }).catch(() => {})
     return pathAt(wallMs)
   }

@@ -5,8 +5,8 @@ import { gates, protocolOf } from '../port/protocol.js'
 import type { NodeRequests } from './node-requests.js'
 
 /*
- * Before the `health` protocol gate, members read each other's clocks with a JSON request. The offset is then only
- * reported, not corrected.
+ * In clusters whose protocol predates health checks (`gates.health`), members read each other's clocks with a JSON
+ * request. A clock offset is then only reported, not corrected.
  */
 
 const clockRequest = Buffer.from('{"about":"clock"}')

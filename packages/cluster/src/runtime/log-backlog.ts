@@ -13,13 +13,16 @@ import { diskUseOf } from './disk-use.js'
 export const defaultBacklogBytesMax: number = 16 * 2 ** 30
 
 /**
- * Segment size of the backlog. It is a trade-off: the segment being written or loaded is held in memory, and each
- * segment needs a file descriptor.
+ * Segment size of the backlog, the log of entries kept for absent replicas. It is a trade-off: the segment being
+ * written or loaded is held in memory, and each segment needs a file descriptor.
  */
 const segmentBytes = 16 << 20
-/** Free disk space that the backlog never uses. On small disks, the reserve is a quarter of the disk instead. */
+/**
+ * Free disk space that log entries kept for absent replicas never use. On small disks, the reserve is a quarter of the
+ * disk instead.
+ */
 const reserveBytes = 2 ** 30
-/** Number of chunks to load per event loop turn at startup. */
+/** Number of stored chunks (runs of log entries) to load per event loop turn at startup. */
 const chunksPerTurn = 32
 
 export interface LogBacklogOptions {
@@ -85,8 +88,8 @@ export class LogBacklog implements BacklogStorage {
 
   async #open(): Promise<void> {
     const { directory, encryption } = this.#options
-    // Disable mmap, because mapped segments would count as process memory. A corrupt chunk is skipped, which ends its
-    // partition's chain of chunks.
+    // Disable mmap, because mapped segments would count as process memory. A corrupt chunk of entries is skipped, which
+    // breaks the gapless sequence of its partition's chunks at that point.
     const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
     this.#log = await this.#openLog(directory, options)
   }

@@ -61,11 +61,14 @@ export class LogJournal implements JournalStorage {
   /** The store sequence that was logged last. */
   #sequence: number
   #syncedSequence: number
-  /** The store whose sequences are logged. `undefined` until logging them is allowed. */
+  /**
+   * The record store whose sequence numbers this journal logs. `undefined` until `compare` has checked the store and,
+   * for a corrupt log, until `markRecovered`.
+   */
   #store: StoreSequences | undefined
   /**
-   * Holds the store while the log is damaged. Its sequences may be logged only after the partitions have been saved as
-   * damaged (`markRecovered`).
+   * The record store, kept here instead of in `#store` while the log is corrupt. Its sequence numbers may be logged
+   * only after the partitions have been saved as damaged (`markRecovered`).
    */
   #heldStore: StoreSequences | undefined
 
@@ -100,8 +103,8 @@ export class LogJournal implements JournalStorage {
   }
 
   /**
-   * Compares the store with the logged sequences, and returns what the store has lost. Call it once after opening the
-   * store, followed by `syncStoreSequence`.
+   * Compares the record store's sequence number with those in the journal, and returns what the store has lost. Call it
+   * once after opening the store, followed by `syncStoreSequence`.
    */
   compare(store: StoreSequences, wasRepaired: boolean): StoreLoss | undefined {
     const loss = storeLossOf(
@@ -110,8 +113,8 @@ export class LogJournal implements JournalStorage {
       wasRepaired,
     )
     if (this.isDamaged) {
-      // Log nothing yet. If the process crashed before the partitions are saved, any new record could hide the damage
-      // from the next start.
+      // The log is corrupt, so append nothing yet. If the process crashed before the partitions are saved as damaged,
+      // any new record could hide the corruption from the next start.
       this.#heldStore = store
       return loss
     }
@@ -283,7 +286,8 @@ export class LogJournal implements JournalStorage {
   }
 
   commit(): void {
-    // Log the store's sequence only along with new records, since only those can say that more entries were applied.
+    // Log the record store's sequence number only when this commit has other new records. Only such records can declare
+    // more entries as applied, so otherwise the logged number is still sufficient.
     if (this.lsn !== this.committedLsn) this.#tryRecordSequence()
     this.#log.commit()
     this.committedLsn = this.lsn

@@ -11,7 +11,10 @@ import { envOf, type Steps, type TaskRound, tagIs, visitRecords } from '@caskade
 import { clusterRecordBytesMax, forwardedBytesMax } from '../strong/commands/command-format.js'
 
 const shownKeyBytesMax = 200
-/** The key ranges to search. The history is listed separately, because a standalone store omits it from a full scan. */
+/**
+ * The key ranges to search for oversized records. The change history's range is listed separately, because a standalone
+ * store omits it from a full scan.
+ */
 const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]
 
 /**
@@ -23,7 +26,7 @@ export class LongRecordCheck {
   readonly #store: Store
   #found: Uint8Array | undefined
   #search: Promise<void> | undefined
-  /** The store's sequence at the start of the last search that found nothing. */
+  /** The store's sequence number at the start of the last search that found no oversized record. */
   #cleanSequence: number | undefined
 
   constructor(store: Store) {
@@ -31,8 +34,8 @@ export class LongRecordCheck {
   }
 
   /**
-   * Why other nodes cannot join, or an empty object if they can. Starts the search if necessary, which finishes
-   * immediately on a small store.
+   * Why other nodes cannot join, or an empty object if they can. Starts the search for oversized records if necessary,
+   * which finishes immediately on a small store.
    */
   get joinObstacle(): { readonly isChecking?: true; readonly refusal?: string } {
     if (this.#cleanSequence === undefined && this.#refusal === undefined) void this.#run()
@@ -42,8 +45,8 @@ export class LongRecordCheck {
   }
 
   /**
-   * Searches again if the store has been written since the last search. Resolves with the reason for rejecting joins,
-   * if any.
+   * Searches for oversized records again if the store has been written since the last search. Resolves with the reason
+   * for rejecting joins, if any.
    */
   async check(): Promise<string | undefined> {
     await this.#search
@@ -121,8 +124,8 @@ export class LongRecordCheck {
 }
 
 /**
- * Whether a record is too long to replicate. Derived records get a higher limit, because the history record of a write
- * is slightly longer than the write itself.
+ * Whether a record is too long to replicate. History and index records get a higher limit, because the history record
+ * of a write is slightly longer than the write itself.
  */
 const isLong = (bytes: number, tag: number): boolean =>
   bytes > (tagIs.derived(tag) ? forwardedBytesMax : clusterRecordBytesMax)

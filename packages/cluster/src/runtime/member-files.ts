@@ -39,7 +39,7 @@ export interface MemberFilesDeps {
   /** Rewrites the node's votes and other essential metadata (see `EngineReplicaStore.rewriteMeta`). */
   readonly rewriteMeta: () => void
   readonly event: NodeSink['event']
-  /** Schedules a turn of the node. */
+  /** Wakes the node, so that it processes its pending work soon. */
   readonly wake: () => void
 }
 
@@ -95,8 +95,8 @@ export class MemberFiles {
   }
 
   /**
-   * Marks strong partitions as damaged because they differ from the other replicas, so that this node refetches them.
-   * Returns false if that could not be recorded.
+   * Marks strong partitions as damaged because this node's records differ from the other replicas', so that it fetches
+   * them from those replicas again. Returns false if that could not be recorded.
    */
   distrust(partitions: readonly number[]): boolean {
     const { node, event, wake } = this.#deps
@@ -141,8 +141,8 @@ export class MemberFiles {
     const { disk, state, markerWriter } = this.#deps
     const { damages } = disk.storage
     const known = damages.size
-    // Skip corrupt journal segments that are listed in `damages`, because they heal together with the journal's
-    // records.
+    // Skip corrupt journal segments that are already listed in `damages`, because recovering the journal's records
+    // repairs them too.
     const journalDamages = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
     const manifestDamages = [...journalDamages, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
     this.#manifestDamage = manifestDamages.find(({ isHealed }) => isHealed !== true)?.message
@@ -231,8 +231,8 @@ export class MemberFiles {
   }
 
   /**
-   * Compacts the state store. The keys in the corrupt blocks have been deleted by then, so the compaction skips those
-   * blocks.
+   * Compacts the state store to remove its corrupt SSTable blocks. The keys in those blocks have been deleted by then,
+   * so the compaction skips the blocks instead of failing on them.
    */
   async #dropDamagedBlocks(): Promise<void> {
     const { state, event } = this.#deps

@@ -26,8 +26,8 @@ const checksumOf = (json: string) => crc32(json).toString(16).padStart(8, '0')
 const delayMs = 100
 
 /**
- * Reads the member marker. Returns `undefined` if the node has never been a member, or only under a release that writes
- * no marker.
+ * Reads the `MEMBER` file. Returns `undefined` if the node has never been a member, or only under a release that writes
+ * no such file.
  */
 export function readMemberMarker(directory: string): MemberMarker | undefined {
   let text: string
@@ -48,8 +48,8 @@ export function writeMemberMarker(directory: string, marker: MemberMarker, flush
 }
 
 /**
- * Keeps the member marker up to date. The marker is not fsynced, because a stale marker merely detects fewer lost
- * writes.
+ * Keeps the `MEMBER` file up to date, by which a start detects that the state store has lost writes. The file is not
+ * fsynced, because a stale one merely detects fewer lost writes.
  */
 export class MemberMarkerWriter {
   readonly #directory: string
@@ -73,25 +73,27 @@ export class MemberMarkerWriter {
     this.#fields = fields
   }
 
-  /** Schedules an update of the marker. Call it when the store gets metadata that the member must never forget. */
+  /**
+   * Schedules an update of the `MEMBER` file. Call it when the store gets metadata that the member must never forget.
+   */
   changed(): void {
     if (this.#isClosed) return
     this.#cancelTimer ??= this.#runtime.after(delayMs, () => this.#begin())
   }
 
-  /** Rewrites the marker if it is corrupt or missing. Returns a message if it was corrupt. */
+  /** Rewrites the `MEMBER` file if it is corrupt or missing. Returns a message if it was corrupt. */
   async check(): Promise<string | undefined> {
     const marker = readMemberMarker(this.#directory)
     if (marker?.id !== undefined || marker?.step !== undefined || this.#isClosed) return undefined
     await this.#write()
-    // A missing marker is not reported, because a new member has none yet.
+    // A missing `MEMBER` file is not reported, because a new member has none yet.
     return marker && `${markerPath(this.#directory)} was damaged, and is written anew`
   }
 
   #begin(): void {
     this.#cancelTimer = undefined
-    // Ignore errors: other callers that wait for the fsync report its failure, and a full disk leaves the older marker
-    // in place.
+    // Ignore errors: other callers that wait for the store's fsync report its failure, and a full disk leaves the older
+    // `MEMBER` file in place.
     this.#writing = this.#writing.then(() => this.#write()).catch(() => {})
   }
 

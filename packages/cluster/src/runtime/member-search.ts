@@ -6,7 +6,10 @@ import { discoverNodes } from './join-list.js'
 import type { PeerTransport } from './peer-transport.js'
 
 const searchMs = 1000
-/** While the node sees a majority and no dead member, it probes all addresses only once in this many rounds. */
+/**
+ * While the node sees a majority and no dead member, it probes all `--join` addresses only once in this many search
+ * rounds.
+ */
 const stableRounds = 5
 
 export interface MemberSearchDeps {
@@ -29,7 +32,9 @@ export interface MemberSearchDeps {
  */
 export class MemberSearch {
   readonly #deps: MemberSearchDeps
-  /** Members at whose address a stranger is currently being notified. */
+  /**
+   * Members at whose address an unrelated node has responded, while that node is being told which member was expected.
+   */
   readonly #notifying = new Set<NodeId>()
   /** The member that last responded at each `--join` address. */
   readonly #lastResponders = new Map<Address, NodeId>()

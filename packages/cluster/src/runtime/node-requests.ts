@@ -20,8 +20,8 @@ const earlyCheckMs = 50
 const noBytes = new Uint8Array()
 
 /**
- * The request API of a node: commands, transactions, listings, requests to other nodes, and topology changes. It tracks
- * pending requests, and queues commands until the strong partitions are running.
+ * The request API of a node: commands, transactions, range scans, requests to other nodes, and topology changes. It
+ * tracks pending requests, and queues commands until the strong partitions are running.
  *
  * `RunningNode` extends it with real disks and sockets, and the simulator with simulated ones. The subclass sets
  * `core`, and reports events through `progress`.
@@ -31,9 +31,9 @@ export abstract class NodeRequests {
   /** The clock that is corrected against the other members' clocks, or `undefined` if clocks are not compared. */
   readonly clusterClock: ClusterClock | undefined
   isClosed = false
-  /** The node's state machine, or `undefined` until the node founds, joins or reopens a cluster. */
+  /** The node's state machine, or `undefined` until the node bootstraps, joins or reopens a cluster. */
   protected core: CoordinatedNode | undefined
-  /** Schedules a turn, in which the node does its pending work. */
+  /** Wakes the node, so that it does its pending work after the current event loop iteration. */
   protected abstract readonly wake: () => void
   /**
    * Clock reading shared by consecutive commands, taken when the first was submitted. Clear it in each event loop turn,
@@ -198,8 +198,8 @@ export abstract class NodeRequests {
   }
 
   /**
-   * Lists the next page of records from all partitions, in key order. Resolves with `undefined` if this node is not a
-   * member, or a partition has no leader, within `timeoutMs` milliseconds.
+   * Returns the next page of results of a range scan over all partitions, in key order. Resolves with `undefined` if
+   * this node is not a member, or a partition has no leader, within `timeoutMs` milliseconds.
    */
   async list(range: PageRange, timeoutMs: number): Promise<ListedPage | undefined> {
     const deadlineMs = this.now.monotonicMs + timeoutMs
@@ -251,7 +251,7 @@ export abstract class NodeRequests {
       this.#changes.get(id)?.(result)
       return this.#changes.has(id)
     },
-    /** Processes pending requests and queued commands. Returns the monotonic time by which the next turn must run. */
+    /** Processes pending requests and queued commands. Returns the monotonic time by which it must be called again. */
     onTurn: (now: Now): number => {
       if (this.#pendingRequests.size > 0) this.#endRequests(this.strong?.livingOthers ?? [])
       if (this.#earlyCommands.length > 0) this.#submitEarly(now)

@@ -21,7 +21,7 @@ export interface StoresNode {
   readonly runtime: Runtime
   readonly formats: FormatGate
   wake(): void
-  /** Returns the fields of the member marker, or `undefined` if the node is not a member. */
+  /** Returns the content for the `MEMBER` file, or `undefined` if the node is not a member. */
   markerFields(): Omit<MemberMarker, 'sequence'> | undefined
 }
 
@@ -93,8 +93,8 @@ export class NodeStores {
     this.#node.formats.state = engine
     this.stateStore = engine
     const { failed } = this.#options.sink
-    // A node must never forget its identity or votes, so such metadata is always fsynced, and updates the member
-    // marker. Hints need only be as durable as the records in them.
+    // A node must never forget its identity or votes, so such metadata is always fsynced, and also updates the `MEMBER`
+    // file. Hints (for hinted handoff) need only be as durable as the records in them.
     const markerWriter = new MemberMarkerWriter(
       this.#options.directory,
       engine,
@@ -120,8 +120,8 @@ export class NodeStores {
       }
     }
     this.add({ close })
-    // Make the removal of the clean shutdown mark durable before the node acknowledges anything (see
-    // `EngineReplicaStore`).
+    // Opening the store removed its clean shutdown flag. Make that durable before the node acknowledges anything, or a
+    // later power loss could look like a clean shutdown (see `EngineReplicaStore`).
     await engine.sync()
     this.state = state
     return { engine, state }
@@ -178,7 +178,8 @@ export class NodeStores {
   async #openBacklog(hasRestarted: boolean): Promise<LogBacklog> {
     const { stateOptions, sink, backlogBytesMax: bytesMax = defaultBacklogBytesMax } = this.#options
     const directory = join(this.#options.directory, 'backlog')
-    // Discard any backlog from an earlier membership, whose entries could have the same numbers and terms as new ones.
+    // Discard any log entries kept for absent replicas during an earlier membership, because they could have the same
+    // numbers and terms as new entries.
     if (!hasRestarted) await rm(directory, { recursive: true, force: true })
     const onUnreadable = (error: unknown): void => sink.event('backlog-dropped', { reason: String(error) })
     return new LogBacklog({
@@ -224,8 +225,8 @@ export class NodeStores {
 }
 
 /**
- * Hands the store's catalog over to the cluster and persists that, so that the next open does not treat the store as
- * standalone. Returns the latest hybrid time that the store has used.
+ * Hands control of the store's catalog (its index and history settings) to the cluster and persists that, so that the
+ * next open does not treat the store as standalone. Returns the latest hybrid time that the store has used.
  */
 async function handOverCatalog({ catalog }: Store): Promise<number> {
   const time = catalog?.handOver() ?? 0

@@ -1,32 +1,34 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 /**
- * Maximum number of event loop iterations by which a turn is deferred while input keeps arriving. More would bring no
- * gain.
+ * Maximum number of event loop iterations by which the node defers processing its pending work while input keeps
+ * arriving. More would bring no gain.
  */
 const delaysMax = 4
-/** Maximum time by which a turn is deferred, because all responses wait for the turn. */
+/**
+ * Maximum time by which the node defers processing its pending work, because all responses wait for that processing.
+ */
 const delayMsMax = 2
 
 export interface TurnHandler {
-  /** Called at the end of each event loop iteration in which a turn is pending. */
+  /** Called at the end of each event loop iteration in which a call of `turn` is pending. */
   onLoopIteration(): void
-  /** Reports that the turn timer fired `ms` milliseconds late. */
+  /** Reports that the timer for the next call of `turn` fired `ms` milliseconds late. */
   onLateTimer(ms: number): void
-  /** Does the node's pending work. Returns the monotonic time at which the next turn is due. */
+  /** Does the node's pending work. Returns the monotonic time at which it must be called again. */
   turn(): number
 }
 
 /**
- * Schedules the turns of a `RunningNode`. The node collects all inputs of an event loop iteration, and then processes
- * them in one turn. Under load, a turn is deferred for several iterations, so that more commands share each message to
- * the other nodes.
+ * Schedules when a `RunningNode` does its pending work; one such run is a "turn". The node collects all inputs of an
+ * event loop iteration, and then processes them together. Under load, a turn is deferred for several iterations, so
+ * that more commands share each message to the other nodes.
  */
 export class NodeTurns {
   readonly #runtime: Runtime
   readonly #handler: TurnHandler
   #isDue = false
-  /** Whether more input has arrived since the turn was last deferred. */
+  /** Whether more input has arrived since the node's pending work was last deferred. */
   #hasMore = false
   #cancelTimer: Cancel | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
@@ -37,7 +39,7 @@ export class NodeTurns {
     this.#handler = handler
   }
 
-  /** Schedules a turn, unless one is already pending. */
+  /** Schedules a call of `TurnHandler.turn`, unless one is already pending. */
   readonly wake = (): void => {
     this.#hasMore = true
     if (this.#isDue || this.#isClosed) return
@@ -51,8 +53,8 @@ export class NodeTurns {
   }
 
   /**
-   * Runs the turn after this event loop iteration, or defers it up to `delays` times while each iteration brings more
-   * input.
+   * Runs the node's pending work after this event loop iteration, or defers it up to `delays` times while each
+   * iteration brings more input.
    */
   #turnSoon(delays: number, untilMs: number): void {
     this.#hasMore = false

@@ -6,8 +6,8 @@ import { LogJournal, type LogJournalOptions } from './log-journal.js'
 export interface StrongDiskOptions extends LogJournalOptions {
   readonly partitions: number
   /**
-   * Called when journal records are corrupt. The partitions continue with what is readable, or refetch from other
-   * replicas.
+   * Called when journal records are corrupt. The partitions continue with what is readable, or fetch their data from
+   * other replicas.
    */
   readonly onDamage: (error: Error) => void
   /** Called when the store is missing writes that the journal says it has. */
@@ -29,15 +29,18 @@ export interface StrongDiskDeps {
    * store.
    */
   readonly isAdopted?: boolean
-  /** The latest hybrid time that the adopted store has used. */
+  /** With `isAdopted`, the latest hybrid time that the formerly standalone store has used. */
   readonly adoptedTime?: number | undefined
-  /** Whether the adopted store is empty, so that the node gets its records from other nodes. */
+  /**
+   * With `isAdopted`, whether the formerly standalone store is empty, so that the node gets its records from other
+   * nodes.
+   */
   readonly isEmpty?: boolean
-  /** Whether the node was a member before this start, in which case an empty log has lost its records. */
+  /** Whether the node was a member before this start. If so, an empty journal means that its content was lost. */
   readonly wasMember?: boolean
   /**
-   * Whether other nodes have all of this node's records. If so, a store that cannot be opened is repaired and then
-   * refetched.
+   * Whether other nodes have all of this node's records. If so, a store that cannot be opened is repaired, and its
+   * records are then fetched from those nodes again.
    */
   readonly hasOtherCopies?: boolean
   openLog(options: Pick<RecordLogOptions, 'onDamage'>): Promise<RecordLog>
@@ -60,7 +63,8 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
     if (!isAdopted) await records?.close()
     await log.close()
   }
-  // Hold back flushes until the comparison is done, because the journal must not log a store sequence before it.
+  // Hold back memtable flushes until the store has been compared with the journal. A flush logs the store's sequence
+  // number in the journal, which must not happen before that comparison.
   let endComparing = () => {}
   const compared = new Promise<void>((resolve) => {
     endComparing = resolve
@@ -75,14 +79,14 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
       onSyncFailed: options.onSyncFailed,
       onDiscardFailed: options.onDiscardFailed,
     })
-    // The journal's initial states say that the adopted records are on disk, so fsync the store before those states are
-    // committed.
+    // The new journal declares the formerly standalone store's records as durable, so fsync the store before the
+    // journal commits that.
     if (isAdopted) await store.syncNow()
     const loss = storage.compare(store, !isAdopted && records.healing?.wasRepaired === true)
     if (loss !== undefined) options.onStoreLoss?.(loss)
     endComparing()
-    // Log an fsynced sequence right away. Without one, the next start would mistake a store that was rolled back for
-    // one that lost only its newest writes.
+    // Log the store's fsynced sequence number right away. Without it, the next start could not tell a store that lost
+    // fsynced writes from one that lost only its newest, unsynced ones.
     await store.syncNow()
     await storage.syncStoreSequence()
     await records.healing?.forgetRepair()
@@ -125,7 +129,8 @@ async function openRecords(
   beforeFlush: () => Promise<void>,
   { onDamage }: StrongDiskOptions,
 ): Promise<Store> {
-  // Disable `uniqueVersions`, because its sequence jump could hide a lost tail. The records carry their own versions.
+  // Disable `uniqueVersions`: it skips sequence numbers at each open, which could hide that the store has lost its
+  // newest writes. The records carry their own versions.
   const options = {
     beforeFlush,
     isMember: true,
@@ -133,8 +138,8 @@ async function openRecords(
     ...(hasOtherCopies === true && { repairs: true }),
   }
   const sequenceMax = storage.storeSequence
-  // Roll the store back only after a power loss, and not if the log is damaged: the records may then be all that is
-  // left of some entries.
+  // Roll the store back to the sequence number in the journal only after a power loss. Do not if the journal is
+  // corrupt, because the store may then have the only local copy of some entries' writes.
   if (!storage.hadPowerLoss || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
   try {
     return await open({ ...options, sequenceMax })

@@ -38,11 +38,11 @@ export interface PeerTransportSink {
   absent(id: NodeId): void
   /** A connection to the node has been established. */
   present(id: NodeId): void
-  /** A member has reported that the cluster has given up this node. */
+  /** A member has reported that an operator declared this node lost, and that the cluster continues without it. */
   givenUp?(): void
   /**
-   * An authenticated caller has sent its node info. May return the node info to reply with, instead of the `card`
-   * option's.
+   * An authenticated caller has sent its node info. May return the node info to reply with, overriding
+   * `PeerTransportOptions.card`.
    */
   visited?(nodeInfo: NodeInfo): NodeInfo | undefined
   /**
@@ -80,11 +80,11 @@ export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'
   readonly addressOf: (id: NodeId) => Address | undefined
   /** Opens a connection to another node. Defaults to a direct TCP connection. */
   readonly connect?: ((address: Address) => Socket) | undefined
-  /** Whether a node has been given up, in which case its connections are rejected. */
+  /** Whether an operator has declared a node lost, in which case its connections are rejected. */
   readonly isGivenUp?: (id: NodeId) => boolean
   /**
    * Returns the node info to present to other nodes, which defaults to the state `joining`. While the state is
-   * `stranger`, no node can join this one.
+   * `stranger` (this node runs at the address of another cluster's member), no node can join this one.
    */
   readonly card?: () => NodeInfo
   /** Number of unsent bytes for one node at which `isFull` becomes true. */
@@ -279,7 +279,7 @@ export class PeerTransport {
     peer.waitingBytes = 0
   }
 
-  // Outgoing connections
+  // Dialling other nodes
 
   /** Dials the node at this address instead of the one from `addressOf`, unless it is already connected. */
   dialAt(id: NodeId, address: Address): void {
@@ -314,7 +314,7 @@ export class PeerTransport {
       this.#onConnected(socket, { ...hello, purpose })
       return
     } catch (error) {
-      // The verdict `connected` is not a failure: the peer is dialling this node, or is already connected.
+      // The handshake answer `connected` is not a failure: the peer is dialling this node, or is already connected.
       isPeerDialing = error instanceof HandshakeError && error.verdict === 'connected'
       if (!isPeerDialing) this.#onDialFailed(peer, error as NodeJS.ErrnoException)
       const other = error instanceof HandshakeError && error.verdict === undefined ? error.hello : undefined
@@ -328,7 +328,8 @@ export class PeerTransport {
     if (peer.link !== undefined || peer.waiting.length === 0) return
     if (isPeerDialing) this.#dialSoon(peer)
     else {
-      // If the queue was full, the caller has held frames back and will send them later, so they may still arrive.
+      // Report that frames may arrive if the send queue was full, because the layer above has then held frames back and
+      // will send them later.
       const wasSent = peer.waitingBytes >= this.#options.peerBytesMax
       this.#dropQueued(peer)
       if (!isBulk) this.#options.sink.disconnected(id, wasSent)
@@ -393,7 +394,7 @@ export class PeerTransport {
   }
 
   /**
-   * Exchanges node info with the node at this address. `misses` is the member that this node expects there (see
+   * Exchanges node info with the node at this address. `misses` is the missing member that this node expects there (see
    * `MemberNodeInfo`).
    */
   async exchangeNodeInfo(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<PeerInfo> {
@@ -406,7 +407,7 @@ export class PeerTransport {
     return peerInfo
   }
 
-  // Incoming connections
+  // Accepting and authenticating incoming connections
 
   async #onConnection(socket: Socket): Promise<void> {
     this.#track(socket)
@@ -460,7 +461,7 @@ export class PeerTransport {
     return isAlive || (isDialing && this.#options.id < id) ? 'connected' : 'welcome'
   }
 
-  // Connections
+  // Setting up and closing connections of either direction
 
   #track(socket: Socket): Socket {
     this.#sockets.add(socket)

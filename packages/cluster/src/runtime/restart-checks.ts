@@ -26,7 +26,7 @@ export interface RestartedMember {
 /**
  * Checks that a restarted member may serve.
  *
- * @throws RangeError if the member was removed or given up, or if another process is already running as this node.
+ * @throws RangeError if the member was removed or declared lost, or if another process is already running as this node.
  */
 export async function checkRestart(member: RestartedMember): Promise<void> {
   await Promise.all([refuseCopy(member), refuseIfGivenUp(member)])
@@ -52,8 +52,8 @@ async function refuseCopy({ id, topology, transport }: RestartedMember): Promise
 }
 
 /**
- * Asks the other members whether this node was given up, and throws if so. Nodes that were given up together could
- * otherwise form a majority of their old cluster.
+ * Asks the other members whether an operator has declared this node lost, and throws if so. Nodes that were declared
+ * lost together could otherwise form a majority of their old cluster.
  */
 async function refuseIfGivenUp({ id: self, topology, join, transport, givenUp }: RestartedMember): Promise<void> {
   const others = (topology?.members ?? [])

@@ -47,25 +47,26 @@ export interface RunningNodeOptions {
    */
   readonly advertise?: Address
   /**
-   * Peer addresses of the cluster's nodes. An empty node joins their cluster, or founds it with them if all are new and
-   * the list includes this node. A member uses the list to rediscover its peers. With an empty list, a new node starts
-   * standalone.
+   * Peer addresses of the cluster's nodes. An empty node joins their cluster, or bootstraps it with them if all are new
+   * and the list includes this node. A member uses the list to rediscover its peers. With an empty list, a new node
+   * starts standalone.
    */
   readonly join: readonly Address[]
   /**
-   * Returns the reason why a standalone node with this catalog must not become a cluster, or `undefined` if it may. If
-   * absent, it always may.
+   * Returns the reason why a standalone node with this catalog (metadata such as index definitions) must not become a
+   * cluster, or `undefined` if it may. If absent, it always may.
    */
   readonly staysAlone?: (catalog: Catalog | undefined) => string | undefined
   /** Aborts the waiting in `open`, which then rejects with the signal's reason. It also ends `catchUp`. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Persistent flag that the node sets if it finds itself at the address of another cluster's member. If absent, the
-   * node never considers itself such a stranger.
+   * Persistent flag that the node sets if it finds itself at the address of another cluster's member, after which it
+   * serves no clients. If absent, the node keeps serving in that case.
    */
   readonly stranger?: StrangerMark | undefined
   /**
-   * Whether an empty node opens without a cluster, and waits for its `founder` to be passed to `foundTogether`.
+   * Whether an empty node opens without a cluster, and waits until `foundTogether` bootstraps one from its `founder`
+   * handle and those of other nodes in this process.
    *
    * @default false
    */
@@ -96,7 +97,8 @@ export interface RunningNodeOptions {
    */
   readonly clusterClock?: ClusterClock
   /**
-   * Whether repeated crashes leave the node fit to lead. Meant for test clusters, whose nodes are killed on purpose.
+   * Whether to disable crash loop detection, which keeps a node that crashes repeatedly from leading partitions. Meant
+   * for test clusters, whose nodes are killed on purpose.
    *
    * @default false
    */
@@ -107,7 +109,7 @@ export interface RunningNodeOptions {
    */
   readonly partitions: number
   /**
-   * The replication factor of a cluster that this node founds: 1, 3 or 5. An existing cluster keeps its own.
+   * The replication factor of a cluster that this node bootstraps: 1, 3 or 5. An existing cluster keeps its own.
    *
    * @default 3
    */
@@ -138,14 +140,14 @@ export interface RunningNodeOptions {
    */
   readonly valueBytesMax?: number
   /**
-   * Rate limit for copying partitions between nodes, in bytes per second. Re-replication after a member is marked out
-   * may reach four times this rate, and a snapshot that a quorum waits for is not throttled. If absent, copying has a
-   * base rate of 16 MiB per second, and only `moveLatencyMs` limits it.
+   * Rate limit for copying partitions between nodes, in bytes per second. Re-replicating a dead member's partitions may
+   * reach four times this rate, and a snapshot that a quorum waits for is not throttled. If absent, copying has a base
+   * rate of 16 MiB per second, and only `moveLatencyMs` limits it.
    */
   readonly passBytesPerSecond?: number
   /**
    * Latency that copying partitions may add to the mean heartbeat round trip, in milliseconds. Copying slows down when
-   * it adds more. The target shrinks under heavy load.
+   * it adds more. Under heavy load, only a fraction of this latency is allowed.
    *
    * @default 20
    */
@@ -175,11 +177,11 @@ export interface RunningNodeOptions {
    */
   readonly runInPlace?: RunInPlace
   /**
-   * Executes large commands off the event loop. If absent, a command whose writes, request or reply exceed 12 MiB has
-   * the outcome `too long`.
+   * Executes commands that are too large for the leader's event loop on a worker thread. If absent, a command whose
+   * writes, request or reply exceed 12 MiB has the outcome `too long`.
    */
   readonly largeRunner?: LargeRunner
-  /** Compiles the pattern of a listing's filter into a key matcher. */
+  /** Compiles the key pattern of a filtered range scan into a key matcher. */
   readonly compilePattern?: CompilePattern
   /**
    * Handles a request that another node has sent with `ask`, and returns the response. If absent, the response is

@@ -82,7 +82,7 @@ export class RunningNode extends NodeRequests {
     (reason) => this.#options.sink.event('format-not-raised', { reason }),
     this.runtime,
   )
-  /** The nodes that an operator has given up, or `undefined` while this node is standalone. */
+  /** The nodes that an operator has declared lost, or `undefined` while this node is standalone. */
   givenUp: GivenUpNodes | undefined
   /** Verification and healing of the node's files, or `undefined` while this node is standalone. */
   files: MemberFiles | undefined
@@ -243,8 +243,8 @@ export class RunningNode extends NodeRequests {
   }
 
   /**
-   * Why this node is unfit to lead. Empty if it is fit, and also if no other member is fit, so that readiness probes
-   * never take all nodes out of service.
+   * The health checks that this node fails, and that keep it from leading. Empty if it is healthy, and also if no other
+   * member is healthy, so that readiness probes never take all nodes out of service.
    */
   get unfitReasons(): readonly string[] {
     const health = this.core?.health
@@ -285,7 +285,7 @@ export class RunningNode extends NodeRequests {
     return this.#stalls.stallMs(nowMs)
   }
 
-  // Opening
+  // Starting the node: standalone, as a new member, or as a restarted one
 
   async #open(marker: MemberMarker | undefined): Promise<void> {
     const { directory, join: members, isFounder } = this.#options
@@ -327,8 +327,8 @@ export class RunningNode extends NodeRequests {
   }
 
   /**
-   * Founds or joins the cluster at the `--join` addresses. `isNew` is false if the node is resuming an interrupted
-   * join.
+   * Bootstraps a cluster with the nodes at the `--join` addresses, or joins theirs. `isNew` is false if the node is
+   * resuming an interrupted join.
    */
   async #bootstrap(isNew: boolean): Promise<void> {
     const { join: members, openRecords, stranger, signal, sink } = this.#options
@@ -360,9 +360,9 @@ export class RunningNode extends NodeRequests {
     }
     await this.#openDisk()
     await this.#startMember(step.do === 'found' ? foundedTopology(step.founding) : undefined)
-    // Wait until the strong partitions are running. Other founders follow a node that reports itself as a member, so
-    // the membership must be on disk first. Clients need `strong` too: without it, their messages and requests would
-    // reach no other node.
+    // Wait until the strong partitions are running. Once this node reports itself as a member, the other bootstrapping
+    // nodes start the cluster too, so its membership must be on disk first. Clients need `strong` too: without it,
+    // their messages and requests would reach no other node.
     while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
@@ -467,8 +467,8 @@ export class RunningNode extends NodeRequests {
     // The first joining node may run the previous release, so a new cluster starts with a protocol that the joining
     // node supports.
     const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // A catalog, collections, timelines, eviction and a non-default replication factor each set a minimum protocol. A
-    // joining node that does not support that protocol is rejected.
+    // Some features that the store already uses, such as collections, change history or eviction, and a non-default
+    // replication factor each need a minimum protocol. A joining node that does not support that protocol is rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
@@ -586,8 +586,8 @@ export class RunningNode extends NodeRequests {
   }
 
   /**
-   * Sets the listener for the key of each collection that is written, except for deletions. Setting it has no effect
-   * while the node is standalone.
+   * Sets the listener for the key of each collection (such as a hash, list or set) that is written, except for
+   * deletions. Setting it has no effect while the node is standalone.
    */
   set onCollection(listener: KeyListener | undefined) {
     if (this.#stores.disk !== undefined) this.#stores.disk.store.onCollection = listener
@@ -605,7 +605,10 @@ export class RunningNode extends NodeRequests {
     await this.#leavingStandalone
   }
 
-  /** `joinedId` is the id of the cluster to join. Without it, the node begins a cluster with its own id. */
+  /**
+   * Starts turning this standalone node into a cluster member. `joinedId` is the id of the cluster to join. Without it,
+   * the node begins a cluster with its own id.
+   */
   #leaveStandalone(joinedId?: string): void {
     this.#isStandalone = false
     const ownId = this.#transport.clusterId
@@ -646,7 +649,7 @@ export class RunningNode extends NodeRequests {
     opened.push(...opened.splice(opened.indexOf(this.records), 1))
   }
 
-  // Members
+  // Joining a cluster, catching up after a restart, and transferring leadership before a stop
 
   /**
    * Makes a standalone node that was never written to join the cluster of these members, optionally replacing the
@@ -701,7 +704,7 @@ export class RunningNode extends NodeRequests {
     })
   }
 
-  // Inputs
+  // Passing received frames and timer ticks to the node's state machine
 
   #addressOf(id: NodeId): Address | undefined {
     if (this.givenUp?.has(id) === true) return undefined
@@ -743,8 +746,6 @@ export class RunningNode extends NodeRequests {
     this.wake()
     return never
   }
-
-  // Closing
 
   /**
    * Stops the node, and closes its connections and stores, including `records`. Call `handOver` first to avoid a

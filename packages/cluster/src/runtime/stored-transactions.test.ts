@@ -25,7 +25,7 @@ test.each([
     const list = new WriteListBuilder()
     list.put(bytes(key), 0, key.length, bytes('new'), 0, 3, expiresAt, valueTag.text)
     list.delete(bytes(deleted), 0, deleted.length)
-    // Also write a collection page, which locks never name.
+    // Also write a B-tree page of a collection. Transaction locks never name such pages.
     list.put(bytes(`page of ${key}`), 0, 9, bytes('new'), 0, 3, 0, valueTag.page)
     return list.copy()
   }

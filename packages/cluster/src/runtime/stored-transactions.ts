@@ -8,14 +8,14 @@ import { hiddenKeys } from './engine-strong-store.js'
 
 /**
  * Resolves the unfinished transactions in a cluster member's records that are opened standalone, such as a backup. Each
- * transaction ends as the cluster's leaders would have ended it, and its hidden records are removed. Idempotency tokens
- * stay, because a standalone node uses them too.
+ * transaction ends as the cluster's leaders would have ended it, and its internal lock and outcome records are removed.
+ * Idempotency tokens stay, because a standalone node uses them too.
  */
 export function endStoredTransactions(store: Store): void {
   const hidden: Uint8Array[] = []
-  /** The locked keys, by transaction attempt. */
+  /** The locked keys, by the id of the transaction attempt (one try at a transaction) that holds them. */
   const locked = new Map<string, string[]>()
-  /** The partition in which all keys are locked (`everyKey`), by transaction attempt. */
+  /** For each transaction attempt that has locked a whole partition (`everyKey`), that partition. */
   const lockedPartitions = new Map<string, number>()
   const outcomes: { readonly id: string; readonly partitionWrites: Uint8Array; readonly version: number }[] = []
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
@@ -42,8 +42,8 @@ export function endStoredTransactions(store: Store): void {
 }
 
 /**
- * Whether a partition has yet to apply these writes, which is the case if it still holds the lock. One locked key is
- * enough, because a lock names a collection's head but not its pages.
+ * Whether a partition has yet to apply a transaction's writes, which is the case if any written key is still locked.
+ * Not all of them need to be, because a lock names a collection's root record but not its B-tree pages.
  */
 function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
   for (const cursor = new WriteCursor().begin(writes); cursor.next(); )

@@ -6,7 +6,7 @@ import type { Hello } from './handshake-format.js'
 import { credentialsOf, type PeerSecret } from './peer-tls.js'
 import { noopSink, PeerTransport } from './peer-transport.js'
 
-/** A persistent flag for a stranger: a node that runs at the address of another cluster's member. */
+/** A persistent flag that this node runs at the address of another cluster's member, and therefore must not serve. */
 export interface StrangerMark {
   readonly isSet: boolean
   /**
@@ -30,8 +30,8 @@ const rememberedMax = 256
 const listenAgainMs = 1000
 
 /**
- * Detects from incoming calls that this node is a stranger, which runs at the address of a member of the callers'
- * cluster.
+ * Detects from incoming connections that this node runs at an address where another cluster expects one of its members,
+ * and then sets the `StrangerMark`.
  */
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
@@ -55,9 +55,10 @@ export class StrangerWatch {
   }
 
   /**
-   * Handles a call from a protocol 5 member, which disconnects before sending its proof if it reaches an unexpected
-   * node. Such an unauthenticated call counts only if there is no secret, or if the same process has also authenticated
-   * itself. It does that at startup, with an identity check at each member's address.
+   * Handles a connection from a protocol 5 member of another cluster, which disconnects before authenticating if it
+   * reaches an unexpected node. Such an unauthenticated call counts as evidence that this node has a member's address
+   * only if there is no secret, or if the same process has also authenticated itself. That process does so at startup,
+   * with an identity check at each member's address.
    */
   onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
     const own = this.#own()
@@ -73,15 +74,15 @@ export class StrangerWatch {
 
   #mark(caller: string): void {
     const { stranger, listen } = this.#options
-    // A node on a randomly assigned port is never a stranger. The port may have been a member's, but no operator gave
-    // this node that address.
+    // Never flag a node that listens on a randomly assigned port. The port may have been a member's, but no operator
+    // gave this node that address.
     if (listen.port !== 0 && stranger?.isSet === false) stranger.set(caller)
   }
 }
 
 /**
- * Runs stranger detection for a node that serves standalone because its peer port was in use. Listens on that port as
- * soon as it is free, until `signal` is aborted.
+ * Detects whether another cluster expects a member at this node's address, for a node that serves standalone because
+ * its peer port was in use. Listens on that port as soon as it is free, until `signal` is aborted.
  */
 export async function watchPeerPort(options: StrangerWatchOptions, signal: AbortSignal): Promise<void> {
   const watch = new StrangerWatch(options, () => ({ clusterId: '', members: [] }))

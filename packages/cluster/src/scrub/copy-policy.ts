@@ -48,7 +48,8 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   const reference = readings.reduce((a, b) => (votesOf(b) > votesOf(a) ? b : a))
   if (2 * votesOf(reference) <= readings.length) return { keys, wrong: [], mayLoseWrites: false }
   const wrong = readings.filter((replica) => !agree(reference, replica))
-  // One replica agrees with two replicas that differ from each other, so the key was written between the readings.
+  // No replica differs from the reference replica, although some differ from each other. That means the key was written
+  // between the readings, so report no difference.
   if (wrong.length === 0) return { keys: [], wrong: [], mayLoseWrites: false }
   const versions = new Map(reference.first.marks.map(({ key, version }) => [key, version]))
   const hasMore = ({ second }: ReplicaReadings) =>

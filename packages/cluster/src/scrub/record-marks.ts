@@ -76,8 +76,8 @@ export function markRange(store: Records, range: ScrubRange, partitions: readonl
 }
 
 /**
- * Whether a record takes part in the comparison. Records about to expire are skipped, and so are derived records: each
- * node removes old history and the entries of a dropped index on its own schedule.
+ * Whether a record takes part in the comparison of replicas. Records about to expire are skipped, and so are history
+ * and index records: each node removes old history and the entries of a dropped index on its own schedule.
  */
 const isCompared = ({ keyBytes, keyStart, keyEnd, expiresAt }: BorrowedEntry, { livesUntilMs }: ScrubRange): boolean =>
   outlives(expiresAt, livesUntilMs) && !isDerivedKey(keyBytes, keyStart, keyEnd)
