@@ -16,7 +16,7 @@ export function loadsOf(claim: Claim): Map<MemberNumber, number> {
   return loads
 }
 
-/** The replicas that one partition gains and loses between two claims. */
+/** The replicas that one partition gains and loses between two replica placements (`Claim`). */
 export interface ReplicaChange {
   partition: number
   /**
@@ -28,7 +28,7 @@ export interface ReplicaChange {
 }
 
 /**
- * Lists the partitions whose replica sets differ between two claims with the same partition count. Replica order is
+ * Lists the partitions whose replica sets differ between two placements with the same partition count. Replica order is
  * ignored.
  */
 export function replicaChanges(from: Claim, to: Claim): ReplicaChange[] {

@@ -18,8 +18,8 @@ export interface RequestId {
 }
 
 /**
- * Precondition of a write. Only the replica that mints the write checks the condition, against its local record, and
- * rejects the write if the condition fails.
+ * Precondition of a write. Only the replica that coordinates the write (assigns its dot and timestamp) checks the
+ * condition, against its local record, and rejects the write if the condition fails.
  */
 export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: number }
 
@@ -72,8 +72,8 @@ export interface RestoredRecord {
   /** The siblings, newest first. Never empty. An `expiresAt` of 0 means no expiry. */
   readonly values: readonly { readonly value: Uint8Array; readonly expiresAt: number }[]
   /**
-   * Whether the write also replaces siblings at the minting replica that its context does not cover, which makes it
-   * safe to repeat.
+   * Whether the write also replaces those siblings at the coordinating replica that its causal context does not cover.
+   * This makes the write safe to repeat.
    */
   readonly replaces: boolean
 }

@@ -6,15 +6,15 @@ import type { MemberNumber } from './identity.js'
  */
 export interface Fitness {
   /**
-   * Returns why the member is unfit, according to its last health report. Empty if the member is fit or has not
-   * reported.
+   * Returns why the member is too unhealthy to lead, according to its last health report. Empty if the member is
+   * healthy or has not reported.
    */
   reasonsOf(member: MemberNumber): readonly string[]
   /** Whether the member's disk is stalled, so that it can neither vote nor acknowledge writes. */
   isStalled(member: MemberNumber): boolean
   /**
-   * Whether the member started recently and is still preloading its tables, which does not make it unfit. Returns
-   * `undefined` if the member has not reported.
+   * Whether the member started recently and is still preloading its SSTables, which does not count as unhealthy.
+   * Returns `undefined` if the member has not reported.
    */
   isWarming(member: MemberNumber): boolean | undefined
   /**
@@ -22,7 +22,7 @@ export interface Fitness {
    * or CPU starvation that would make the move pointless.
    */
   mayTakeOver(member: MemberNumber): boolean
-  /** Whether this node should give up leadership: it is unfit, and the symptom persists. */
+  /** Whether this node should give up leadership, because it has failed its health check and the symptom persists. */
   readonly shouldYield: boolean
 }
 

@@ -4,14 +4,14 @@
 export type NodeId = string
 
 /**
- * The number that the topology assigns to one incarnation of a node: 1 to 2^21, never reused. Dots and frames contain
- * it.
+ * The number that the topology assigns to one incarnation of a node: 1 to 2^21, never reused. It identifies the member
+ * in version vectors and network frames.
  */
 export type MemberNumber = number
 
 /**
- * The actor of a dot in a version vector: `member * 2^32 + epoch`, a safe integer. `epoch` is the member's minting
- * epoch.
+ * The actor of a dot in a version vector: `member * 2^32 + epoch`, a safe integer. A member starts a new `epoch` when
+ * it may have lost writes, so that it never reuses a dot.
  */
 export type Actor = number
 

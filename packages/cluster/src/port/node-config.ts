@@ -2,7 +2,7 @@
 export interface NodeConfig {
   /**
    * Maximum number of requests in flight. It applies separately to client reads, client writes, and the writes that
-   * this node mints. Further requests fail with CASKADE_OVERLOADED.
+   * this node coordinates as a replica. Further requests fail with CASKADE_OVERLOADED.
    */
   readonly requestsInFlightMax: number
   /** Maximum bytes of messages queued for one peer. Further messages are dropped, as if the network had lost them. */

@@ -1,6 +1,6 @@
 /**
- * The clock readings for one input. Time is always passed as an argument, because the state machines never read a
- * clock.
+ * The clock readings taken for one event, such as a message or a tick. Time is always passed as an argument, because
+ * the state machines never read a clock.
  */
 export interface Now {
   /** Monotonic time, for timers and deadlines. */

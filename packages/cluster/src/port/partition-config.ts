@@ -1,9 +1,9 @@
 import type { MemberNumber } from './identity.js'
 
 /**
- * The leader and replicas of a strong partition during one term, as stored in the topology. A configuration is
- * immutable, except that it becomes settled. Each change of leader or replicas adds a configuration with the next term
- * (rule 1 of docs/cluster/strong.md).
+ * The leader and replicas of a strong partition during one term, as stored in the topology. Only `settled` ever
+ * changes, once the term's first entry is committed. Each change of leader or replicas adds a configuration with the
+ * next term (rule 1 of docs/cluster/strong.md).
  */
 export interface PartitionConfig {
   readonly term: number
@@ -14,7 +14,10 @@ export interface PartitionConfig {
   readonly settled: boolean
 }
 
-/** A partition's last settled configuration and all later ones, ordered by term. */
+/**
+ * A partition's configurations, ordered by term: the last one whose first entry is known to be committed (`settled`),
+ * and all later ones.
+ */
 export type PartitionConfigs = readonly PartitionConfig[]
 
 /**
@@ -54,8 +57,8 @@ export function reachedByMajority(
 }
 
 /**
- * Returns the configurations whose leaders may have acknowledged a write: from the last settled one before `term`, up
- * to and including `term`.
+ * Returns the configurations whose leaders may have acknowledged a write: from the last one before `term` whose first
+ * entry is committed (`settled`), up to and including `term`.
  */
 export function activeConfigs(configs: PartitionConfigs, term: number): PartitionConfigs {
   const upToTerm = configs.filter((each) => each.term <= term)
@@ -73,8 +76,8 @@ export const activeReplicas = (configs: PartitionConfigs, term: number): MemberN
 
 /**
  * Whether `replicas` is a legal replica set for the next configuration: it must differ by at most one member from the
- * last settled configuration and from every later one. Its majorities then intersect every majority that may have
- * accepted a write. The change also stays reversible, so a new replica that dies immediately cannot block the
+ * last committed (`settled`) configuration and from every later one. Its majorities then intersect every majority that
+ * may have accepted a write. The change also stays reversible, so a new replica that dies immediately cannot block the
  * partition.
  */
 export function isValidNextReplicaSet(configs: PartitionConfigs, replicas: readonly MemberNumber[]): boolean {

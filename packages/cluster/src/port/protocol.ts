@@ -30,8 +30,8 @@ interface ProtocolGate {
  */
 export const gates = {
   /**
-   * A replica with damaged records but an intact log counts in leader recovery. Takes effect with `blocks`, whose
-   * journal format it needs.
+   * A replica with corrupt records but a complete log counts towards the quorum of a new leader. Takes effect together
+   * with the `blocks` gate, whose journal format it needs.
    */
   damagedVotes: {
     protocol: 6,
@@ -39,7 +39,9 @@ export const gates = {
   },
   blocks: { protocol: 6, text: 'Writes are replicated in blocks, which takes much less processor time.' },
   collections: { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
-  /** The topology stores the catalog, and the number of partitions is configurable. */
+  /**
+   * The topology stores the catalog (index and change history settings), and the number of partitions is configurable.
+   */
   catalog: { protocol: 6, text: 'History can be switched on, for change streams.' },
   tlsAddresses: {
     protocol: 6,
@@ -48,8 +50,8 @@ export const gates = {
   /** Nodes exchange node info in the handshake, to bootstrap or discover a cluster. */
   cards: { protocol: 6 },
   /**
-   * A forwarded command can carry an idempotency token (a lane and a serial), so that its outcome can be looked up
-   * after a failover.
+   * A forwarded command can carry an idempotency token, so that its outcome can be looked up after a failover. The
+   * token consists of a reusable slot (the lane) and a counter.
    */
   lanes: { protocol: 6 },
   /** EVALSHA is forwarded without the source of the script. */
@@ -62,19 +64,22 @@ export const gates = {
   secretComments: { protocol: 7 },
   longFrames: { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
   /**
-   * When a leader returns a script to be run as a transaction, it also rejects the commands pipelined behind the
-   * script.
+   * When a leader sends a script back to the forwarding node, to be run as a transaction, it also rejects the commands
+   * pipelined behind the script, so that they cannot overtake it.
    */
   handBack: {
     protocol: 7,
     text: 'In a pipeline, commands do not wait for the reply to a script of their partition that makes its own keys.',
   },
-  /** Change stream cursors include their timeline. Older nodes would misread such cursors. */
+  /**
+   * Change stream cursors identify their timeline: the stretch of history between two restarts. Older nodes would
+   * misread such cursors.
+   */
   timelines: {
     protocol: 7,
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
-  /** The history records periods in which a clock was ahead. Takes effect with `timelines`. */
+  /** The change history records periods in which a clock was ahead. Takes effect together with the `timelines` gate. */
   clocksAhead: { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
   redisCommands: { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
   largeCommands: {
@@ -82,7 +87,10 @@ export const gates = {
     text: 'Commands over large collections, long scripts and scripts with many undeclared keys work.',
   },
   eviction: { protocol: 7, text: 'Eviction can be switched on, with maxmemory.' },
-  /** Members can be marked out, which re-replicates their partitions, or be put in maintenance. */
+  /**
+   * A member that stays down can be marked `out`, which re-replicates its partitions. A maintenance window prevents
+   * that.
+   */
   recopy: {
     protocol: 7,
     text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.',
@@ -96,7 +104,10 @@ export const gates = {
   /** Enables journal version 3 and the messages that repair key ranges. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
-  /** Enables range job subtasks, leased commands, listing filters and the `pagePending` message. */
+  /**
+   * Enables subtasks of scatter-gather range jobs, leased commands, filters in range scans, and the `pagePending`
+   * message.
+   */
   rangeJobs: {
     protocol: 8,
     text: 'All leaders count, clear, filter and index their own keys at once, and a clear survives a failover.',
@@ -106,7 +117,7 @@ export const gates = {
     protocol: 8,
     text: 'The eviction policies volatile-ttl, volatile-random and allkeys-random no longer run as LRU.',
   },
-  /** The topology stores the copyset ring (`Topology.circle`). */
+  /** The topology stores the cyclic order of members from which replica sets are formed (`Topology.circle`). */
   copysets: {
     protocol: 8,
     text: 'Changes of members move partitions towards copysets, so that a node replicates to few peers.',
@@ -125,7 +136,7 @@ export const gates = {
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
   /** A forwarded write can carry all siblings of a key. */
   recordCopies: { protocol: 9, text: 'Restores and imports can write keys with more siblings than siblingsMax.' },
-  /** Enables the `bucket-scan` and `bucket-compare` requests, and range job subtasks for buckets. */
+  /** Enables the `bucket-scan` and `bucket-compare` requests, and scatter-gather jobs over multi-master buckets. */
   bucketJobs: { protocol: 9, text: 'All nodes count, clear, export and back up multi-master buckets at once.' },
   /** Enables the `SaveRecords` message and the `hasSavedRecords` flag in promises. */
   keptRecords: {
@@ -133,7 +144,8 @@ export const gates = {
     text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
   },
   /**
-   * Pull responses state whether the replica is intact, and record metadata can hold values that a refetch has hidden.
+   * Anti-entropy responses state whether the replica is intact, and record metadata can hold values that corruption
+   * repair has set aside until all replicas confirm their deletion.
    */
   refetchWithoutDead: {
     protocol: 9,

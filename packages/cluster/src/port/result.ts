@@ -1,7 +1,10 @@
 /** One value of a key. A key has several values (siblings) if they were written concurrently. */
 export interface ResultValue {
   readonly value: Uint8Array
-  /** When the value was written, in milliseconds since 1970, by the hybrid logical clock of the node that minted it. */
+  /**
+   * When the value was written, in milliseconds since 1970, by the hybrid logical clock of the replica that coordinated
+   * the write.
+   */
   readonly timestampMs: number
   /** Expiry time in milliseconds since 1970, or 0 for no expiry. */
   readonly expiresAt: number

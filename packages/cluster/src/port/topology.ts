@@ -24,7 +24,10 @@ export interface Topology {
   readonly partitions: number
   /** Current placement: the replicas of each partition, in ring order. */
   readonly claim: Claim
-  /** Desired placement. Moves bring `claim` towards it, and both are equal when no moves are pending. */
+  /**
+   * Desired replicas of each partition. Partition moves bring the current placement (`claim`) towards it, and both are
+   * equal when no moves are pending.
+   */
   readonly target: Claim
   /**
    * The copyset ring: the cyclic order of members that determines copysets and preferred leaders. Departing members are
@@ -39,8 +42,9 @@ export interface Topology {
    */
   readonly changedAt?: readonly number[]
   /**
-   * The configurations of each strong partition: the last settled one and all later ones, at most three in total. Each
-   * lists its replicas in ascending order. Empty if the cluster has no strong partitions.
+   * The configurations (leader and replicas per term) of each strong partition: the last committed (`settled`) one and
+   * all later ones, at most three in total. Each lists its replicas in ascending order. Empty if the cluster has no
+   * strong partitions.
    */
   readonly rows: readonly PartitionConfigs[]
   readonly buckets: readonly Bucket[]
@@ -50,7 +54,10 @@ export interface Topology {
    */
   readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
-  /** The database catalog, since protocol 6. Absent if no catalog feature has ever been enabled. */
+  /**
+   * The database's index and change history settings, since protocol 6. Absent if no such feature has ever been
+   * enabled.
+   */
   readonly catalog?: TopologyCatalog
   /**
    * Present if etcd stores the consensus register instead of the voters. Consists of etcd's cluster id in hex, a colon
@@ -105,18 +112,24 @@ export interface Member {
   /** Where clients reach the node. Absent until the node has announced its addresses. */
   readonly clientAddresses?: ClientAddresses
   readonly state: MemberState
-  /** Outage history, since protocol 7. Absent if the member has never been out or in maintenance. */
+  /**
+   * Outage history, since protocol 7. Absent if the member has never been in the state `out` (dead for too long) or in
+   * maintenance.
+   */
   readonly outages?: Outages
 }
 
 /** A member's outage history and maintenance window. Times are in milliseconds since 1970, or 0 if unset. */
 export interface Outages {
-  /** Number of consecutive times that the member was marked out, each within a week of the previous one. */
+  /**
+   * Number of consecutive times that the member was marked `out` (dead for too long), each within a week of the
+   * previous one.
+   */
   readonly times: number
   readonly lastAtMs: number
-  /** Number of partitions that the member held when it was last marked out. */
+  /** Number of partitions that the member held when it was last marked `out` (dead for too long). */
   readonly partitions: number
-  /** End of the maintenance window, during which the member is not marked out. */
+  /** End of the maintenance window, during which the member may be down without its partitions being re-replicated. */
   readonly maintenanceUntilMs: number
 }
 
@@ -136,15 +149,15 @@ export interface ClientAddresses extends ClientPorts {
   readonly tls?: ClientPorts | undefined
 }
 
-/** Whether the target placement assigns partitions to the member. */
+/** Whether the member takes part in the desired replica placement (`Topology.target`). */
 export const isPlaced = ({ state }: Member): boolean => state === 'joining' || state === 'up'
 
 /** Whether the member is drained, leaving or removed. The cluster does not wait for such a member if it is dead. */
 export const isDeparting = (member: Member): boolean => !isPlaced(member) && member.state !== 'out'
 
 /**
- * Whether `claim` describes stored records. In a cluster with strong partitions and no multi-master buckets, it just
- * equals the target.
+ * Whether the current placement (`claim`) says where records are stored. In a cluster with strong partitions and no
+ * multi-master buckets it does not, and is just a copy of the desired placement (`target`).
  */
 const usesClaim = ({ rows, buckets }: Topology): boolean => rows.length === 0 || buckets.length > 0
 
@@ -218,7 +231,7 @@ export interface BucketPrefix {
 export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
   /**
    * Number of replicas, counted from the start of the replica list, that hold the bucket both before and after the
-   * change. Only these replicas mint writes.
+   * change. Only these replicas coordinate writes.
    */
   readonly ownersMin: number
   /** Minimum number of replicas that hold each quorum write: the `w` from before the change. */

@@ -185,7 +185,7 @@ describe('damage', () => {
   const keysOf = (store: EngineReplicaStore, partition: number) =>
     store.scan(partition, undefined, 1000).map(({ key }) => text(key))
 
-  /** Discards a partition's corrupt ranges, in pages that are shorter than a block. */
+  /** Discards a partition's corrupt ranges, three records per call, which is fewer than an SSTable block holds. */
   function discardAll(store: EngineReplicaStore, partition: number): void {
     let after: Uint8Array | undefined
     do after = store.discardDamaged(partition, after, 3).last

@@ -222,8 +222,8 @@ export class EngineReplicaStore implements ReplicaStore {
     const page = { prefix, limit, ...(after && { gt: this.#ownedKey(partition, after) }) }
     const keys = Array.from(this.#store.scan({ ...page, onDamage: (range) => damaged.push(range) }), ({ key }) => key)
     const last = keys.length < limit ? undefined : keys.at(-1)!
-    // One corrupt block of a small table may span the entire partition, so each range is clipped to this page. Later
-    // pages handle the rest.
+    // One corrupt block of a small table may span the entire partition, so each corrupt range is clipped to the keys
+    // scanned in this call. Later calls handle the rest.
     const ranges = damaged
       .filter(({ gte }) => last === undefined || Buffer.compare(gte!, last) <= 0)
       .map(({ gte, lt }) => {

@@ -14,7 +14,7 @@ export interface ReplicaStore {
   get(partition: number, key: Uint8Array): Uint8Array | undefined
   /**
    * Returns the record without copying it. The bytes are valid only until the next call to the store, or the end of
-   * this turn.
+   * this event loop turn.
    */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined
   /**
@@ -33,8 +33,8 @@ export interface ReplicaStore {
   /** Writes a record like `put`, but may use the reserved disk space. Only for deletions (see `isDeletion`). */
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void
   /**
-   * Whether the disk is nearly full, so that no new value may be minted or kept as a hint. The remaining margin is for
-   * values that other replicas have minted, so that the replicas can still converge.
+   * Whether the disk is nearly full, so that this node may neither coordinate the write of a new value nor keep one as
+   * a hint. The remaining space is for values replicated from other nodes, so that the replicas can still converge.
    */
   readonly refusesValues: boolean
   /** Removes the record without a trace: no tombstone or version vector remains. Uses no LSN if the key is absent. */
@@ -70,8 +70,8 @@ export interface ReplicaStore {
   dropPartition(partition: number, prefix?: Uint8Array): void
 
   /**
-   * Reads node metadata, such as the identity, minting epoch, votes, topology, hints and repair watermarks. Names are
-   * ASCII.
+   * Reads node metadata, such as the identity, the epoch of this node's dots, votes, topology, hints and repair
+   * watermarks. Names are ASCII.
    */
   getMeta(name: string): Uint8Array | undefined
   putMeta(name: string, bytes: Uint8Array): void
@@ -88,7 +88,10 @@ export interface ReplicaStore {
    * failed sync.
    */
   sync(): void
-  /** Whether writes may have been lost before this open. If so, the node must mint under a new epoch. */
+  /**
+   * Whether writes may have been lost before this open. If so, the node must start a new actor epoch, so that it does
+   * not reuse the dots of the lost writes.
+   */
   readonly lostUnsynced: boolean
 }
 
@@ -99,7 +102,10 @@ export interface RecordLoad {
 
 export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
 
-/** Limits the time that one page's `visit` calls spend skipping deleted records, across all partitions. */
+/**
+ * Limits the time spent skipping deleted records while one page of results is built. All `visit` calls for that page
+ * share it, across partitions.
+ */
 export interface SkipBudget {
   /** Remaining steps. Each step skips as many deleted records as one `Scan.prepareStep`. */
   stepsLeft: number
@@ -113,9 +119,11 @@ export interface KeyedRecord {
 }
 
 export interface DiscardedPage {
-  /** Number of corrupt key ranges that were discarded. A range that spans several pages counts in each page. */
+  /**
+   * Number of corrupt key ranges that were discarded. A range that spans several `discardDamaged` calls counts in each.
+   */
   ranges: number
-  /** The key after which the next page starts, or `undefined` at the end of the partition. */
+  /** The key after which the next `discardDamaged` call continues, or `undefined` at the end of the partition. */
   last: Uint8Array | undefined
 }
 

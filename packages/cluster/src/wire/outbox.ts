@@ -23,7 +23,7 @@ const frameMemory = new OwnedMemory(120 << 10)
 /** Messages that are waiting to be sent to one peer. */
 export class PeerQueue {
   readonly id: NodeId
-  /** The next frame, which is sent at the end of the turn. */
+  /** The next frame, which is sent at the end of the event loop turn. */
   readonly ready = new ByteWriter()
   /** Messages that must not be sent before certain writes are durable. */
   readonly unsynced = new ByteWriter()
@@ -45,9 +45,9 @@ export class PeerQueue {
 }
 
 /**
- * Batches the messages of a turn into one frame per peer. `MultiMasterNode` and `JoiningNode` each own an outbox, and
- * flush it in `tick`. Messages that acknowledge a write, or contain a write that a crash could still undo, wait until
- * the store is durable up to their LSN. All others are sent at the end of the turn.
+ * Batches the messages of an event loop turn into one frame per peer. `MultiMasterNode` and `JoiningNode` each own an
+ * outbox, and flush it in `tick`. Messages that acknowledge a write, or contain a write that a crash could still undo,
+ * wait until the store is durable up to their LSN. All others are sent at the end of the turn.
  *
  * The memory for each peer is bounded. Messages that do not fit are dropped and counted, as if the network had lost
  * them, and the state machines retry or give up. A message larger than half of the limit might never fit, so one such
@@ -65,7 +65,7 @@ export class Outbox {
   #writer = new ByteWriter(16)
   #start = 0
 
-  /** `bytesMax` is the memory limit per peer. The caller may change `header.epoch` between turns. */
+  /** `bytesMax` is the memory limit per peer. The caller may change `header.epoch` between event loop turns. */
   constructor(header: FrameHeader, bytesMax: number) {
     this.#header = header
     this.#bytesMax = bytesMax
@@ -115,7 +115,7 @@ export class Outbox {
 
   /**
    * Makes the messages added with `afterSync` since the last call wait until `lsn` is durable, because they may depend
-   * on any write up to that LSN. Call it at the end of a turn with the store's newest LSN.
+   * on any write up to that LSN. Call it at the end of an event loop turn with the store's newest LSN.
    */
   mark(lsn: number): void {
     for (let i = 0; i < this.#busy.length; i++) {
@@ -147,7 +147,7 @@ export class Outbox {
       if (queue.unsynced.length > 0) this.#busy[kept++] = queue
       else queue.isBusy = false
     }
-    // Unlike setting `length`, `pop` keeps the array's capacity for the next turn.
+    // Unlike setting `length`, `pop` keeps the array's capacity for the next flush.
     while (this.#busy.length > kept) this.#busy.pop()
   }
 

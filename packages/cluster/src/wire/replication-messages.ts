@@ -83,7 +83,7 @@ export interface ClientWrite {
 }
 
 const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
-/** Maximum encoded size of the expiry and length of one value of a restored record. */
+/** Maximum encoded size of the expiry and length of one sibling value in a `RestoredRecord`. */
 const copiedFixedBytesMax = 12
 
 /** Returns an upper bound on a write's encoded size beyond `fixedBytesMax`. */
@@ -148,7 +148,7 @@ export interface Reply extends RequestRef {
   /**
    * The returned record, which depends on the request:
    * - `get`: the replica's record.
-   * - `forward`: the minted record.
+   * - `forward`: the new record, after the replica has assigned the write its dot and timestamp.
    * - `replicate`: the replica's record, if it has a later timestamp and so is kept.
    */
   readonly record: Uint8Array | undefined

@@ -6,7 +6,10 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../../wire/message-type.js'
 
-/* docs/cluster/strong-formats.md#command-format */
+/*
+ * Encodes the commands that nodes forward to partition leaders, and the responses. See
+ * docs/cluster/strong-formats.md#command-format.
+ */
 
 export const strongType = {
   /** Replication messages, encoded by `writeStrong`. */
@@ -17,14 +20,14 @@ export const strongType = {
   /** A request for information that only the receiving node has. See `StrongPartitions.ask`. */
   nodeRequest: messageTypeBase.strong + 4,
   nodeResponse: messageTypeBase.strong + 5,
-  /** A request for a page of a listing. See page-format.ts. */
+  /** A request for one page of results of a range scan. See page-format.ts. */
   pageRequest: messageTypeBase.strong + 6,
   pageResponse: messageTypeBase.strong + 7,
-  /** Keepalive of a long transaction attempt, encoded by `writeKeepalive`. */
+  /** Keepalive of a long-running transaction, encoded by `writeKeepalive`. */
   keepalive: messageTypeBase.strong + 8,
   /**
-   * Reports that the leader is still working on a page request, so that the requester extends its timeout. The body is
-   * the request's id.
+   * Reports that the leader is still working on a range scan request, so that the requester extends its timeout. The
+   * body is the request's id.
    */
   pagePending: messageTypeBase.strong + 9,
 } as const
@@ -42,11 +45,11 @@ export class ForwardedCommand {
   /** Request id, assigned by the forwarding node. */
   id = 0
   partition = 0
-  /** Whether the command is a transaction step. See transaction-format.ts. */
+  /** Whether the command is a step: one leader's part of a cross-partition transaction. See transaction-format.ts. */
   isStep = false
   /**
-   * Whether the forwarding node has no earlier command in flight for this partition. Steps and other commands count
-   * separately.
+   * Whether the forwarding node has no earlier command in flight for this partition. Transaction steps and ordinary
+   * commands count separately.
    */
   isFirst = false
   /** Id of the client whose commands must stay in order, or 0 for none. See `Asker.client`. */
@@ -70,7 +73,7 @@ export class ForwardedCommand {
  * - `refused`: the command has written nothing, because the leader's disk is full.
  * - `too long`: the command has had no effect, because its reply or its writes exceed 12 MiB.
  * - `locked`: the command has not run, because a transaction has locked a key for too long.
- * - `large`: the command has had no effect, and the forwarding node must run it as a large command.
+ * - `large`: the command has had no effect, and the forwarding node must run it in a worker thread.
  */
 const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked', 'large'] as const
 export type CommandStatus = (typeof statuses)[number]

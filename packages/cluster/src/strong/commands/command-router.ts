@@ -41,9 +41,9 @@ import type { StallWatch } from './stall-watch.js'
 class Route {
   readonly partition: number
   readonly isStep: boolean
-  /** The leader that has the route's in-flight commands, which may be this node. */
+  /** The leader to which this queue's in-flight commands were sent, which may be this node. */
   leader: MemberNumber = 0
-  /** Number of the route's commands that are in flight. */
+  /** Number of commands from this queue that are in flight. */
   sent = 0
   /** Commands that have not been sent yet, oldest first. */
   waiting: Command[] = []
@@ -54,9 +54,9 @@ class Route {
   isRefused = false
   /** Earliest time at which the waiting commands may be sent. */
   retryAtMs = 0
-  /** Whether one of the waiting commands may be marked as large. */
+  /** Whether one of the waiting commands may be marked for offloading to a worker thread (`Command.isLarge`). */
   hasLarge = false
-  /** Whether the route is in the router's list of routes with waiting commands. */
+  /** Whether this queue is in the router's list of queues with waiting commands. */
   isQueued = false
 
   constructor(partition: number, isStep: boolean) {
@@ -72,7 +72,7 @@ class Route {
 
 /**
  * A client's commands that wait for its earlier command `after` in the same partition, while `after` runs as a
- * transaction or large command.
+ * transaction or in a worker thread.
  */
 interface HeldBackCommands {
   readonly after: Command
@@ -102,15 +102,20 @@ const clientInPartition = ({ client, partition }: Command): string => `${client}
  * resent (rule 28 of docs/cluster/strong.md).
  */
 export class CommandRouter implements PendingCommandHost {
-  /** The time of the input that is being handled. */
+  /** The clock readings for the message, command or tick that is being handled. */
   now: Now
   prefetch: PrefetchCommands | undefined
   runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
   hasLargeCommands = false
-  /** Starts a large command. The command must be answered in a later turn. */
+  /**
+   * Starts a command that is offloaded from its leader to a worker thread. The command must be answered in a later
+   * event loop turn.
+   */
   submitLarge: ((command: LargeCommand) => void) | undefined
-  /** Executes transaction steps. Must be set before the first step arrives. */
+  /**
+   * Executes this leader's part (a step) of a cross-partition transaction. Must be set before the first step arrives.
+   */
   runStep: RunStep | undefined
   readonly #self: MemberNumber
   /**
@@ -122,9 +127,9 @@ export class CommandRouter implements PendingCommandHost {
   readonly #sink: CommandSink
   readonly #responses = new ResponseOutbox()
   readonly #pendingCommands: PendingCommands
-  /** All routes, indexed by `routeNumber`. */
+  /** The command queues, two per partition, indexed by `routeNumber`. */
   readonly #routes: Route[] = []
-  /** The routes that have waiting commands. */
+  /** The per-partition queues that have unsent commands. */
   readonly #waiting: Route[] = []
   /**
    * Caches, per partition, that a local command would overtake no other. Cleared when a command waits or is rejected.
@@ -145,7 +150,7 @@ export class CommandRouter implements PendingCommandHost {
   readonly #commands = new Map<MemberNumber, ByteWriter>()
   /** For each leader whose send queue was full, the time of the next attempt to send. */
   readonly #fullUntilMs = new Map<MemberNumber, number>()
-  /** Whether commands are waiting only because this turn's message is full. */
+  /** Whether commands are waiting only because the message for their leader is full in this event loop turn. */
   #isMessageFull = false
   #leaderOf: (partition: number) => MemberNumber = () => 0
   /** Estimated memory of all unanswered commands. */
@@ -280,7 +285,10 @@ export class CommandRouter implements PendingCommandHost {
     return this.#isNextInOrder(partition) ? this.#strong.readNow(partition, source, start, end, now) : undefined
   }
 
-  /** Begins a command that runs locally where it is parsed. See `StrongPartitions.beginHere`. */
+  /**
+   * Begins a command on the fast path, on which this node leads the partition and the caller executes the command as it
+   * parses it. See `StrongPartitions.beginHere`.
+   */
   beginHere(partition: number, now: Now): CommandView | undefined {
     if (this.#leaderOf(partition) !== this.#self || !this.#isNextInOrder(partition)) return undefined
     this.now = now
@@ -322,7 +330,7 @@ export class CommandRouter implements PendingCommandHost {
     this.finish(run, status, noReply, 0)
   }
 
-  // Local execution
+  // Running commands in the partitions that this node leads
 
   /** Runs one of this node's commands locally. Returns false if the partition cannot run commands now. */
   #runLocal(route: Route, command: Command): boolean {
@@ -349,7 +357,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pendingCommands.answered(replySlot, status)
   }
 
-  // Commands that are handed back
+  // Keeping a client's commands in order when a leader sends one back to be run as a transaction
 
   refuseAfter(command: Command): void {
     this.#refuse(this.#routeOf(command))
@@ -392,9 +400,9 @@ export class CommandRouter implements PendingCommandHost {
     return false
   }
 
-  // Large commands
+  // Offloading commands that are too large for the leader to a worker thread
 
-  /** Marks a waiting command as large, and pauses its route. */
+  /** Marks a waiting command for offloading to a worker thread, and pauses sending from its partition's queue. */
   #markLarge(command: Command): void {
     const route = this.#routeOf(command)
     command.isLarge = route.hasLarge = true
@@ -402,9 +410,9 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Starts the route's large commands, once none of its commands is in flight (rule 17 of
-   * docs/cluster/transactions.md). A large command behind another command of the same client is instead resent with
-   * that command.
+   * Starts the queue's commands that are marked for a worker thread, once none of its commands is in flight (rule 17 of
+   * docs/cluster/transactions.md). A marked command that follows another command of the same client is instead resent
+   * to the leader with that command.
    */
   #beginLarge(route: Route): void {
     const clients = new Set<number>()
@@ -437,7 +445,7 @@ export class CommandRouter implements PendingCommandHost {
       if (partitions.has(command.partition)) command.deadlineMs += ms
   }
 
-  // Responses
+  // Handling responses and disconnections of leaders
 
   onResponses(from: MemberNumber, reader: ByteReader, now: Now): void {
     this.now = now
@@ -532,7 +540,7 @@ export class CommandRouter implements PendingCommandHost {
     }
   }
 
-  // Turns
+  // Work done in each event loop turn: timeouts and sending
 
   /**
    * Expires overdue commands, and sends or runs the waiting ones. Call it after `StrongNode.tick`, because a read that
@@ -549,7 +557,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pendingCommands.runLoaded(now)
     const routes = this.#waiting
     let kept = 0
-    // The list may grow during the loop, because sending can queue more routes.
+    // The list may grow during the loop, because sending can add further queues to it.
     for (let i = 0; i < routes.length; i++) {
       const route = routes[i]!
       if (route.hasLarge && route.sent === 0) this.#beginLarge(route)
@@ -609,8 +617,8 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Returns how many of the route's waiting commands fit into this turn's message. A command too large for any message
-   * is marked as large, or fails with `too long`.
+   * Returns how many of the queue's waiting commands fit into the next message to the leader. A command too large for
+   * any message is marked for a worker thread, or fails with `too long`.
    */
   #countFitting(leader: MemberNumber, route: Route): number {
     if (this.now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
@@ -648,7 +656,7 @@ export class CommandRouter implements PendingCommandHost {
     }
   }
 
-  /** Sends this turn's commands and responses. Call it at the end of each turn. */
+  /** Sends the buffered commands and responses. Call it at the end of each event loop turn. */
   flush(): void {
     for (const [to, writer] of this.#commands) {
       if (writer.length === 0) continue

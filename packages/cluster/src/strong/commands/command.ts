@@ -7,7 +7,7 @@ export const noBytes = new Uint8Array()
 export const overheadBytes = 200
 /** Maximum number of command objects that are pooled for reuse. */
 export const poolSizeMax = 4096
-/** Target size of a message with commands or responses. Further commands wait for the next turn. */
+/** Target size of a message with commands or responses. Further commands wait for the next event loop turn. */
 export const bodyBytes = 1 << 20
 
 /** Runs a command synchronously at its leader, and returns the reply. Must not throw after it has written anything. */
@@ -36,19 +36,20 @@ export type PrefetchCommands = (
  * - `unavailable`: the command has not run, because the partition had no leader until the deadline, a queue was full
  *   here or at the leader, or a transaction has locked a key for too long.
  * - `uncertain`: the command may have run, or may still run.
- * - `too long`: the command has had no effect, because it exceeds the limits for large commands. Where large commands
- *   are unsupported, the limit is 12 MiB: for its writes, and for a message with the command, its reply or the records
- *   that it reads in other partitions.
+ * - `too long`: the command has had no effect, because it is too large even for a worker thread (`LargeCommand`). Where
+ *   such offloading is unsupported, the limit is 12 MiB: for its writes, and for a message with the command, its reply
+ *   or the records that it reads in other partitions.
  * - `refused`: the command has written nothing, because the leader's disk is full.
  */
 export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
 
 /**
- * The result of `StrongPartitions.endHere`, for a command that has run locally where it was parsed.
+ * The result of `StrongPartitions.endHere`, for a command that the caller has executed directly because this node is
+ * the leader.
  *
- * - `ran`: the `Asker` is called in a later turn, as after `submit`. An empty reply then means that the reply of this
- *   run is valid.
- * - `submit`: the run has had no effect, and the command must be submitted.
+ * - `ran`: the `Asker` is called in a later event loop turn, as after `submit`. An empty reply then means that the
+ *   reply which the caller already has is valid.
+ * - `submit`: the execution has had no effect, and the command must be submitted.
  * - `too long`, `refused`: the command has failed as described in `CommandOutcome`. The `Asker` is not called.
  */
 export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused'
@@ -102,7 +103,7 @@ export class Command implements EncodedCommand {
   readonly isStep: boolean
   /** Whether the router owns this object, and reuses it for another command after the reply. */
   isPooled = false
-  /** Whether the command is waiting to be run as a large command. */
+  /** Whether the command is waiting to be offloaded to a worker thread, because it is too large for its leader. */
   isLarge = false
   /** The side effect registered with `afterCommit`. Set only if the command ran through `beginHere`. */
   effect: (() => void) | undefined

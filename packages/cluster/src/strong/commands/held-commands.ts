@@ -4,13 +4,13 @@ import type { PendingCommand } from './pending-command.js'
 /** Maximum number of commands that wait in one partition. Further commands are rejected. */
 const countMax = 50_000
 /**
- * Maximum number of transaction steps that wait in one partition, except behind a large command. Steps get a lock one
- * at a time, so a longer queue would wait too long.
+ * Maximum number of transaction steps that wait in one partition, unless they wait for a command that runs in a worker
+ * thread. Steps get a lock one at a time, so those in a longer queue would wait too long.
  */
 const stepsMax = 1000
 /**
- * While a large command holds a lock, a queue with more than `manyBatches` batches is rescanned at a rate of only
- * `batchesCheckedPerMs`.
+ * Throttles rescans of a long wait queue while a command in a worker thread holds a lock: a queue with more than this
+ * many `HeldBatch` objects is rescanned at a rate of only `batchesCheckedPerMs`.
  */
 const manyBatches = 1000
 const batchesCheckedPerMs = 100
@@ -53,8 +53,8 @@ export class HeldCommands {
   }
 
   /**
-   * Returns a large command's lock if the queue is long and was scanned only recently. While that lock is held, the
-   * caller skips the scan.
+   * Throttles rescans: if the queue is long and was scanned only recently, returns the lock of the offloaded (worker
+   * thread) command that last blocked it. The caller skips rescanning the queue while that lock is held.
    */
   throttledBy(nowMs: number): TransactionRecord | undefined {
     const { length } = this.#batches

@@ -25,7 +25,7 @@ export class PendingCommand {
   command: Command | undefined
   /** The encoded command, kept until it has run for the last time. */
   readonly body: ByteRange = new ByteRange()
-  /** The reply of the last run, kept until the entry is committed. */
+  /** The reply from the command's last execution, kept until its journal entry is committed. */
   readonly reply: ByteRange = new ByteRange()
   effect: (() => void) | undefined
   /** The lock that last blocked the command. */

@@ -34,7 +34,7 @@ export interface PendingCommandHost {
   readonly prefetch: PrefetchCommands | undefined
   readonly runInPlace: RunInPlace | undefined
   readonly runStep: RunStep | undefined
-  /** Whether the cluster's protocol supports large commands. */
+  /** Whether the cluster's protocol allows offloading oversized commands to a worker thread. */
   readonly hasLargeCommands: boolean
   /** Delivers the result of a command submitted on this node. The methods below also apply only to such commands. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
@@ -50,7 +50,10 @@ const diskRetryMs = 1
  * limit applies separately to commands that wait for transactions.
  */
 const pendingBytesMax = 64 << 20
-/** Maximum number of waiting commands that are resumed in one pass, so that the leader can keep renewing its leases. */
+/**
+ * Maximum number of waiting commands that are resumed in one scan of a partition's queue. More would block the event
+ * loop, and the leader could not renew its leases.
+ */
 const resumedMax = 2000
 /** Maximum number of a message's commands that are prefetched together. */
 const prefetchedMax = 32
@@ -61,8 +64,8 @@ const prefetchedMax = 32
  * `CommandRouter`.
  *
  * A command that runs into a lock waits here, and only the same client's later commands wait behind it (rule 8 of
- * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, it also rejects the sender's
- * later commands on that route, until the sender starts over. This preserves their order.
+ * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, it also rejects the later
+ * commands from the same queue of the sender, until the sender starts over. This preserves their order.
  */
 export class PendingCommands {
   readonly #strong: StrongNode
@@ -79,8 +82,8 @@ export class PendingCommands {
   readonly #response = new CommandResponse()
   readonly #freeReplySlots: number[] = []
   /**
-   * For each sender, the routes on which one of its commands was rejected here. Later commands on those routes must not
-   * overtake the rejected command.
+   * For each sender, its per-partition queues (by `routeNumber`) from which a command was rejected here. Later commands
+   * from those queues must not overtake the rejected command.
    */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #pendingBytes = 0
@@ -161,8 +164,8 @@ export class PendingCommands {
    * resent only after the earlier steps are answered, and those may be waiting for that unlock.
    */
   begin(partition: number, isStep = false): CommandView | undefined {
-    // Without leases from a majority, a step's outcome would stay unknown, and the keys that it locks would stay
-    // locked.
+    // Reject a transaction step if this leader has no leases from a majority: the step's outcome would stay unknown,
+    // and the keys that it locks would stay locked.
     const isMissingLease = isStep && !this.#strong.hasLease(partition)
     const isFull = this.#pendingBytes + this.#responses.unsentBytes > pendingBytesMax
     const store = isFull || isMissingLease ? undefined : this.#strong.begin(partition, this.#host.now)
@@ -278,7 +281,10 @@ export class PendingCommands {
     if (this.#pool.length < poolSizeMax) this.#pool.push(pending)
   }
 
-  /** Rejects the sender's later commands on this route. The sender resends them once it has all responses. */
+  /**
+   * Rejects the sender's later commands for this partition, to keep them in order. The sender resends them once it has
+   * all responses.
+   */
   #rejectLaterCommands(pending: PendingCommand): void {
     if (pending.command !== undefined) this.#host.refuseAfter(pending.command)
     else this.#refusedOf(pending.from).add(routeNumber(pending))
@@ -351,8 +357,8 @@ export class PendingCommands {
 
   #hold(pending: PendingCommand): void {
     const others = this.#held.get(pending.partition) ?? new HeldCommands()
-    // A step that is not waiting for locked keys is queued even if the queue is full, because the other commands may be
-    // waiting for its transaction.
+    // A transaction step that is not waiting for locked keys is queued even if the queue is full, because the other
+    // commands may be waiting for its transaction.
     const waitsForNoLock = pending.isStep && !pending.lock?.keys.length
     if (
       !pending.hasWaited &&
@@ -390,8 +396,8 @@ export class PendingCommands {
   }
 
   /**
-   * Whether the command's route has had a rejection. The sender then sends nothing on that route until it has all
-   * responses, so the command must not keep waiting for a lock.
+   * Whether another command from the same per-partition queue of the sender was rejected. The sender then sends nothing
+   * from that queue until it has all responses, so this command must not keep waiting for a lock.
    */
   #isRouteRefused(pending: PendingCommand): boolean {
     const { command, from } = pending

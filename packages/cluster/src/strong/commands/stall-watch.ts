@@ -1,15 +1,18 @@
 const checkEveryMs = 1000
 /**
- * Number of checks that must find writes waiting, with none completing, before a partition counts as stalled. A leader
- * change takes less time.
+ * Number of checks, one per second, that must find writes waiting and none completing before a partition counts as
+ * stalled. This is longer than a leader change takes, so a normal failover is not reported.
  */
 const stalledChecks = 10
-/** Number of consecutive checks without a waiting write after which a partition's count is reset. */
+/**
+ * Number of consecutive checks without a waiting write after which a partition's progress towards `stalledChecks` is
+ * reset.
+ */
 const idleChecks = 15
 
 /**
- * Counts, per partition, the checks that found writes waiting. Counting checks instead of time ignores pauses of this
- * process.
+ * Counts, per partition, the periodic stall checks that found writes waiting. Checks are counted instead of elapsed
+ * time, so that a pause of this process does not look like a stall.
  */
 class WaitCounters {
   readonly checks: Uint32Array

@@ -4,7 +4,10 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { Entry, EntryId } from './entry.js'
 import { readEntries, readId, writeEntries, writeId } from './strong-format.js'
 
-/* Encodes the records of the backlog. See docs/cluster/strong-formats.md#backlog-format. */
+/*
+ * Encodes the records of the backlog, the log that keeps entries for absent replicas. See
+ * docs/cluster/strong-formats.md#backlog-format.
+ */
 
 const backlogVersion = 1
 

@@ -6,7 +6,7 @@ type Steps = (history: RepairHistory) => void
 const backlogs = ({ members }: RepairHistory) => members.map(({ node }) => node.backlog.bytes)
 const hasCopiedRecords = ({ members }: RepairHistory) => members.some(({ node }) => node.visited > 0)
 
-/** Builds a history in which member 3 misses ten times more entries than the journals retain. */
+/** Simulates a cluster in which member 3 misses ten times more entries than the journals retain. */
 function afterAbsence(meanwhile: Steps = () => {}) {
   const history = new RepairHistory({ messageBytes: 2000 })
   history.dead.add(3)

@@ -8,10 +8,11 @@ import type { StrongDeps } from './strong-deps.js'
 /** Number of backlog chunks that fit in `messageBytes`, which determines the chunk size. */
 const chunksPerMessage = 32
 /**
- * Copying is spread over this fraction of the log writes between two checkpoints, so it keeps up with any write rate.
+ * Copying entries to the backlog is spread over this fraction of the journal bytes written between two checkpoints, so
+ * it keeps up with any write rate.
  */
 const checkpointShare = 0.6
-/** Limits the bytes copied per turn, as a multiple of `messageBytes`. */
+/** Limits the bytes copied to the backlog per event loop turn, as a multiple of `messageBytes`. */
 const messagesPerTurn = 8
 /** Interval at which chunks are copied when there are too few writes to drive the copying. */
 const chunkEveryMs = 10
@@ -35,7 +36,7 @@ interface ChunkChain {
  */
 export class Backlog {
   readonly positions: ReplicaPositions
-  /** Whether the cluster protocol lets all members report their positions. */
+  /** Whether the cluster protocol lets all members report how far their journals reach, which the backlog requires. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
@@ -91,15 +92,15 @@ export class Backlog {
   }
 
   /**
-   * Returns the partition's chain if its last entry is also in the journal. By log matching, the chain and the journal
-   * then agree up to that entry.
+   * Returns the index of the partition's backlog chunks if their last entry is also in the journal. By Raft's log
+   * matching property, the chunks and the journal then agree up to that entry.
    */
   #chainOf({ partition, journal }: Replica): ChunkChain | undefined {
     const chain = this.#chains.get(partition)
     return chain !== undefined && journal.termAt(chain.last.number) === chain.last.term ? chain : undefined
   }
 
-  // Reading
+  // Reading entries back for a replica that catches up
 
   /** Returns the index after which all entries are available, from either the backlog or the journal. */
   baseOf(replica: Replica): number {
@@ -137,23 +138,29 @@ export class Backlog {
     return undefined
   }
 
-  // Writing
+  // Copying entries from the journal before it is trimmed
 
-  /** Requests the positions of the other replicas. Call it when a checkpoint begins. */
+  /**
+   * Asks the other replicas how far their journals reach, to learn which entries they are missing. Call it when a
+   * checkpoint begins.
+   */
   prepare(): void {
     if (this.isEnabled && this.#storage !== undefined) this.positions.request()
   }
 
-  /** Abandons the current copy. Call it instead of `copyBeforeTrim` if the trim is cancelled. */
+  /**
+   * Abandons copying journal entries to the backlog. Call it instead of `copyBeforeTrim` if the journal trim is
+   * cancelled.
+   */
   cancelCopy(): void {
     this.#copying = undefined
     this.#wakeAtMs = never
   }
 
   /**
-   * Copies the entries before journal offset `offset` that some replica is missing. Call it in each turn until it
-   * returns true, which means that the journal may be trimmed: the copies are fsynced, or the backlog has given up on
-   * them. With `isUrgent`, each turn copies at least one chunk.
+   * Copies the entries before journal offset `offset` that some replica is missing. Call it in each event loop turn
+   * until it returns true, which means that the journal may be trimmed: the copies are fsynced, or the backlog has
+   * given up on them. With `isUrgent`, each call copies at least one chunk.
    */
   copyBeforeTrim(offset: number, isUrgent: boolean): boolean {
     const storage = this.#storage
@@ -237,7 +244,7 @@ export class Backlog {
     this.#deps.sink.backlogDropped?.(`node ${member} will need snapshots, because ${reason}`)
   }
 
-  // Releasing
+  // Deleting chunks that are no longer needed
 
   /** Drops the chunks that no replica needs any more. Call it periodically. */
   release(): void {

@@ -3,7 +3,8 @@ import type { ByteReader } from '../../wire/byte-reader.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 
 /*
- * Encodes the entries of a replication block. See docs/cluster/strong-formats.md#block-format.
+ * Encodes the entries of a replication block: the batch of entries that a leader sends to one follower in one event
+ * loop turn. See docs/cluster/strong-formats.md#block-format.
  *
  * An entry has the same bytes in the leader's memory, on the wire and in every replica's log, where it is one part of a
  * journal record:
@@ -12,7 +13,7 @@ import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
  * number u53 | time u53 | writes | zero padding to a multiple of 8
  */
 
-/** Journal record type of a block entry. The other types are in journal-format.ts. */
+/** Journal record type of an entry in the format of this file. The other types are in journal-format.ts. */
 export const blockEntryType = 8
 export const partHeaderBytes = 4
 const typeAt = 4
@@ -29,7 +30,7 @@ export const entryHeaderBytes = 30
  */
 const lagUnknown = 0xffff
 
-/** Rounds a size up to a multiple of 8, which is the size of a part with its padding. */
+/** Rounds a size up to a multiple of 8, the alignment of entries and records in a batch. */
 export const paddedBytes = (bytes: number): number => (bytes + 7) & ~7
 
 export interface EntryHeader {
@@ -67,8 +68,8 @@ function setU53(view: DataView, at: number, value: number): void {
 }
 
 /**
- * Reads a block entry's header from a journal record, starting after the type byte and stopping at the writes. The
- * returned `commit` is `undefined` if the lag is unknown.
+ * Reads an entry's header from a journal record, starting after the type byte and stopping at the writes. The returned
+ * `commit` is the commit index when the entry was logged, or `undefined` if that is unknown.
  */
 export function readEntryHeader(
   reader: ByteReader,
@@ -81,7 +82,10 @@ export function readEntryHeader(
   return { partition, term, number, time: reader.u53(), commit: lag === lagUnknown ? undefined : number - 1 - lag }
 }
 
-/** Iterates over the entries of a block. It allocates only a `DataView`, and only when the buffer changes. */
+/**
+ * Iterates over the entries of a replication batch (block). It allocates only a `DataView`, and only when the buffer
+ * changes.
+ */
 export class BlockCursor {
   bytes: Uint8Array = new Uint8Array()
   #view = viewOf(this.bytes)
@@ -151,7 +155,7 @@ export class BlockCursor {
     return view.getUint32(this.from + at, true) + view.getUint32(this.from + at + 4, true) * 0x1_0000_0000
   }
 
-  /** Whether the entry writes hidden transaction records. */
+  /** Whether the entry writes internal (hidden) transaction records, such as locks. */
   get hasHidden(): boolean {
     return this.#view.getUint8(this.from + hiddenAt) !== 0
   }
@@ -166,8 +170,8 @@ export class BlockCursor {
   }
 
   /**
-   * Overwrites the entry's lag with the number of earlier entries that this follower has not applied, before the
-   * follower logs the entry.
+   * Stores in the entry's header how many earlier entries this follower has not applied yet. Call it before logging the
+   * entry, because replay derives the commit index from that number.
    */
   setLag(lag: number): void {
     this.#view.setUint16(this.from + lagAt, Math.min(lag, lagUnknown), true)

@@ -14,12 +14,12 @@ interface AcceptedBlock {
   readonly lsn: number
 }
 
-/** The blocks received from one leader since that leader last started. */
+/** Tracks the batches of entries (blocks) received from one leader since that leader last started. */
 interface SenderState {
   readonly boot: number
   /** Number of the last block received. */
   last: number
-  /** Accepted blocks that the leader has not yet announced as committed, oldest first. */
+  /** Accepted batches of entries that the leader has not yet announced as committed, oldest first. */
   readonly blocks: AcceptedBlock[]
 }
 
@@ -34,7 +34,7 @@ const none: readonly number[] = []
  * The common case touches only the `PartitionTable`, not the `Replica` objects.
  */
 export class BlockReceiver {
-  /** Total number of entries accepted from blocks. */
+  /** Total number of entries accepted through batched replication (`Block` messages). */
   acceptedEntries = 0
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -71,8 +71,8 @@ export class BlockReceiver {
   }
 
   /**
-   * Returns the sender's state, which is reset after a restart or an out-of-order block. Dropping the accepted blocks
-   * is always safe, because the leader then sends each partition its commit index in an append.
+   * Returns the sending leader's state, which is reset after its restart or an out-of-order `Block`. Forgetting the
+   * batches accepted so far is always safe, because the leader then sends each partition its commit index in an append.
    */
   #senderOf(from: MemberNumber, { boot, number }: Block): SenderState {
     let sender = this.#senders.get(from)
@@ -119,8 +119,9 @@ export class BlockReceiver {
   }
 
   /**
-   * Checks whether the replica may accept blocks of this term, and caches a positive result in the table. A replica
-   * that is catching up accepts no blocks, because only appends and snapshots tell it when it has caught up.
+   * Checks whether the replica may accept batched entries (blocks) of this term, and caches a positive result in the
+   * `PartitionTable`. A replica that is catching up may not, because only appends and snapshots tell it when it has
+   * caught up.
    */
   #tryFollowTerm(partition: number, leader: MemberNumber, term: number): boolean {
     const replica = this.#replicas[partition]
@@ -164,8 +165,8 @@ export class BlockReceiver {
   }
 
   /**
-   * After a failed write, moves column `at` of each affected partition back to just before its entries in this byte
-   * range.
+   * After a failed write, rewinds each affected partition's last index or commit index (`PartitionTable` column `at`)
+   * to just before its entries in this byte range.
    */
   #rollBack(at: number, entries: Uint8Array, start: number, end: number): void {
     const { numbers } = this.#deps.table
@@ -179,8 +180,8 @@ export class BlockReceiver {
   // Applying entries
 
   /**
-   * Applies the blocks that a message announces as committed (rule 37). Returns how many of their entries are now
-   * applied.
+   * Applies the earlier batches of entries that this `Block` announces as committed (rule 37). Returns how many of
+   * their entries are now applied.
    */
   #applyCommitted({ blocks }: SenderState, { committedAfter, committedUpTo, uncommitted }: Block): number {
     const { storage } = this.#deps
@@ -188,7 +189,8 @@ export class BlockReceiver {
     let applied = 0
     while (blocks.length > 0 && blocks[0]!.number <= committedUpTo) {
       const { number, entries, lsn } = blocks.shift()!
-      // Skip the block: the message that announced it was lost, along with its list of uncommitted partitions.
+      // Skip this batch: the message that announced its commit was lost, so it is unknown which partitions that message
+      // excepted as uncommitted.
       if (number <= committedAfter) continue
       // Store writes survive a crash immediately, so write out the journal first: the store must never be ahead of it.
       if (lsn > storage.committedLsn) storage.commit()

@@ -13,18 +13,21 @@ import type { StrongDeps } from './strong-deps.js'
 import type { Block, BlockAck } from './strong-message.js'
 
 /**
- * How long an overdue block is remembered, as a multiple of `retryMs`. An acknowledgement that arrives later is
- * ignored.
+ * How long an unacknowledged batch of entries (block) is remembered after its timeout, as a multiple of `retryMs`. An
+ * acknowledgement that arrives later is ignored.
  */
 const ackTimeoutFactor = 20
 
-/** Maximum number of queue lists that are cached for sharing between partitions. */
+/**
+ * Maximum number of `FollowerQueue` lists that are cached, so that partitions with the same followers can share one
+ * list.
+ */
 const groupsMax = 256
 
 interface SentBlock {
   readonly number: number
   readonly sentAtMs: number
-  /** The serials of the block's entries in the `EntryRing`. */
+  /** The serial numbers under which the `EntryRing` holds the entries of this batch. */
   readonly entries: readonly number[]
 }
 
@@ -33,22 +36,22 @@ interface UnackedBlock extends SentBlock {
   /** The earlier blocks that this block announces as committed, except for the partitions in `uncommitted`. */
   readonly announced: readonly SentBlock[]
   readonly uncommitted: readonly number[]
-  /** Serial of the oldest ring entry that this block or a later one needs. */
+  /** `EntryRing` serial number of the oldest entry that this batch or a later one still refers to. */
   readonly oldest: number
   isOverdue: boolean
 }
 
-/** A sent block that has not yet been announced to the follower as committed. */
+/** A batch of entries that was sent to a follower, which has not yet been told that the batch is committed. */
 interface UnannouncedBlock extends SentBlock {
   /** Number of entries at the start of the block that are known to be committed. */
   committed: number
 }
 
-/** The blocks in flight to one follower, and the next block being built. */
+/** The batches of entries (blocks) in flight to one follower, and the next batch being built. */
 class FollowerQueue {
   readonly member: MemberNumber
   readonly window: PeerWindow
-  /** Ring serials of the entries for the next block. */
+  /** `EntryRing` serial numbers of the entries for the follower's next batch. */
   entries: number[] = []
   bytes = 0
   /** Numbers of the last block sent, and of the last block announced as committed. */
@@ -67,16 +70,16 @@ class FollowerQueue {
 const none: readonly never[] = []
 
 /**
- * Replication fast path at the leader (rules 35 to 37). Each turn, a caught-up follower gets one block with the new
- * entries of all partitions, and replies once. No partition is processed individually. `StrongNode` calls `add` for
- * each write, and `commit` and `send` at the end of each turn.
+ * Replication fast path at the leader (rules 35 to 37). In each event loop turn, a caught-up follower gets one batch (a
+ * block) with the new entries of all partitions, and replies once. No partition is processed individually. `StrongNode`
+ * calls `add` for each write, and `commit` and `send` at the end of each turn.
  *
  * Blocks are never retransmitted. They update the same `Progress` as `LeaderRole`, so after a rejection or timeout it
- * is enough to mark the partition dirty: `LeaderRole` resends from there. Packed entries therefore have no timer other
- * than their block's timeout.
+ * is enough to mark the partition dirty: `LeaderRole` resends from there. Entries held only as bytes (packed) therefore
+ * have no timer other than their block's timeout.
  */
 export class BlockSender {
-  /** Whether the cluster protocol allows blocks. */
+  /** Whether the cluster protocol allows batched replication with `Block` messages. */
   isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -85,13 +88,16 @@ export class BlockSender {
   readonly #scheduler: Pick<ReplicaScheduler, 'markDirty' | 'quiesce'>
   readonly #ring: EntryRing
   readonly #queues: FollowerQueue[] = []
-  /** For each packed partition, the queues of its followers. Partitions with the same followers share one list. */
+  /**
+   * For each partition whose uncommitted entries are held only as bytes (packed), the queues of its followers.
+   * Partitions with the same followers share one list.
+   */
   readonly #queuesByPartition: (readonly FollowerQueue[])[] = []
   readonly #groups: (readonly FollowerQueue[])[] = []
   readonly #writer = new ByteWriter()
   /**
-   * Entries to try to commit at the end of this turn: a follower has acknowledged them, or their partition has no
-   * followers.
+   * Entries to try to commit at the end of this event loop turn: a follower has acknowledged them, or their partition
+   * has no followers.
    */
   #ackedSerials: number[] = []
 
@@ -111,7 +117,7 @@ export class BlockSender {
   }
 
   /**
-   * Appends a command's entry to the journal and adds it to the followers' next blocks. `id` and `deadlineMs` are as
+   * Appends a command's entry to the journal and adds it to each follower's next batch. `id` and `deadlineMs` are as
    * for `LeaderRole.append`.
    */
   add(replica: Replica, entry: SealedEntry, id: number, deadlineMs: number): void {
@@ -132,8 +138,9 @@ export class BlockSender {
   }
 
   /**
-   * Tries to pack the partition (see `Replica.unpack`), and returns whether it did. Packing requires that nothing is
-   * pending and that block acknowledgements alone can commit the next entries.
+   * Tries to switch the partition to holding its uncommitted entries as bytes rather than objects (see
+   * `Replica.unpack`), and returns whether it did. That requires that nothing is pending and that batch
+   * acknowledgements alone can commit the next entries.
    */
   #pack(replica: Replica): boolean {
     const { self, storage, table } = this.#deps
@@ -143,8 +150,8 @@ export class BlockSender {
     if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
       return false
     if (progress.length !== partitionConfig.owners.length - 1 || !partitionConfig.owners.includes(self)) return false
-    // Do not pack if there is a new learner: it gets its `Progress` only when the partition is processed, which packing
-    // would delay.
+    // Stay off the fast path if there is a new learner: it gets its `Progress` only when the partition is processed
+    // individually, which the fast path would delay.
     if (this.#leaderRole.followersOf(replica, replica.leaderState!).length !== progress.length) return false
     for (const { member, window } of progress)
       if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
@@ -168,8 +175,8 @@ export class BlockSender {
   }
 
   /**
-   * Adds an unpacked entry to the followers' next blocks. Returns false if the partition also needs individual
-   * processing.
+   * Adds an entry that the partition also holds as an object to each follower's next batch. Returns false if the
+   * partition also needs individual processing by `LeaderRole`.
    */
   #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
     const { progress, termStartIndex, partitionConfig } = replica.leaderState!
@@ -182,7 +189,7 @@ export class BlockSender {
   }
 
   /**
-   * Adds an entry to one follower's next block. Returns false if the follower is not caught up (see
+   * Adds an entry to one follower's next batch. Returns false if the follower is not caught up (see
    * `PeerWindow.isCaughtUp`) or has too many bytes in flight.
    */
   #addTo(
@@ -229,11 +236,11 @@ export class BlockSender {
     return leaderState?.term === this.#ring.term(serial) ? leaderState : undefined
   }
 
-  // Acknowledgements
+  // Updating the followers' progress from their acknowledgements
 
   /**
-   * Handles a block acknowledgement, which covers all entries of the block except those of rejected partitions (rule
-   * 36).
+   * Handles a follower's acknowledgement of a batch, which covers all its entries except those of the partitions listed
+   * in `refused` (rule 36).
    */
   onBlockAck(from: MemberNumber, { boot, number, refused, applied }: BlockAck): void {
     const queue = this.#queueOf(from)
@@ -277,8 +284,9 @@ export class BlockSender {
   }
 
   /**
-   * Advances the follower's applied indexes for the announced blocks. A follower applies only announced entries, so
-   * equal counts prove that it applied them all. Otherwise the partitions are processed individually.
+   * Advances the follower's applied indexes for the batches that were announced to it as committed. A follower applies
+   * only announced entries, so if `applied` equals their count, it has applied them all. Otherwise their partitions are
+   * marked dirty, for individual processing.
    */
   #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
     let count = 0
@@ -293,9 +301,9 @@ export class BlockSender {
     for (const { entries } of blocks) for (const serial of entries) this.#scheduler.markDirty(this.#replicaOf(serial))
   }
 
-  // End of a turn
+  // Committing and sending at the end of each event loop turn
 
-  /** Commits and applies the entries that reached a majority in this turn. */
+  /** Commits and applies the entries that reached a majority in this event loop turn. */
   commit(): void {
     const acked = this.#ackedSerials
     if (acked.length === 0) return
@@ -339,14 +347,15 @@ export class BlockSender {
   }
 
   /**
-   * Sends this turn's blocks. Call it after `commit` and before the dirty partitions are processed, because their
-   * messages must follow the blocks.
+   * Sends each follower its batch of entries for this event loop turn. Call it after `commit` and before the dirty
+   * partitions are processed, because their messages must follow the batches.
    */
   send(): void {
     const { now, config } = this.#deps
     // Blocks sent at or before this time are overdue.
     const overdueMs = now.monotonicMs - config.retryMs
-    // Keep the entries added since `commit`: a sole replica's replies may have triggered further commands.
+    // Keep in the ring the entries added since `commit`. With a single replica, the replies sent during `commit` may
+    // have triggered further commands.
     let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
     for (const queue of this.#queues) {
       this.#markOverdue(queue, overdueMs)
@@ -370,8 +379,8 @@ export class BlockSender {
   }
 
   /**
-   * Builds the follower's next block. The block also announces earlier blocks that are committed, and overdue ones with
-   * their uncommitted partitions listed as exceptions (rule 37).
+   * Builds the follower's next `Block` message. Besides new entries, it announces which earlier batches are committed.
+   * A timed-out batch is announced too, with its uncommitted partitions listed as exceptions (rule 37).
    */
   #nextBlock(queue: FollowerQueue, overdueMs: number): Block {
     const { entries, bytes, unannounced, lastAnnounced: committedAfter } = queue
@@ -454,8 +463,8 @@ const matchesProgress = (queues: readonly FollowerQueue[], progress: readonly Pr
 const isInTime = ({ isOverdue }: UnackedBlock) => !isOverdue
 
 /**
- * Stops waiting for a block's acknowledgement, and removes its bytes from the peer window. Returns the block if it was
- * still awaited.
+ * Stops waiting for the acknowledgement of a batch, and subtracts its size from the follower's bytes in flight. Returns
+ * the batch if it was still awaited.
  */
 function removeUnacked({ unacked, window }: FollowerQueue, number: number): UnackedBlock | undefined {
   let at = 0

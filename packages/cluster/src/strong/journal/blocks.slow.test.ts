@@ -27,7 +27,7 @@ function messagesOf(history: StrongHistory, ms: number, members = [1, 2, 3], isL
   return kinds
 }
 
-/** Builds a history with two partitions, both led by member 1. */
+/** Simulates a cluster with two partitions, both led by member 1. */
 function withTwoPartitions(secondReplicas: number[], rates = [1, 1, 1]): StrongHistory {
   const history = withBlocks({ rates, owners: [1, 2, 3], secondReplicas })
   history.partition = history.partitions[1]!

@@ -12,18 +12,24 @@ import type { TimeFloor, TimeFloorAck } from './strong-message.js'
  * Computes closed timestamps for change stream readers: no future entry of a partition has a time at or below its
  * closed time, whichever node leads.
  *
- * The leader asks its followers to log a time floor, and closes a partition up to the floor that a majority has logged,
- * but below any uncommitted entry. This class implements both sides for `StrongNode`. It sends and writes nothing while
- * there are no readers. See docs/engine/history.md for the rules.
+ * The leader asks its followers to log a time floor, a lower bound on the times of their future promises and entries.
+ * It closes a partition up to the floor that a majority has logged, but below any uncommitted entry. This class
+ * implements both sides for `StrongNode`. It sends and writes nothing while there are no readers. See
+ * docs/engine/history.md for the rules.
  */
 export class ClosedTimeTracker {
-  /** Whether this process has saved a time floor for a reader. */
+  /**
+   * Whether this process has logged a time floor (a lower bound on its future timestamps) for a change stream reader.
+   */
   hasSavedTimeFloor = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   #round = 0
   #requestedMs = 0
-  /** For each follower of the latest round, the last round that the follower has acknowledged. */
+  /**
+   * For each follower that got the latest `TimeFloor` request, the number of the last such request that it has
+   * acknowledged.
+   */
   #ackedRounds = new Map<MemberNumber, number>()
 
   constructor(deps: StrongDeps, data: ReplicaData) {
@@ -31,7 +37,10 @@ export class ClosedTimeTracker {
     this.#data = data
   }
 
-  /** Starts a round that asks the followers to log the current time as their time floor. */
+  /**
+   * Starts a round of requests that ask the followers to log the current time as a lower bound on their future
+   * timestamps.
+   */
   requestTimeFloor(followers: Iterable<MemberNumber>): void {
     const { now, boot } = this.#deps
     const previous = this.#ackedRounds
@@ -42,8 +51,8 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Whether to stop waiting for this round: at least one follower has responded, and those still missing also missed
-   * the previous round.
+   * Whether to stop waiting for the latest round of `TimeFloor` requests: at least one follower has responded, and
+   * those still missing also missed the previous round.
    */
   get isRoundComplete(): boolean {
     const rounds = [...this.#ackedRounds.values()]
@@ -51,13 +60,13 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Logs the requested time floor and acknowledges it. The floor is capped at this node's own clock, so that one clock
-   * that is far ahead cannot affect other partitions.
+   * Logs the requested lower bound on this node's future timestamps, and acknowledges it. The bound is capped at this
+   * node's own clock, so that a leader whose clock is far ahead cannot affect other partitions.
    */
   onTimeFloor(from: MemberNumber, { boot, round, timeMs: requestedMs }: TimeFloor): void {
     const { now, leases, catalog } = this.#deps
-    // Ignore the request without a catalog: after a power loss, only the catalog tells this node that it may have lost
-    // a time floor.
+    // Ignore the request until this node has the catalog (index and history settings). After a power loss, the node
+    // infers from the catalog alone that it may have lost a logged time floor.
     if (catalog === undefined) return
     const timeMs = Math.min(requestedMs, Math.floor(Math.max(now.wallMs, this.#deps.expiryClockMs)))
     const lsn = this.#data.saveTimeFloor(timeMs)
@@ -94,8 +103,8 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Returns the highest time floor that a majority has logged. This node counts with the time that it requested,
-   * because `close` logs the result locally.
+   * Returns the highest lower bound on future timestamps (time floor) that a majority has logged. This node counts with
+   * the time that it requested, because `close` logs the result locally.
    */
   quorumTimeFloorMs({ partition }: Replica, { partitionConfig, sinceTerm }: LeaderState): number {
     const { self, leases } = this.#deps

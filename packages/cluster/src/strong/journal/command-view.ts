@@ -45,7 +45,10 @@ export interface PartitionStore extends CommandStore {
    * previous leader's clock.
    */
   readonly nowMs: number
-  /** Discards the command's effects and reruns it in a later turn. Later commands of the same client wait for it. */
+  /**
+   * Discards the command's effects and reruns it in a later event loop turn. Later commands of the same client wait for
+   * it.
+   */
   postpone(): void
   /**
    * Registers a side effect that the leader runs once this execution's writes are committed, just before it replies.
@@ -69,7 +72,7 @@ export const notLent = Symbol('the record is in another partition')
  */
 const writtenBytesMax = 12 << 20
 
-/** Dummy lock on which a postponed command waits. It is never open, so the command is simply retried. */
+/** Dummy lock on which a postponed command waits. No transaction ever holds it, so the command is simply retried. */
 const postponeLock: TransactionRecord = { name: '', kind: 0, sinceMs: 0, wasLoaded: false, keys: [], isEarly: false }
 
 /** Dummy lock for a command that waits for a disk read. Such a command is retried more often than a postponed one. */
@@ -90,8 +93,8 @@ export function entryOf(key: Uint8Array, record: BorrowedRecord): StoredEntry {
 }
 
 /**
- * Forces the running command to create a journal entry without changing any record, by deleting the empty token, which
- * never exists. The command is then answered only after all earlier entries are committed.
+ * Forces the running command to create a journal entry without changing any record, by deleting the record of the empty
+ * idempotency token, which never exists. The command is then answered only after all earlier entries are committed.
  */
 export function writeNothing(store: PartitionStore): void {
   const view = store as CommandView
@@ -110,7 +113,7 @@ export function handBack(store: CommandStore): void {
 
 /**
  * Marks the running command as too expensive to run on the leader. Its writes are discarded, and the node that received
- * it runs it as a large command instead.
+ * it from the client runs it in a worker thread instead.
  */
 export function deferAsLarge(store: CommandStore): void {
   const view = store as CommandView
@@ -131,8 +134,8 @@ export function hasEffect(store: PartitionStore): boolean {
 export const unappliedKeys = (store: PartitionStore): Uint8Array[] => (store as CommandView).unappliedKeys()
 
 /**
- * Kind byte of a mark key. It follows the hidden prefix like a `hiddenKind`, but no record is ever stored under such a
- * key.
+ * Kind byte of the keys that `markKey` makes. It follows the prefix of internal records like a `hiddenKind`, but no
+ * record is ever stored under such a key.
  */
 const markKind = 0x77
 const markNameBytes = 4
@@ -164,7 +167,7 @@ export class CommandView implements PartitionStore {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #hiddenPrefix: (partition: number) => Uint8Array
   readonly #records: RecordReader & Partial<Pick<Store, 'clock'>>
-  /** Each execution of a command counts as one batch. */
+  /** Numbers the executions of commands, so that caches can detect when the writes of one were rolled back. */
   readonly batches: Batches = new Batches()
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
@@ -186,7 +189,7 @@ export class CommandView implements PartitionStore {
   #locks: Locks | undefined
   /** The lock that has blocked the command. A blocked command must have no effect, and is run again later. */
   blockedBy: TransactionRecord | undefined
-  /** Whether the command has written hidden records. */
+  /** Whether the command has written internal (hidden) records, such as transaction locks. */
   wroteHidden = false
   /** Whether the command has put user data, so that a nearly full disk rejects it. */
   addsValues = false
@@ -202,7 +205,10 @@ export class CommandView implements PartitionStore {
   effect: (() => void) | undefined
   /** Checksum of this node's bucket definitions. A transaction's `commit` step must carry the same checksum. */
   bucketsChecksum = 0
-  /** Derives index and history writes. Set only if the cluster has a catalog. */
+  /**
+   * Generates the index entries and change history records for the command's writes. Set only if the cluster has a
+   * `Catalog`.
+   */
   #derived: DerivedWrites | undefined
   #slotsPerPartition = 0
 
@@ -328,8 +334,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Whether the command has exceeded the write limit or was deferred as large. Nothing is derived after that, because a
-   * few short writes can produce gigabytes of index entries.
+   * Whether the command has exceeded the write limit or must move to a worker thread (`deferAsLarge`). No further index
+   * or history writes are generated then, because a few short writes can produce gigabytes of index entries.
    */
   get isTooLong(): boolean {
     return this.#writes.length > writtenBytesMax || this.#isDeferredAsLarge
@@ -350,8 +356,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Clears the buffered writes and the effect. Pass `isSealed` if the writes have become an entry, so that the batch is
-   * not rolled back.
+   * Clears the buffered writes and the `afterCommit` effect. Pass `isSealed` if the writes have become a journal entry,
+   * so that `batches` does not report a rollback.
    */
   clear(isSealed = false): void {
     if (!isSealed && this.#writes.count > 0) this.batches.rollBack()
@@ -371,7 +377,7 @@ export class CommandView implements PartitionStore {
     this.#ownEnd = 0
   }
 
-  // Reads
+  // Reading from the command's own writes, uncommitted entries and the store
 
   /**
    * Loads records from disk asynchronously, blocking the command meanwhile. `undefined` while all records are in
@@ -464,7 +470,7 @@ export class CommandView implements PartitionStore {
     return [...keys].sort().map((key) => Buffer.from(key, 'latin1'))
   }
 
-  // Writes
+  // Buffering the command's writes
 
   putFrom(
     keySource: Uint8Array,
@@ -514,8 +520,8 @@ export class CommandView implements PartitionStore {
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     if (this.#locks !== undefined) this.#checkLocks(source, start, end, true)
     this.#replica!.nextRemovalAtMs = 0
-    // Count the deletion as a put for the marks: if a transaction puts a fetched key and deletes it again, only the
-    // deletion reaches this view.
+    // Record the deletion in `PutMarks` like a put, so that WATCH notices it: if a transaction puts a fetched key and
+    // deletes it again, only the deletion reaches this view.
     this.#marks.notePut(source, start, end)
     if (!this.isTooLong) this.#derived?.delete(source, start, end)
     this.#writes.delete(source, start, end)
@@ -530,13 +536,16 @@ export class CommandView implements PartitionStore {
     this.blockedBy ??= postponeLock
   }
 
-  // Transactions
+  // Locks and internal records of cross-partition transactions
 
   #checkLocks(source: Uint8Array, start: number, end: number, isWrite: boolean): void {
     this.blockedBy ??= this.#locks!.find(source, start, end, isWrite)
   }
 
-  /** Blocks the command if another attempt prevents this attempt from locking keys. See `Locks.findConflict`. */
+  /**
+   * Blocks the command if the locks of another transaction prevent the transaction attempt `id` from locking keys. See
+   * `Locks.findConflict`.
+   */
   checkOtherAttempts(id: Uint8Array, wantsEveryKey: boolean): void {
     this.blockedBy ??= this.#locks?.findConflict(this.#hiddenKey(hiddenKind.lock, id), wantsEveryKey)
   }
@@ -567,7 +576,7 @@ export class CommandView implements PartitionStore {
     return this.#records.borrow(source, start, end)
   }
 
-  /** Returns the number of keys that the attempt has locked in this partition. */
+  /** Returns the number of keys that the transaction attempt `id` has locked in this partition. */
   lockedBy(id: Uint8Array): number {
     return this.#locks?.countOf(this.#hiddenKey(hiddenKind.lock, id)) ?? 0
   }
@@ -603,7 +612,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Disables lock checks. The rest of the step may use only hidden records and keys that its transaction has locked.
+   * Disables lock checks. The running transaction step may then use only internal (hidden) records and keys that its
+   * transaction has locked.
    */
   ignoreLocks(): void {
     this.#locks = undefined

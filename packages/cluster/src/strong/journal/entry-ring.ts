@@ -5,16 +5,16 @@ import { NumberedEntry, type SealedEntry } from './entry.js'
 const intColumn = { partition: 0, start: 1, end: 2, previous: 3, isCommitted: 4 } as const
 const floatColumn = { number: 0, term: 1, time: 2, id: 3, deadlineMs: 4 } as const
 const rowLength = 5
-/** Serials wrap around to 0 after this value, so that V8 keeps them as small integers. */
+/** The serial numbers of ring entries wrap around to 0 after this value, so that V8 keeps them as small integers. */
 export const serialMax = 0x3fff_ffff
 const rowsMin = 16
 /** Maximum capacity, in entries, that an empty ring retains. */
 const retainedRowsMax = 8192
 
 /**
- * Ring buffer of the entries that a leader has put into blocks, for all partitions. Entries are stored as rows in typed
- * arrays to avoid allocations, and are addressed by a serial number. The row of a packed entry (see `Replica.unpack`)
- * also identifies the command that waits for its commit.
+ * Ring buffer of the entries that a leader has put into replication batches (blocks), for all partitions. Entries are
+ * stored as rows in typed arrays to avoid allocations, and are addressed by a serial number. If an entry exists only
+ * here and not as an object (see `Replica.unpack`), its row also identifies the command that waits for its commit.
  *
  * `BlockSender` and `ReplicaData` add entries. A serial stays valid until `keepNewest` drops its row.
  */
@@ -49,8 +49,8 @@ export class EntryRing {
   }
 
   /**
-   * Records the command that waits for a packed entry. `previous` is the serial of the partition's preceding entry, and
-   * is meaningful only while that entry is uncommitted.
+   * Records the command that waits for the commit of entry `serial`. `previous` is the serial of the partition's
+   * preceding entry, and is meaningful only while that entry is uncommitted.
    */
   setWaiter(serial: number, id: number, deadlineMs: number, previous: number): void {
     const row = this.#rowOf(serial)

@@ -12,14 +12,14 @@ export interface Entry {
    */
   readonly time: number
   /**
-   * The encoded write list (see `WriteCursor`). Empty in the first entry of a term, unless that entry resets the
-   * history.
+   * The encoded write list (see `WriteCursor`). Empty in the first entry of a term, unless that entry resets the change
+   * stream history.
    */
   readonly writes: Uint8Array
 }
 
 /**
- * A command's entry at the leader, encoded as a block entry (block-format.ts) at an 8-byte aligned offset in a shared
+ * A command's entry at the leader, encoded for replication (block-format.ts) at an 8-byte aligned offset in a shared
  * buffer. The bytes remain valid, but this object is reused for the next command.
  */
 export class SealedEntry implements EntryHeader {
@@ -37,8 +37,8 @@ export class SealedEntry implements EntryHeader {
 }
 
 /**
- * An immutable entry that references bytes in block format. Its writes lie from `start` to `end`, after a header that
- * contains the entry's index.
+ * An immutable entry that references its encoded bytes (see block-format.ts). Its writes lie from `start` to `end`,
+ * after a header that contains the entry's index.
  */
 export class NumberedEntry implements Entry {
   readonly term: number

@@ -47,7 +47,7 @@ export class FollowerRole {
   readonly #lastCopySaver: LastCopySaver
   /** Gives up this node's leadership of the partition, if any. */
   readonly #stepDown: (replica: Replica) => void
-  /** Schedules the partition for processing at the end of the turn. */
+  /** Schedules the partition for processing at the end of the event loop turn. */
   readonly #markDirty: (replica: Replica) => void
 
   constructor(
@@ -76,8 +76,8 @@ export class FollowerRole {
     const { journal } = replica
     if (replica.commit >= replica.leaderCommit) replica.laggingSinceMs = this.#deps.now.monotonicMs
     replica.leaderCommit = commit
-    // Until the leader knows of this process, an earlier append may have been stale, and does not prove that the
-    // replica caught up.
+    // Clear `wasCaughtUp` until the leader has seen this node's latest restart. Before that, an append may be stale, so
+    // matching it does not prove that the replica caught up.
     replica.wasCaughtUp &&= this.#deps.leases.isKnownTo(from)
     if (!this.#checkAppliedEntries(replica, prevIndex, prevTerm, entries)) return
     // Drop an earlier leader's unfinished snapshot if the current leader sends the journal from its start instead.
@@ -89,7 +89,8 @@ export class FollowerRole {
       !incomingSnapshot.complete
     )
       this.deleteRecords(replica)
-    // Do not reply until the deletion has produced a resume point. Otherwise the leader would send a full snapshot.
+    // Do not reply while a damaged key range is being deleted. Only afterwards can the reply say which records are
+    // kept, and without that the leader would send a full snapshot.
     if (replica.rangeDeleter?.retainedKeys !== undefined) return
     // Check the preceding entry. Below the commit index no check is needed, because the leader has all committed
     // entries.
@@ -112,16 +113,16 @@ export class FollowerRole {
    */
   #regainIntactLog(replica: Replica, matchIndex: number): void {
     const { acknowledged, journal, appliedTime } = replica
-    // The replica must regain all it has acknowledged: without a restart, the boot number does not prove that the
-    // append is newer than the loss.
+    // Wait until the replica again has every entry that it once acknowledged. If it lost entries without restarting, a
+    // matching boot number does not prove that this append was sent after the loss.
     if (matchIndex < acknowledged) return
-    // The replica may also have lost its time floor. Wait for a heartbeat sent since its restart, whose time is later
-    // than that floor.
+    // The replica may also have lost the lower bound on its timestamps that it logged for change streams. Wait for a
+    // heartbeat sent since its restart, whose time is later than that bound.
     const { leases, catalog } = this.#deps
     const mayHaveTimeFloor = catalog !== undefined
     if (mayHaveTimeFloor && !leases.isKnownTo(replica.leader)) return
-    // Stop using the reserved time, which stood in for lost entries. It lies in the future and would make records
-    // expire early.
+    // Take the time from the last entry again. While entries were missing, the replica used the upper bound of their
+    // times (`reservedTime`), which lies in the future and would make records expire early.
     const time = journal.entry(journal.last)?.time ?? (appliedTime || replica.time)
     this.#data.save(replica, {
       hasIntactLog: true,
@@ -199,7 +200,7 @@ export class FollowerRole {
     this.#deps.send(replica, to, { kind: 'appendAck', partition, term: promisedTerm, matchIndex, applied: commit }, lsn)
   }
 
-  // Snapshots
+  // Discarding local state and receiving snapshots
 
   /** Discards the partition's journal and starts deleting its records. The promised term is kept. */
   discardState(replica: Replica): void {
@@ -234,7 +235,7 @@ export class FollowerRole {
 
   /**
    * Starts deleting the partition's records in the background, except for `retainedKeys`. When the deletion is done,
-   * `resume` is logged as the resume point.
+   * `resume` is logged as the point from which a snapshot can continue.
    */
   deleteRecords(replica: Replica, retainedKeys?: RetainedKeys, resume?: ResumePoint): void {
     const { store } = this.#deps
@@ -249,7 +250,8 @@ export class FollowerRole {
       this.#data.setResume(replica, resume)
     }
     replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted, retainedKeys)
-    // Treat every voting replica as urgent, because only the leader knows whether a quorum is waiting for it.
+    // Delete without a rate limit at every voting replica, because only the leader knows whether a quorum is waiting
+    // for this one.
     replica.rangeDeleter.isUrgent = () => replica.isInConfig
     this.#passes.join(replica.rangeDeleter)
   }
@@ -274,7 +276,8 @@ export class FollowerRole {
     else if (chunk.index > 0) return
     else if (incomingSnapshot !== undefined && (incomingSnapshot.complete || !resume || !chunk.resume))
       this.deleteRecords(replica)
-    // Start only if the resume points match. Otherwise send no reply, so that the leader times out and probes again.
+    // Start the snapshot only if both sides agree on how much of it this replica already has. Otherwise send no reply,
+    // so that the leader times out and probes again.
     else if (sameResumePoint(resume, chunk.resume)) {
       replica.incomingSnapshot = { leader: from, snapshot: chunk.snapshot, nextChunk: 0, complete: undefined }
       this.#storeChunk(replica, replica.incomingSnapshot, chunk)
@@ -302,8 +305,8 @@ export class FollowerRole {
   }
 
   /**
-   * Completes a snapshot or a deletion once the store has fsynced it. Call it at the end of each turn while the replica
-   * is partial.
+   * Completes a snapshot or a deletion once the store has fsynced it. Call it at the end of each event loop turn while
+   * the replica's records are incomplete (`partial`).
    */
   finishSnapshot(replica: Replica): void {
     const { incomingSnapshot, storeLsn } = replica
@@ -312,8 +315,8 @@ export class FollowerRole {
       if (!replica.partial || replica.rangeDeleter !== undefined || durableLsn < storeLsn) return
       this.#data.save(replica, { partial: false })
     } else if (incomingSnapshot.complete === undefined) {
-      // Abandon the snapshot if this node is to lead and no settled configuration is left, which means that an operator
-      // has given up the sender.
+      // Abandon the snapshot if this node is to lead and no committed (`settled`) configuration is left. That happens
+      // only when an operator has forced a reconfiguration without the snapshot's sender.
       if (replica.leaderState !== undefined && !replica.partitionConfigs[0]!.settled) this.deleteRecords(replica)
     } else if (durableLsn >= incomingSnapshot.complete.lsn) {
       const { leader, complete } = incomingSnapshot

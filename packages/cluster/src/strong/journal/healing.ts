@@ -22,7 +22,7 @@ export interface HealingNode {
   readonly replicas: () => Iterable<Replica>
   /** Gives up this node's leadership of the partition, if any. */
   readonly stepDown: (replica: Replica) => void
-  /** Schedules the partition for processing at the end of the turn. */
+  /** Schedules the partition for processing at the end of the event loop turn. */
   readonly markDirty: (replica: Replica) => void
   /** Starts repairing the partition's damaged ranges. See `RangeRepair.begin`. */
   readonly repair: (replica: Replica) => void
@@ -55,13 +55,14 @@ export class Healing {
   /** Partitions whose only problem is the corruption that the store is currently removing. */
   #otherwiseIntact = new Set<Replica>()
   /**
-   * LSN that must be fsynced before the damage marks are durable, or `undefined` if the partitions are not marked yet.
+   * Journal LSN that must be fsynced before the partitions are durably marked as damaged, or `undefined` if they are
+   * not marked yet.
    */
   #lsn: number | undefined
   #discardsAtMs = 0
   /** Whether the store must verify all its files before it removes the corruption. */
   #checksAll = false
-  /** Whether the current corruption has been reported to the sink. */
+  /** Whether the current corruption has been reported through `sink.damaged`. */
   #isReported = false
 
   constructor(
@@ -183,8 +184,8 @@ export class Healing {
   }
 
   /**
-   * Advances the healing by one step. Call it in each turn while `hasWork` is true. If the storage throws, the next
-   * call retries.
+   * Advances the corruption repair by one step. Call it in each event loop turn while `hasWork` is true. If the storage
+   * throws, the next call retries.
    */
   work(): void {
     const { store, storage, sink, now } = this.#deps
@@ -231,7 +232,9 @@ export class Healing {
     for (const replica of this.#node.replicas()) this.#node.markDirty(replica)
   }
 
-  /** Removes recovered partitions from the set, and notifies the sink when none is left. Call it periodically. */
+  /**
+   * Removes recovered partitions from `#recovering`, and calls `sink.healed` when none is left. Call it periodically.
+   */
   checkProgress(): void {
     if (this.#recovering.size === 0 || isHealing(this.#deps.store)) return
     for (const replica of this.#recovering) {

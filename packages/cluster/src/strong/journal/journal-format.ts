@@ -14,9 +14,12 @@ import { writeWrites } from './write-list.js'
 
 /** The journal format version that introduced each feature. A log without a version record is version 1. */
 export const journalVersions = {
-  /** Records are grouped into blocks, and a state may combine an intact log with damaged records. */
+  /**
+   * Several records share one log record (a block), and a partition state may combine a complete log with corrupt store
+   * records.
+   */
   blocks: 2,
-  /** A state may list damaged key ranges. */
+  /** A partition's state record may list corrupt key ranges. */
   ranges: 3,
 } as const
 const journalVersion = journalVersions.ranges
@@ -47,8 +50,8 @@ export const isBlock = (bytes: Uint8Array, start: number): boolean => bytes[star
 export const writeBlockHeader = (writer: ByteWriter): void => writer.u32(recordType.block)
 
 /**
- * Completes a part by setting its length and adding the padding. The writer must hold space for the length, followed by
- * one record.
+ * Completes one part of a multi-record log block by setting its length prefix and adding the padding. The writer must
+ * hold space for the length, followed by one record.
  */
 export function sealPart(writer: ByteWriter): void {
   writer.setU32(0, writer.length - partHeaderBytes)
@@ -56,7 +59,8 @@ export function sealPart(writer: ByteWriter): void {
 }
 
 /**
- * Narrows the reader, which must be at the start of a part, to that part's record. Returns the offset of the next part.
+ * Narrows the reader, which must be at the start of one length-prefixed part of a log block, to that part's record.
+ * Returns the offset of the next part.
  */
 export function partEnd(reader: ByteReader): number {
   const length = reader.u32()

@@ -30,7 +30,7 @@ export class JournalReplay {
    */
   storeSequence: number | undefined
   syncedSequence: number | undefined
-  /** Hybrid time up to which times were reserved. */
+  /** Upper bound, logged in advance, on the hybrid times of this node's entries. */
   reservedTime = 0
   timeFloorMs = 0
   /** Whether there was a power loss that the saved partition states do not reflect yet. */

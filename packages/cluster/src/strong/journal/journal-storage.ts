@@ -34,11 +34,17 @@ export interface JournalStorage {
   raiseVersion(version?: number): void
   /** Records that all partition states have been saved with the consequences of `hadPowerLoss` and `isDamaged`. */
   markRecovered(): void
-  /** Hybrid time up to which earlier processes reserved times. No lost entry has a later time. */
+  /**
+   * Upper bound on entry times that earlier processes logged in advance, as a hybrid time. No lost entry has a later
+   * time.
+   */
   readonly reservedTime: number
-  /** Logs a reservation of hybrid times up to `time`, which replaces earlier reservations. */
+  /** Logs in advance that no entry will have a hybrid time above `time`. This replaces earlier such bounds. */
   reserve(time: number): void
-  /** The latest time floor logged for change stream readers, or 0. See `ClosedTimeTracker`. */
+  /**
+   * The latest lower bound on this node's future timestamps that was logged for change stream readers, or 0. See
+   * `ClosedTimeTracker`.
+   */
   readonly timeFloorMs: number
   saveTimeFloor(timeMs: number): void
   /** Returns the partitions that earlier processes wrote. Call it only once. */
@@ -50,15 +56,20 @@ export interface JournalStorage {
    */
   append(partition: number, before: EntryId, entry: Entry, commit: number): number
   /**
-   * Appends entries in block format, atomically, and returns the log offset of the first entry. Requires format version
-   * 2.
+   * Appends entries that are encoded as in block-format.ts, atomically, and returns the log offset of the first entry.
+   * Requires format version 2.
    */
   appendBlock(bytes: Uint8Array, start: number, end: number): number
-  /** Returns the log offset of the block entry that follows the entry of size `bytes` at `offset`. */
+  /**
+   * Returns the log offset of the entry that follows the entry of size `bytes` at `offset`, within one `appendBlock`.
+   */
   offsetAfter(offset: number, bytes: number): number
   /** Reads an entry that has not been trimmed. The caller may retain it. Throws if the entry is corrupt. */
   read(offset: number): Entry
-  /** Writes out buffered records without an fsync, so that they survive a crash. Call it in each turn. */
+  /**
+   * Writes out buffered records without an fsync, so that they survive a process crash. Call it in each event loop
+   * turn.
+   */
   commit(): void
   /** The value of `lsn` at the last `commit`. */
   readonly committedLsn: number
@@ -97,7 +108,10 @@ export interface PartitionState {
    * unless there is a `resume` point.
    */
   readonly partial: boolean
-  /** Resume point of an unfinished snapshot. It allows the partial records to be kept, except after a power loss. */
+  /**
+   * How much of an unfinished snapshot has arrived. It allows the partial records to be kept, except after a power
+   * loss.
+   */
   readonly resume?: ResumePoint | undefined
   /** Whether the records are untrustworthy. If `hasIntactLog` is false, parts of the journal may be lost too. */
   readonly damaged: boolean
@@ -132,11 +146,14 @@ export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' |
 export interface StrongStore {
   readonly records: RecordReader
   partitionOf(key: Uint8Array, start: number, end: number): number
-  /** Returns the key prefix of the partition's hidden records. All keys with this prefix belong to the partition. */
+  /**
+   * Returns the key prefix of the partition's internal (hidden) records, such as locks. All keys with this prefix
+   * belong to the partition.
+   */
   hiddenPrefix(partition: number): Uint8Array
   /**
-   * Returns false if the partition has no hidden records, or only expiring ones, so that the scan for its locks can be
-   * skipped.
+   * Returns false if the partition has no internal (hidden) records, or only expiring ones, so that the scan for its
+   * transaction locks can be skipped.
    */
   mayHaveLocks(partition: number): boolean
   /**
@@ -144,7 +161,7 @@ export interface StrongStore {
    * idempotent.
    */
   apply(partition: number, number: number, entry: Entry): void
-  /** Applies entries in block format as one atomic write. */
+  /** Applies entries that are encoded as in block-format.ts, as one atomic write. */
   applyBlock(bytes: Uint8Array, start: number, end: number): void
   /** Applies a write list whose records carry their own versions, as in a snapshot. */
   restore(writes: Uint8Array): void

@@ -11,7 +11,7 @@ const checkpointsWith = (history: StrongHistory, member: MemberNumber, key: stri
   history.member(member).store.checkpoints.map((values) => values.has(`\x01${key}`))
 
 /**
- * Builds a history in which only the `damaged` members have the acknowledged writes `first` and `last`, and restart
+ * Simulates a cluster in which only the `damaged` members have the acknowledged writes `first` and `last`, and restart
  * with corrupt journals.
  */
 function withDamagedJournals(count: number, damaged: readonly MemberNumber[]): RepairHistory {

@@ -45,7 +45,7 @@ export class LeaderRecovery {
     this.#becomeLeader = becomeLeader
   }
 
-  // Responding replicas
+  // Answering a new leader's requests, at the other replicas
 
   /**
    * Handles a request for a promise. The replica stops granting leases for lower terms, and promises once its leases
@@ -116,7 +116,7 @@ export class LeaderRecovery {
     this.#deps.send(replica, from, { kind: 'fetchEntriesResponse', partition, term, prevIndex, entries, last })
   }
 
-  // The new leader
+  // Collecting promises and fetching the best journal, at the new leader
 
   /**
    * Starts leading if the newest configuration names this node and its term is not yet promised. The serving leader of
@@ -171,7 +171,8 @@ export class LeaderRecovery {
     leaderState.requestedAtMs = now.monotonicMs
     if (source !== undefined) {
       leaderState.fetchTimeoutMs *= 2
-      // The source is not responding. Drop its promise, because a majority of the other replicas may be enough.
+      // The replica whose journal is being fetched does not respond. Drop its promise, because a majority of the other
+      // replicas may be enough.
       leaderState.promises.delete(source.from)
       leaderState.source = undefined
     }
@@ -305,8 +306,8 @@ export class LeaderRecovery {
     const { journal } = replica
     const { isCertain } = leaderState.source!
     if (!isCertain) leaderState.lostAfter = journal.last
-    // A replica without an intact log promises its reserved time, which lies in the future. Use such times only if
-    // entries may have been lost.
+    // A replica that may have lost entries reports an upper bound on their times, which lies in the future. Adopt such
+    // a time only if this recovery may have lost entries too.
     const times = [...leaderState.promises.values()]
       .filter(({ hasIntactLog }) => hasIntactLog || !isCertain)
       .map(({ time }) => time)

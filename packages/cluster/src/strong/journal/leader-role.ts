@@ -42,8 +42,8 @@ const probeIntervalFactor = 20
 const resendBytesMax = 1024
 
 /**
- * Maximum number of snapshots with a chunk in flight to one node. Also divides `messageBytes` into per-partition
- * shares.
+ * Maximum number of snapshots with a chunk in flight to one node. Also, each partition may always have `messageBytes`
+ * divided by this number in flight to a follower.
  */
 const sharesMax = 16
 
@@ -67,7 +67,7 @@ export class LeaderRole {
   readonly #data: ReplicaData
   readonly #passes: StorePasses
   readonly #backlog: Backlog
-  /** Schedules the partition for processing at the end of the turn. */
+  /** Schedules the partition for processing at the end of the event loop turn. */
   readonly #markDirty: (replica: Replica) => void
   readonly #view: CommandView
   readonly #pending: PendingKeys
@@ -105,12 +105,12 @@ export class LeaderRole {
     this.#snapshots = deps.boot * 2 ** 30
   }
 
-  /** Sets the catalog from which commands derive index and history writes. */
+  /** Sets the index and history settings (`Catalog`), from which commands generate their index and history writes. */
   adopt(catalog: Catalog | undefined, partitions: number): void {
     this.#view.adopt(catalog, partitions)
   }
 
-  // Commands
+  // Running commands and turning their writes into entries
 
   /**
    * Starts a command and returns its view of the store, or `undefined` if this node cannot run it now. See
@@ -215,8 +215,8 @@ export class LeaderRole {
   }
 
   /**
-   * Finishes a command that wrote nothing. Its answer goes to the sink once the lease is confirmed and the entries that
-   * it read are committed.
+   * Finishes a command that wrote nothing. Its outcome goes to `StrongSink.answer` once the lease is confirmed and the
+   * entries that it read are committed.
    */
   endRead(id: number, deadlineMs: number): void {
     const replica = this.running
@@ -243,8 +243,9 @@ export class LeaderRole {
   }
 
   /**
-   * Appends a sealed entry to the journal in unpacked form. The sink gets the answer for `id` later. If the storage
-   * throws, the command has written nothing and gets no answer.
+   * Appends an encoded entry to the journal as an object, rather than on the bytes-only fast path. Its outcome is later
+   * reported under `id` to `StrongSink.answer`. If the storage throws, the command has written nothing and gets no
+   * outcome.
    */
   append(sealed: SealedEntry, id: number, deadlineMs: number): void {
     const replica = this.running
@@ -265,8 +266,8 @@ export class LeaderRole {
   }
 
   /**
-   * Starts leading by appending the term's first entry (rule 15). The entry is empty, or resets the history if writes
-   * may have been lost.
+   * Starts leading by appending the term's first entry (rule 15). The entry is empty or, if writes may have been lost,
+   * tells change stream readers to reread all records.
    */
   becomeLeader(
     replica: Replica,
@@ -289,11 +290,12 @@ export class LeaderRole {
     if (replica.commit >= leaderState.termStartIndex) leaderState.lostAfter = undefined
     this.becomeLeader(replica, leaderState, true)
     leaderState.hasMerged = true
-    // Ensure that no other replica can receive the merged records without the loss marker.
+    // A repair has merged records from several corrupt replicas. Make every snapshot of those records include the
+    // history reset just appended, so that no replica gets them without it.
     replica.maybeAppliedIndex = leaderState.termStartIndex
   }
 
-  // Followers
+  // Replicating entries and snapshots to followers
 
   /** Returns the other voting replicas and the learners. */
   followersOf({ learners }: Replica, leaderState: LeaderState): readonly MemberNumber[] {
@@ -362,8 +364,9 @@ export class LeaderRole {
     }
     progress.needsSnapshot = false
     if (replica.needsRepair && this.#withholdsAppends(replica, leaderState, progress)) return false
-    // Withhold the follower's boot number until the first entry commits. No follower may regain an intact log before
-    // this leader has reported possible losses.
+    // Send 0 instead of the follower's boot number until the term's first entry commits. A follower that lost entries
+    // needs that number to count as complete again, which must not happen before this leader has reported possible
+    // losses.
     const boot = commit < leaderState.termStartIndex ? 0 : (this.#boots.get(member) ?? 0)
     const isCaughtUp = progress.matchIndex === journal.last && progress.applied === commit && progress.boot >= boot
     const isUnresponsive = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
@@ -451,7 +454,10 @@ export class LeaderRole {
     return true
   }
 
-  /** Whether the backlog has the trimmed entries that a follower needs, so that no snapshot is required (rule 42). */
+  /**
+   * Whether the `Backlog` still has the entries that a follower needs and the journal has trimmed, so that no snapshot
+   * is required (rule 42).
+   */
   #canUseBacklog(replica: Replica, progress: Progress): boolean {
     if (!this.#backlog.isEnabled || progress.resume !== undefined) return false
     const base = this.#backlog.baseOf(replica)
@@ -481,8 +487,8 @@ export class LeaderRole {
     const { now, config } = this.#deps
     progress.needsSnapshot = replica.needsRepair
     if (replica.damaged || replica.needsRepair) return
-    // Wait until the term's first entry commits, which resume points require. A voting replica may be needed for that
-    // commit, so it waits only briefly.
+    // Wait until the term's first entry commits, because only then can an interrupted snapshot be resumed. A voting
+    // replica may be needed for that commit, so the wait for such a replica is brief.
     const mayWait =
       !leaderState.partitionConfig.owners.includes(member) ||
       (resume !== undefined && now.monotonicMs < leaderState.requestedAtMs + config.chunkRetryMs)
@@ -576,8 +582,8 @@ export class LeaderRole {
   }
 
   /**
-   * Handles a follower's rejection of entry `number` in a block. The partition falls back to appends until the follower
-   * responds to one.
+   * Handles a follower's rejection of entry `number` in a multi-partition batch (`Block`). The partition falls back to
+   * `Append` messages until the follower responds to one.
    */
   onRefused(progress: Progress, number: number): void {
     if (progress.timeouts > 0 || progress.matchIndex < 0 || progress.matchIndex >= number) return
@@ -646,7 +652,7 @@ export class LeaderRole {
     return true
   }
 
-  // Commits and replies
+  // Advancing the commit index and answering reads
 
   /**
    * Commits and applies the entries that a majority has, provided that the last of them is of the current term (rule

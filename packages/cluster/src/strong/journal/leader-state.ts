@@ -21,7 +21,10 @@ export class LeaderState {
   lostAfter: number | undefined
   /** Whether the leader continues with its own damaged records, because no replica had intact ones. */
   hasAdoptedDamage = false
-  /** Whether the leader has reported a possible loss for continuing with merged records (rule 41). */
+  /**
+   * Whether the leader has reported a possible loss because it continues with records merged from several corrupt
+   * replicas (rule 41).
+   */
   hasMerged = false
   /**
    * Whether the leader's records were damaged during this term. Such a leader commits its pending writes and then steps
@@ -46,7 +49,10 @@ export class LeaderState {
   /** Cached result of `LeaderRole.followersOf`, with the learner list from which it was computed. */
   followers: { readonly learners: readonly MemberNumber[]; readonly members: readonly MemberNumber[] } | undefined
   readonly pending: PendingWrites
-  /** Bytes of the entries that are neither committed nor packed. */
+  /**
+   * Bytes of the uncommitted entries that are held as objects. Those held only as bytes are counted in the
+   * `PartitionTable`.
+   */
   pendingBytes = 0
   /**
    * Commands that wrote nothing and are waiting for a lease check. Each takes four numbers: its id, the last entry that

@@ -20,7 +20,9 @@ interface ReceivedLease {
   followedTerms: ReadonlyMap<number, number>
   /** Send time of the latest heartbeat that the follower acknowledged. The lease is timed from then. */
   sentAtMs: number
-  /** The latest time floor that the follower has acknowledged. See `TimeFloorAck`. */
+  /**
+   * The latest lower bound on its future timestamps that the follower has logged and acknowledged. See `TimeFloorAck`.
+   */
   timeFloorMs: number
 }
 
@@ -67,11 +69,11 @@ export class Leases {
     this.#leaderLeaseMs = (leaseMs * (1 - clockDrift)) / (1 + clockDrift)
   }
 
-  // Granting leases
+  // Granting leases to leaders, as a follower
 
   /**
-   * Call it after changing a replica's `promisedTerm`, `leader`, `requestedTerm` or `releasedTerm`, so that leaders get
-   * a new list.
+   * Gives the list of partitions and terms that this node follows a new version, so that leaders are sent the list
+   * again. Call it after changing a replica's `promisedTerm`, `leader`, `requestedTerm` or `releasedTerm`.
    */
   bumpVersion(): void {
     this.#version++
@@ -160,7 +162,7 @@ export class Leases {
     return { kind: 'heartbeatAck', boot, sentMs, version, followedTerms }
   }
 
-  // Holding leases
+  // Requesting and checking leases, as a leader
 
   /**
    * The clock for the leases that this node holds. The monotonic clock may stop while the machine is suspended, so
@@ -211,8 +213,8 @@ export class Leases {
   }
 
   /**
-   * Records a follower's time floor, but only if `version` shows in which terms the follower was following when it
-   * logged the floor.
+   * Records the lower bound that a follower has logged for its future timestamps. Ignores it unless this node has
+   * `version` of the follower's list of followed terms, because the bound counts only for those terms.
    */
   recordTimeFloor(from: MemberNumber, version: number, timeMs: number): void {
     const received = this.#received.get(from)
@@ -220,8 +222,8 @@ export class Leases {
   }
 
   /**
-   * Returns the latest time floor that the member logged while following this leader in term `sinceTerm` or later, or
-   * 0.
+   * Returns the latest lower bound on its future timestamps that the member logged while following this leader in term
+   * `sinceTerm` or later, or 0.
    */
   timeFloorOf(member: MemberNumber, partition: number, sinceTerm: number): number {
     const received = this.#received.get(member)

@@ -7,15 +7,15 @@ import { type AttemptId, lockedKeys, readLock } from './transaction-format.js'
 import { WriteCursor } from './write-list.js'
 
 /**
- * Kinds of hidden transaction records (docs/cluster/transactions.md). Such a record has the tag `hidden`, and its key
- * consists of the partition's hidden prefix, the kind byte and a name.
+ * Kinds of the internal records that transactions store, hidden from clients (docs/cluster/transactions.md). Such a
+ * record has the tag `hidden`, and its key consists of the partition's `hiddenPrefix`, the kind byte and a name.
  */
 export const hiddenKind = {
-  /** The keys that an attempt has locked, encoded by `writeLock`. */
+  /** The keys that a transaction attempt has locked, encoded by `writeLock`. */
   lock: 1,
   /**
-   * A committed attempt's writes for other partitions, encoded by `writePartitionWrites`. Empty if the attempt was
-   * aborted.
+   * The commit decision of a transaction attempt: its writes for other partitions, encoded by `writePartitionWrites`.
+   * Empty if the attempt was aborted.
    */
   outcome: 2,
   /** The stored reply for an idempotency token. */
@@ -39,7 +39,10 @@ export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): U
  */
 export const everyKey: Uint8Array = new Uint8Array()
 
-/** In-memory form of a hidden record of an unfinished transaction: a lock, or an outcome with writes. */
+/**
+ * In-memory form of a stored record of an unfinished transaction: a lock, or a commit decision with writes for other
+ * partitions.
+ */
 export interface TransactionRecord {
   /** The record's key, as a Latin-1 string. */
   readonly name: string
@@ -48,9 +51,12 @@ export interface TransactionRecord {
   readonly sinceMs: number
   /** Whether the record was loaded from the store, and so may be older than `sinceMs`. */
   readonly wasLoaded: boolean
-  /** The locked keys. An attempt may add more. */
+  /** The locked keys. The transaction may add more later. */
   keys: readonly string[]
-  /** Whether the lock is an early one, under which nothing commits. See `Lock.isEarly`. */
+  /**
+   * Whether the lock is preliminary: its transaction must upgrade it before committing any write to this partition. See
+   * `Lock.isEarly`.
+   */
   isEarly: boolean
 }
 
@@ -58,7 +64,7 @@ export interface TransactionRecord {
  * Lock table of one partition: an in-memory index of the lock and outcome records of its unfinished transactions.
  * `CommandView` checks each key access against it.
  *
- * The hidden records in the store and the journal are the source of truth. `locksOf` builds the table lazily, and
+ * Those records, in the store and the journal, are the source of truth. `locksOf` builds the table lazily, and
  * `trackEntry` keeps it current. At a leader it includes uncommitted entries, so it is dropped when the leader steps
  * down.
  */
@@ -74,7 +80,7 @@ export class Locks {
   readonly #cursor = new WriteCursor()
   /** Released locks, each with the index of the releasing entry. They are kept until that entry is applied. */
   readonly #releasedLocks: { readonly record: TransactionRecord; readonly number: number }[] = []
-  /** The lock that most recently blocked an attempt to lock `everyKey`. */
+  /** The lock that most recently blocked a request to lock the entire partition (`everyKey`). */
   #everyKeyBlocker: TransactionRecord | undefined
 
   constructor(prefix: Uint8Array) {
@@ -111,9 +117,9 @@ export class Locks {
   }
 
   /**
-   * Returns the lock that prevents an attempt from locking any more keys. A lock on `everyKey` excludes the locks of
-   * all other attempts. To keep a request for it from starving, attempts that hold no lock queue behind the request.
-   * `own` is the key of the attempt's own lock record.
+   * Returns the lock that prevents a transaction from locking any more keys. A lock on the entire partition
+   * (`everyKey`) excludes the locks of all other transactions. To keep a request for it from starving, transactions
+   * that hold no lock queue behind that request. `own` is the key of the transaction's own lock record.
    */
   findConflict(own: Uint8Array, wantsEveryKey: boolean): TransactionRecord | undefined {
     const name = keyText(own, 0, own.length)
@@ -132,8 +138,8 @@ export class Locks {
   }
 
   /**
-   * Updates the table with the hidden records that the entry at index `number` writes or deletes. `applied` is the
-   * applied index.
+   * Updates the table with the lock and outcome records that the entry at index `number` writes or deletes. `applied`
+   * is the applied index.
    */
   trackEntry(entry: Entry, number: number, applied: number, nowMs: number): void {
     while (this.#releasedLocks.length > 0 && this.#releasedLocks[0]!.number <= applied) this.#releasedLocks.shift()

@@ -11,15 +11,15 @@ const waitingMax = 1 << 16
 
 /** Outgoing messages for one peer. */
 interface Queue {
-  /** Messages to send at the end of the turn. */
+  /** Messages to send at the end of the event loop turn. */
   ready: StrongMessage[]
   /** Messages to send once the log is fsynced up to their LSN. */
   waiting: { readonly lsn: number; readonly message: StrongMessage }[]
 }
 
 /**
- * Buffers the outgoing messages of a turn, and sends them as one batch per peer. A message with an LSN is held back
- * until the log is fsynced up to that LSN, so it never reveals state that is not durable.
+ * Buffers the outgoing messages of an event loop turn, and sends them as one batch per peer. A message with an LSN is
+ * held back until the log is fsynced up to that LSN, so it never reveals state that is not durable.
  */
 export class MessageQueues {
   readonly #storage: JournalStorage

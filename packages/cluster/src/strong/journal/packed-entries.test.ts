@@ -11,8 +11,8 @@ const all = [1, 2, 3]
 const thrice = (answer: string): string[] => [answer, answer, answer]
 
 /**
- * Builds a history in which member 1 has three unsent packed entries. The history checks each answer against the
- * committed entries.
+ * Simulates a cluster in which member 1 has three unsent entries that it holds only as bytes (packed). The simulation
+ * checks each command outcome against the committed entries.
  */
 function withPacked(options?: StrongHistoryOptions) {
   const history = withBlocks(options)

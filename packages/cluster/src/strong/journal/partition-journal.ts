@@ -24,8 +24,8 @@ export class PartitionJournal {
   /** The first entry of each term after `base`, in ascending order. */
   #terms: EntryId[] = []
   /**
-   * Cache of the unapplied entries up to index `#recentEnd`, which saves log reads. Packed entries and entries received
-   * in blocks are not cached.
+   * Cache of the unapplied entries up to index `#recentEnd`, which saves log reads. Entries on the replication fast
+   * path (`BlockSender`, `BlockReceiver`) are not cached.
    */
   readonly #recent: Entry[] = []
   #recentEnd = 0
@@ -42,7 +42,7 @@ export class PartitionJournal {
 
   /**
    * Moves this journal's data from its private table into the node's shared table. Returns the offset of the
-   * partition's line.
+   * partition's row in `table.numbers`.
    */
   moveTo(table: PartitionTable, partition: number): number {
     const { last } = this

@@ -2,7 +2,7 @@ import { EntryRing } from './entry-ring.js'
 import { OffsetList } from './offset-list.js'
 
 /**
- * Column offsets within a partition's line of the `PartitionTable`. `Replica` and `PartitionJournal` document the
+ * Column offsets within a partition's row (line) of the `PartitionTable`. `Replica` and `PartitionJournal` document the
  * columns through their accessors.
  */
 export const column = {
@@ -15,9 +15,15 @@ export const column = {
   readsUntilMs: 6,
   /** Bloom filter of the keys with uncommitted writes. See `PendingKeys`. */
   keyFilter: 7,
-  /** The term in which the partition is packed, or 0 if it is not packed. See `Replica.unpack`. */
+  /**
+   * The leader's term while it holds the partition's uncommitted entries only as bytes in the `EntryRing` (packed), and
+   * otherwise 0. See `Replica.unpack`.
+   */
   packedTerm: 8,
-  /** Ring serial of the last packed entry, and total write bytes of all packed entries. */
+  /**
+   * While the uncommitted entries exist only in the `EntryRing`: the serial number of the last one, and the total size
+   * of their writes.
+   */
   packedLast: 9,
   packedBytes: 10,
   /**
@@ -39,7 +45,10 @@ const bufferedOffsetsMax = 16_384
  * writes them directly.
  */
 export class PartitionTable {
-  /** The lines of all partitions. `add` may replace the array, so do not cache it across such a call. */
+  /**
+   * The counters of all partitions, `lineLength` per partition. `add` may replace the array, so do not cache it across
+   * such a call.
+   */
   numbers = new Float64Array(0)
   readonly ring: EntryRing = new EntryRing()
   /** For each partition, the log offsets of its entries. */
@@ -51,7 +60,7 @@ export class PartitionTable {
   #buffer = new Float64Array(2)
   #bufferLength = 0
 
-  /** Adds an empty line for the partition, and returns its offset in `numbers`. */
+  /** Adds a zeroed row of counters for the partition, and returns its offset in `numbers`. */
   add(partition: number): number {
     const line = partition * lineLength
     if (line >= this.numbers.length) {

@@ -5,7 +5,10 @@ import type { PendingFinder, PendingWrite } from './pending-writes.js'
 import type { Replica } from './replica.js'
 import { WriteCursor } from './write-list.js'
 
-/** Maximum number of packed writes with which a read compares its key. Beyond that, `PendingWrites` is faster. */
+/**
+ * Maximum number of uncommitted writes in the `EntryRing` with which a read compares its key one by one. Beyond that,
+ * the `PendingWrites` index is faster.
+ */
 const comparedMax = 32
 
 /** Hashes a key to one of the 30 bits of the key filter, which lets most reads rule out an uncommitted write. */
@@ -16,8 +19,9 @@ function filterBitOf(source: Uint8Array, start: number, end: number): number {
 }
 
 /**
- * Finds a key's uncommitted write at a leader. A per-partition Bloom filter and a short scan of the packed entries rule
- * out most keys. Only the remaining reads unpack the partition and consult `PendingWrites`.
+ * Finds a key's uncommitted write at a leader. A per-partition Bloom filter and a short scan of the uncommitted entries
+ * in the `EntryRing` rule out most keys. Only the remaining reads convert those entries to objects and consult
+ * `PendingWrites`.
  */
 export class PendingKeys implements PendingFinder {
   readonly #table: PartitionTable

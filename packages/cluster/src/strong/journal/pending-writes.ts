@@ -33,8 +33,8 @@ export class PendingWrites {
   /** Index of the last entry whose ordinary keys have been added. */
   #keysIndexedUpTo = 0
   /**
-   * Index of the last entry whose collection pages have been added. Pages are indexed separately, because most commands
-   * find them in the page cache.
+   * Index of the last entry whose writes to collection B-tree pages have been added. Pages are indexed separately,
+   * because most commands find them in the page cache.
    */
   #pagesIndexedUpTo = 0
 

@@ -3,8 +3,8 @@ import type { ResumePoint } from './resume-point.js'
 import type { SnapshotSender } from './snapshot-sender.js'
 
 /**
- * Column offsets within a partition's line of a `PeerWindow`. `blockBefore` is the window's `newestBlock` when the
- * `Progress` was created.
+ * Column offsets within a partition's row of `PeerWindow.numbers`. `blockBefore` is `PeerWindow.newestBlock` at the
+ * time when the `Progress` was created.
  */
 const column = {
   matchIndex: 0,
@@ -28,7 +28,7 @@ export class PeerWindow {
   heartbeatAckedAtMs: number = Number.NEGATIVE_INFINITY
   /** Bytes of unacknowledged entries, across all partitions. */
   inFlightBytes = 0
-  /** Number of the last block to which an entry was added, whether or not the block has been sent. */
+  /** Number of the last replication batch (`Block`) to which an entry was added, whether or not it has been sent. */
   newestBlock = 0
   /** Snapshots with a chunk in flight. */
   readonly sending: Set<SnapshotSender> = new Set()
@@ -40,7 +40,7 @@ export class PeerWindow {
    */
   numbers: Float64Array = new Float64Array(0)
 
-  /** Resets the partition's line, and returns its offset in `numbers`. */
+  /** Resets the partition's row of counters, and returns its offset in `numbers`. */
   beginLine(partition: number): number {
     const line = partition * lineLength
     if (line >= this.numbers.length) {
@@ -54,8 +54,8 @@ export class PeerWindow {
   }
 
   /**
-   * Whether entry `number` may go into a block: the peer is responsive, has the entry at `termStartIndex`, and has been
-   * sent all entries before `number`.
+   * Whether entry `number` may go into the peer's next multi-partition batch (`Block`): the peer is responsive, has the
+   * entry at `termStartIndex`, and has been sent all entries before `number`.
    */
   isCaughtUp(partition: number, number: number, termStartIndex: number): boolean {
     const { numbers } = this
@@ -72,8 +72,8 @@ export class PeerWindow {
   }
 
   /**
-   * Whether the block was built after the partition's current `Progress` was created. The acknowledgement of an older
-   * block, from an earlier leadership or before the peer started over, must be ignored.
+   * Whether replication batch number `block` was built after the partition's current `Progress` was created. The
+   * acknowledgement of an older batch, from an earlier leadership or before the peer started over, must be ignored.
    */
   isCurrentBlock(partition: number, block: number): boolean {
     return block > this.numbers[partition * lineLength + column.blockBefore]!
@@ -112,7 +112,7 @@ export class Progress {
   commit = 0
   /** The follower's boot number in the last append. */
   boot = 0
-  /** The follower's resume point from an unfinished snapshot, to be used by the next snapshot. */
+  /** How much of an unfinished snapshot the follower already has, so that the next snapshot can skip that part. */
   resume: ResumePoint | undefined
   /** The `prevIndex` of the follower's last `AppendReject`. */
   rejectedIndex = 0

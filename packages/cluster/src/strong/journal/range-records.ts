@@ -13,8 +13,8 @@ import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
  */
 
 /**
- * Visits the first records of the range, using the fraction `share` of a turn's scan budget. Returns the exclusive end
- * of the scanned part, and the bytes read.
+ * Visits the first records of the range, using the fraction `share` of the scan budget of one event loop turn. Returns
+ * the exclusive end of the scanned part, and the bytes read.
  */
 function scanRange(
   { store, config }: StrongDeps,
@@ -41,7 +41,7 @@ function scanRange(
   return { lt, bytes }
 }
 
-/** The range copy of a node that has no data of the partition. */
+/** Returns the `RangeCopy` with which a node responds if it has no data of the partition. */
 export const emptyCopy = (partition: number): RangeCopy => ({
   partition,
   promisedTerm: 0,
@@ -52,8 +52,9 @@ export const emptyCopy = (partition: number): RangeCopy => ({
 })
 
 /**
- * Reads the first part of a requested range. The response ends wherever one of this node's damaged ranges begins or
- * ends, so that each copy is either entirely intact or not.
+ * Reads the first part of a key range that a repairing node has requested. The response ends wherever one of this
+ * node's own damaged ranges begins or ends, so that each partition's records in it are either all intact or all
+ * suspect.
  */
 export function respondToRangeRequest(
   deps: StrongDeps,
@@ -73,8 +74,8 @@ export function respondToRangeRequest(
   })
   const requested = new Set(partitions)
   const lists = new Map<number, WriteListBuilder>()
-  // Use half a turn's budget, so that the receiver can compare the response in one turn even if its store has more
-  // keys.
+  // Use half of the scan budget, so that the receiver can compare the response with its store in one event loop turn,
+  // even if that store has more keys.
   const read = scanRange(deps, { gte, lt }, 0.5, (partition, record) => {
     if (!requested.has(partition)) return
     if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
@@ -91,7 +92,8 @@ export function respondToRangeRequest(
 }
 
 /**
- * Whether the local journal has the newest entry that the copy may reflect, and all entries that the copy is missing.
+ * Whether the local journal can bring the fetched records up to date: it has the newest entry that they may reflect,
+ * and all entries that they are missing.
  */
 export const canRollForward = ({ journal }: Replica, { applied, newest }: RangeCopy): boolean =>
   applied >= journal.base && journal.termAt(newest.number) === newest.term
@@ -99,7 +101,10 @@ export const canRollForward = ({ journal }: Replica, { applied, newest }: RangeC
 export interface RangePatch {
   readonly replica: Replica
   readonly copy: RangeCopy
-  /** Whether the copy replaces the range. Otherwise it is merged, which only adds keys and newer versions. */
+  /**
+   * Whether the fetched records replace the local ones in the range. Otherwise they are merged, which only adds keys
+   * and newer versions.
+   */
   readonly replaces: boolean
 }
 
@@ -111,8 +116,8 @@ interface CopiedRecord {
 }
 
 /**
- * Rolls the fetched copies forward and writes their differences from the local store in one atomic write. Returns the
- * exclusive end of the patched range, and the bytes read.
+ * Brings the fetched records up to date from the local journal, and writes their differences from the local store in
+ * one atomic write. Returns the exclusive end of the patched range, and the bytes read.
  */
 export function patchRange(
   deps: StrongDeps,

@@ -10,8 +10,8 @@ import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
 
 /**
- * Maximum number of entries replayed to roll the copies of one response forward. Applies only if the source can catch
- * up instead.
+ * Maximum number of journal entries replayed to bring the records of one `RangeResponse` up to date. Applies only if
+ * the responding replica can catch up instead.
  */
 const replayedEntriesMax = 16_384
 /** Interval at which the progress of a long repair is saved. */
@@ -19,7 +19,7 @@ const saveEveryMs = 5000
 
 /** The repair of one partition. */
 interface PartitionRepair {
-  /** Index into the candidate sources. It advances when a source cannot help. */
+  /** Index into the replicas from which the damaged range can be fetched. It advances when one of them cannot help. */
   sourceIndex: number
   /** Number of useless responses and timeouts since the last progress. */
   failures: number
@@ -60,7 +60,7 @@ export class RangeRepair {
   readonly #markDirty: (replica: Replica) => void
   readonly #repairs = new Map<Replica, PartitionRepair>()
   readonly #sources = new Map<MemberNumber, RepairSource>()
-  /** Messages that need a store scan, keyed by kind and sender. One is handled per turn. */
+  /** Messages that need a store scan, keyed by kind and sender. One is handled per event loop turn. */
   readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeResponse }>()
   /** The partitions that other nodes are repairing. */
   readonly #peerRepairs = new Map<
@@ -133,7 +133,7 @@ export class RangeRepair {
 
   /**
    * Handles one queued message, sends requests and saves progress. Call it once `wakeAtMs` is reached, unless the store
-   * is removing corruption. Returns whether it has used the turn's scan budget.
+   * is removing corruption. Returns whether it has used the scan budget of this event loop turn.
    */
   work(): boolean {
     const { now, config, store } = this.#deps
@@ -152,7 +152,7 @@ export class RangeRepair {
     return next !== undefined
   }
 
-  // Requests
+  // Choosing replicas and requesting the damaged ranges from them
 
   /**
    * Returns the other replicas and learners that may still respond. The leader comes first, because its copy needs no
@@ -242,7 +242,7 @@ export class RangeRepair {
     repair.retriesAtMs = now.monotonicMs + Math.min(repeats * config.retryMs, config.chunkRetryMs)
   }
 
-  // Responses
+  // Applying the fetched records
 
   #onResponse(from: MemberNumber, { id, range, copies, readBytes }: RangeResponse): void {
     const source = this.#sources.get(from)!
@@ -296,8 +296,8 @@ export class RangeRepair {
   }
 
   /**
-   * Accepts the merged records where no replica has an intact copy, and reports a possible loss (rule 41). All other
-   * replicas must have responded first.
+   * Where no replica has an intact copy of a range, settles for the records merged from the corrupt copies, and reports
+   * a possible loss (rule 41). All other replicas must have responded first.
    */
   #acceptLoss(replica: Replica, leaderState: LeaderState, { merged }: PartitionRepair): void {
     const { sink, membership } = this.#deps
@@ -317,7 +317,7 @@ export class RangeRepair {
     this.#advance(replica, others.map((member) => merged.get(member)!).reduce(lowerKey, lt))
   }
 
-  // Saving
+  // Persisting the repair progress
 
   /**
    * Saves the repair progress. A range stays marked as damaged in the journal until the store has fsynced its repair.

@@ -14,7 +14,10 @@ const refusalMs = 5000
 export class Refusals {
   /** Whether the process is shutting down, so that this node should not lead. */
   isStopping = false
-  /** Time until which store passes are paused, after a read hit corruption that will not be repaired. */
+  /**
+   * Time until which the store scans for snapshots and deletions are paused, after a read hit corruption that will not
+   * be repaired.
+   */
   passesResumeAtMs = 0
   readonly #deps: StrongDeps
   readonly #healing: Healing
@@ -83,7 +86,8 @@ export class Refusals {
       return
     const { self, now, sink, store, config } = this.#deps
     if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
-      // A sole replica leaves its corruption in place. Its disk still accepts writes, so only pause the passes.
+      // A sole replica leaves its corruption in place. Its disk still accepts writes, so only pause the store scans for
+      // snapshots and deletions.
       this.passesResumeAtMs = now.monotonicMs + config.chunkRetryMs
       return
     }

@@ -48,7 +48,7 @@ export class ReplicaData {
   readonly #backlog: Backlog
   /** Offset to trim the log to, once the backlog has copied the entries that other replicas need. */
   #trimOffset: number | undefined
-  /** Whether `dropLog` was called. The drop starts when no checkpoint is in progress. */
+  /** Whether `dropLog` has asked to delete the corrupt log. That starts when no checkpoint is in progress. */
   #isDropDue = false
   #isDropping = false
   readonly #times: ReservedTimes
@@ -100,7 +100,7 @@ export class ReplicaData {
     replica.invalidateFastPaths()
   }
 
-  // Promises
+  // Persisting promises not to follow lower terms
 
   /**
    * Promises to reject terms below `term`. Messages about the partition are held back until the promise is fsynced
@@ -117,7 +117,8 @@ export class ReplicaData {
     const expiryTime = wasLeader
       ? hybridTimeOf(advanceExpiryClock(this.#deps, now.wallMs))
       : leases.expiryTimeUnderLease(replica, now.monotonicMs)
-    // Include the time floor, because change stream readers may have been told that it is closed.
+    // Include the lower bound on timestamps logged for change streams, because readers may have been told that no
+    // earlier entry will follow.
     const time = Math.max(replica.time, expiryTime, hybridTimeOf(storage.timeFloorMs))
     this.save(replica, { promisedTerm: term, time })
     replica.leader = leader
@@ -133,7 +134,7 @@ export class ReplicaData {
       this.save(replica, { hasIntactLog })
   }
 
-  // The journal
+  // Appending, truncating and applying journal entries
 
   /**
    * Appends those entries after `prevIndex` that the journal does not have yet, truncating it at the first entry with a
@@ -166,8 +167,9 @@ export class ReplicaData {
   }
 
   /**
-   * Appends an entry to a packed partition, and returns its ring serial. The entry's time must already be reserved. The
-   * sink gets the answer for `id` later.
+   * Appends an entry on the fast path, which keeps it only as bytes in the `EntryRing`, and returns its serial number
+   * there. `reserveTime` must already cover the entry's time. Its outcome is later reported under `id` to
+   * `StrongSink.answer`.
    */
   appendPacked(entry: SealedEntry, id: number, deadlineMs: number): number {
     const { storage, table } = this.#deps
@@ -184,12 +186,18 @@ export class ReplicaData {
     return serial
   }
 
-  /** Reserves `time`, and returns the LSN that must be fsynced before an entry with that time counts, or 0. */
+  /**
+   * Ensures that the logged upper bound on entry times covers `time`. Returns the LSN that must be fsynced before an
+   * entry with that time counts as stored, or 0.
+   */
   reserveTime(time: number): number {
     return this.#times.reserve(time)
   }
 
-  /** Extends the time reservation. Call it periodically, so that entries need not wait for a reservation. */
+  /**
+   * Extends the logged upper bound on entry times (`ReservedTimes`). Call it periodically, so that entries need not
+   * wait for the fsync of a new bound.
+   */
   reserveTimes(): void {
     this.#times.reserve(hybridTimeOf(this.#deps.now.wallMs))
   }
@@ -200,14 +208,15 @@ export class ReplicaData {
    */
   saveTimeFloor(timeMs: number): number {
     const { storage, config } = this.#deps
-    // Reserve the time too: if a power loss drops the floor record, the reservation takes its place.
+    // Raise the upper bound in `ReservedTimes` too. If a power loss drops the record of the time floor, the node
+    // continues above that bound, and so still above the floor.
     const reservedLsn = this.#times.reserve(hybridTimeOf(timeMs))
     if (timeMs > storage.timeFloorMs) storage.saveTimeFloor(timeMs)
     advanceExpiryClock(this.#deps, timeMs)
     return config.durability === 'machine' ? storage.lsn : reservedLsn
   }
 
-  /** Whether a time reservation is waiting for an fsync. */
+  /** Whether a new upper bound on entry times (`ReservedTimes`) is waiting for an fsync. */
   get isReserving(): boolean {
     return this.#times.isWaiting
   }
@@ -349,21 +358,21 @@ export class ReplicaData {
     while (waiters.length > kept) waiters.pop()
   }
 
-  // The records
+  // Discarding and replacing a partition's records in the store
 
   /**
    * Discards the journal and marks the records as partial. Until the records are deleted and any snapshot is complete,
    * the replica responds as if its journal were empty. The promised term is kept.
    */
   discardState(replica: Replica): void {
-    // A damaged replica that discards its state no longer has an intact log (rule 31).
+    // A damaged replica that discards its state loses entries that it has acknowledged (rule 31).
     if (replica.damaged) this.setLogIntact(replica, false)
     this.#resetTo(replica, noEntry, true)
   }
 
   /**
-   * Logs the resume point of a snapshot. Call it before the records change, so that the next process finds the point
-   * after a crash.
+   * Logs how much of an incoming snapshot this replica has. Call it before the records change, so that the next process
+   * can resume from there after a crash.
    */
   setResume(replica: Replica, resume: ResumePoint | undefined): void {
     if (resume === replica.resume) return
@@ -454,7 +463,7 @@ export class ReplicaData {
     for (const { id, wrote } of replica.waiters.splice(0)) this.#deps.sink.answer(id, wrote ? 'uncertain' : 'elsewhere')
   }
 
-  // The log
+  // Checkpointing and trimming the shared log
 
   /** Schedules a checkpoint that trims all of the log written so far, because that part is corrupt. */
   dropLog(): void {
@@ -475,8 +484,9 @@ export class ReplicaData {
   }
 
   /**
-   * Advances checkpointing by one step. Call it in each turn. A checkpoint fsyncs the store and logs each partition's
-   * applied entry. Earlier entries are then needed only by other replicas, and the oldest part of the log is trimmed.
+   * Advances checkpointing by one step. Call it in each event loop turn. A checkpoint fsyncs the store and logs each
+   * partition's applied entry. Earlier entries are then needed only by other replicas, and the oldest part of the log
+   * is trimmed.
    */
   trimLog(): void {
     const { self, storage, store, config } = this.#deps
@@ -555,8 +565,8 @@ export class ReplicaData {
     if (this.#isDropDue) this.#backlog.cancelCopy()
     else if (!this.#backlog.copyBeforeTrim(offset, this.#isDropping)) return
     this.#trimOffset = undefined
-    // Do not trim while a drop is due. The store may not have fsynced an entry that was dropped as unreadable, and
-    // until it has, a restart must find the corruption.
+    // Do not trim while `dropLog` is pending. An entry removed as unreadable may not be fsynced in the store yet, and
+    // until it is, a restart must still find the corruption in the log.
     if (this.#isDropDue) return
     const begin = this.#deps.storage.trimBefore(offset)
     for (const replica of this.#replicas) replica?.journal.trimBefore(begin)

@@ -66,8 +66,8 @@ export class ReplicaPositions {
   }
 
   /**
-   * Returns the awaited replica that is furthest behind, and its index. The index is `Infinity` if no replica is
-   * awaited.
+   * Returns the replica that is furthest behind, among those for which the `Backlog` keeps entries, and its index. The
+   * index is `Infinity` if there is no such replica.
    */
   lowest({ partition }: Replica): { readonly member: MemberNumber; readonly number: number } {
     let lowest = { member: 0, number: Number.POSITIVE_INFINITY }

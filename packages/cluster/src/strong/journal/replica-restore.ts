@@ -25,15 +25,16 @@ export function restoreReplica(
   replica.time = state.time
   replica.hasIntactLog = state.hasIntactLog && !(hadPowerLoss && config.durability === 'process')
   replica.partial = state.partial && !isDamaged
-  // Drop the resume point after a power loss, because the store may be missing chunks that the log has recorded.
+  // Do not resume an unfinished snapshot after a power loss, because the store may be missing chunks that the log has
+  // recorded.
   replica.resume = replica.partial && !hadPowerLoss ? state.resume : undefined
   replica.damaged = state.damaged
   replica.damagedRanges = replica.unrepaired = state.damagedRanges ?? noRanges
   // After a power loss, the store may be missing the entries after `lastSynced`, so they are applied again.
   replica.commit = hadPowerLoss ? replica.lastSynced.number : Math.max(replica.lastSynced.number, commit)
   replica.appliedTime = journal.entry(replica.commit)?.time ?? 0
-  // Lost entries may have used any reserved time. If no entries were lost, start from the time at which the reservation
-  // was made, in case the clock has been set back.
+  // Lost entries may have had any time up to the logged upper bound (`reservedTime`). If no entries were lost, start
+  // from the time at which that bound was logged, in case the clock has been set back.
   const reserved = storage.reservedTime - (replica.hasIntactLog && !isDamaged ? reservedAhead : 0)
   const lostEntriesTime = hadPowerLoss || isDamaged ? reserved : 0
   replica.time = Math.max(replica.time, journal.entry(journal.last)?.time ?? 0, lostEntriesTime)

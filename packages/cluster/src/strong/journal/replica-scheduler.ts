@@ -11,11 +11,13 @@ import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import type { LeaseRelease } from './strong-message.js'
 
 /**
- * Decides which partitions need work at the end of a turn, and does that work: starting or ending leadership,
- * committing, replicating, answering reads and dropping removed replicas. `StrongNode.tick` calls `endTurn`.
+ * Decides which partitions need work at the end of an event loop turn, and does that work: starting or ending
+ * leadership, committing, replicating, answering reads and dropping removed replicas. `StrongNode.tick` calls
+ * `endTurn`.
  *
- * An input marks a partition as dirty, which processes it once. A partition with unfinished work stays active, and is
- * polled until that work is done. Idle and packed partitions are not processed.
+ * A message or command marks a partition as dirty, which processes it once. A partition with unfinished work stays
+ * active, and is polled until that work is done. Idle partitions, and those that `BlockSender` handles alone, are not
+ * processed.
  */
 export class ReplicaScheduler {
   readonly #deps: StrongDeps
@@ -24,16 +26,19 @@ export class ReplicaScheduler {
   readonly #followerRole: FollowerRole
   readonly #leaderRecovery: LeaderRecovery
   readonly #refusals: Refusals
-  /** Partitions that had an input in this turn, other than a read. */
+  /** Partitions that need processing at the end of this event loop turn, for a reason other than a read. */
   #dirty: Replica[] = []
-  /** Partitions that were read in this turn. */
+  /** Partitions that were read in this event loop turn. */
   #read: Replica[] = []
   /** Partitions with unfinished work. They are polled periodically, even without an input. */
   readonly #active = new Set<Replica>()
   #polledAtMs = Number.NEGATIVE_INFINITY
   /** The log's fsynced LSN at the last poll. A higher LSN triggers a poll, because replies may be waiting for it. */
   #syncedLsn = 0
-  /** For each follower, the expiry clock in the last heartbeat sent ahead of a lease release. */
+  /**
+   * For each follower, the record expiry time (`expiryClockMs`) in the last heartbeat that preceded a lease release. It
+   * avoids repeating that heartbeat for each partition.
+   */
   readonly #sentExpiryClockMs = new Map<MemberNumber, number>()
 
   constructor(
@@ -60,8 +65,8 @@ export class ReplicaScheduler {
   }
 
   /**
-   * Stops polling a packed partition whose configuration is settled. All its pending work is in blocks, and
-   * `BlockSender` marks it dirty if anything goes wrong.
+   * Stops polling a partition on the replication fast path, if the topology records its configuration as committed
+   * (`settled`). `BlockSender` tracks all its pending work, and marks it dirty if anything goes wrong.
    */
   quiesce(replica: Replica): void {
     if (replica.partitionConfig?.settled === true && replica.partitionConfig.term === replica.leaderState!.term)
@@ -148,7 +153,10 @@ export class ReplicaScheduler {
     }
   }
 
-  /** Does a partition's end-of-turn work. Returns whether the partition must stay active. */
+  /**
+   * Does a partition's work at the end of an event loop turn. Returns whether the partition has unfinished work, and so
+   * must be polled.
+   */
   #process(replica: Replica): boolean {
     this.#dropIfRemoved(replica)
     if (replica.partial) this.#followerRole.finishSnapshot(replica)
@@ -185,7 +193,8 @@ export class ReplicaScheduler {
       if (!this.#leaderRole.replicate(replica, leaderState, member, this.#refusals.refuses(member))) isCaughtUp = false
     // The configuration may be newer than the leader state, if this node has yet to start its term.
     const isUnsettled = partitionConfig !== undefined && !partitionConfig.settled
-    // Do not settle during a repair: settling lets former replicas drop records that the repair may need.
+    // Do not report the configuration as committed (`settled`) during a repair, because former replicas would then drop
+    // records that the repair may need.
     if (
       isUnsettled &&
       partitionConfig.term === leaderState.term &&
@@ -201,7 +210,7 @@ export class ReplicaScheduler {
     return true
   }
 
-  // Stepping down
+  // Giving up leadership and dropping removed replicas
 
   /**
    * Gives up this node's leadership of the partition, if any. The leader stops serving before it releases its leases
@@ -237,7 +246,7 @@ export class ReplicaScheduler {
    * (rule 8).
    */
   #dropIfRemoved(replica: Replica): void {
-    // Wait while the store is healing, because it may soon report that only a few keys need deleting.
+    // Wait while the store is removing corruption, because it may soon report that only a few keys need deleting.
     if (replica.isInConfig || isHealing(this.#deps.store)) return
     const { partitionConfig, learners, promisedTerm, journal } = replica
     const isDropped = journal.last === 0 && !replica.damaged && replica.hasIntactLog

@@ -62,7 +62,10 @@ export class Replica {
    * unless there is a `resume` point.
    */
   partial = false
-  /** Resume point of an unfinished snapshot. The partial records are kept, and a later snapshot supplies the rest. */
+  /**
+   * How much of an unfinished snapshot this replica has. The partial records are kept, and a later snapshot supplies
+   * the rest.
+   */
   resume: ResumePoint | undefined
   /**
    * Whether the records are untrustworthy. If `hasIntactLog` is false, so is the journal. Both are discarded as soon as
@@ -94,20 +97,23 @@ export class Replica {
   storeLsn = 0
   /** The snapshot being received, if any. */
   incomingSnapshot: IncomingSnapshot | undefined
-  /** Commands that are waiting for an entry to commit. Empty while the partition is packed. */
+  /**
+   * Commands that are waiting for an entry to commit. Empty while the fast path keeps them in the `EntryRing` instead
+   * (see `unpack`).
+   */
   readonly waiters: CommitWaiter[] = []
   /** LSN of the promise. Messages about the partition are held back until the log is fsynced up to it. */
   promiseLsn = 0
   /**
    * LSN that must be fsynced before entries count as stored. It covers the first entry of the journal's last term (rule
-   * 19) and the reservation of the entries' times.
+   * 19) and the logged upper bound on the entries' times (`ReservedTimes`).
    */
   termLsn = 0
-  /** Whether `ReplicaScheduler` must process the partition at the end of this turn. */
+  /** Whether `ReplicaScheduler` must process the partition at the end of this event loop turn. */
   isDirty = false
   /** Whether the partition has unfinished work, so that `ReplicaScheduler` polls it. */
   isActive = false
-  /** Whether a read-only command has run in this turn. */
+  /** Whether a read-only command has run in this event loop turn. */
   hasReads = false
   /** Time before which polling can skip the partition. */
   idleUntilMs = 0
@@ -173,7 +179,7 @@ export class Replica {
     this.#table.numbers[this.#line + column.acknowledged] = number
   }
 
-  /** Caches that the replica may accept blocks of this term. See `BlockReceiver`. */
+  /** Caches that the replica may accept entries of this term from multi-partition batches. See `BlockReceiver`. */
   set blockTerm(term: number) {
     this.#table.numbers[this.#line + column.blockTerm] = term
   }
@@ -184,8 +190,8 @@ export class Replica {
   }
 
   /**
-   * Clears `blockTerm` and `readsUntilMs`, and unpacks the partition. Call it when any of their preconditions changes.
-   * The fast paths are re-established on demand.
+   * Clears the cached `blockTerm` and `readsUntilMs`, and converts uncommitted entries back to objects (`unpack`). Call
+   * it when a precondition of these fast paths changes. They are re-established on demand.
    */
   invalidateFastPaths(): void {
     this.blockTerm = -1

@@ -1,18 +1,19 @@
 import type { JournalStorage } from './journal-storage.js'
 
-/** How far ahead times are reserved: 10 seconds, in hybrid time units. */
+/** How far ahead the logged upper bound on entry times is set: 10 seconds, in hybrid time units. */
 export const reservedAhead = 10_000 * 4096
 
 /**
- * Reserves hybrid times on disk before any entry with such a time counts. After a power loss, replicas continue above
- * their reservation, so no new entry gets the time of a lost entry, even if the clocks were set back.
+ * Logs an upper bound on entry times (a reservation) before any entry with such a time counts as stored. After a power
+ * loss, replicas continue above that bound, so no new entry gets the time of a lost entry, even if the clocks were set
+ * back.
  *
  * Times are reserved far ahead, and the reservation is renewed when half of it is left, so entries rarely wait for an
  * fsync.
  */
 export class ReservedTimes {
   readonly #storage: JournalStorage
-  /** End of the fsynced reservation. */
+  /** The fsynced upper bound on entry times, as a hybrid time. */
   #end = 0
   #next = 0
   /** LSN of the newest reservation, which ends at `#next`. */
@@ -27,8 +28,8 @@ export class ReservedTimes {
   }
 
   /**
-   * Extends the reservation if needed. Returns the LSN that must be fsynced before an entry with this time counts, or
-   * 0.
+   * Raises the logged upper bound on entry times if needed. Returns the LSN that must be fsynced before an entry with
+   * this time counts as stored, or 0.
    */
   reserve(time: number): number {
     if (!this.isWaiting) this.#end = this.#next

@@ -7,8 +7,8 @@ import type { StrongMessage } from './strong-message.js'
 const keys = Array.from({ length: 200 }, (_, i) => `key${100 + i}`)
 
 /**
- * A history in which members 1 to 3 replicate 200 records, and learner 4 receives them in snapshot chunks of a few
- * records.
+ * A simulated cluster in which members 1 to 3 replicate 200 records, and learner 4 receives them in snapshot chunks of
+ * a few records.
  */
 class Copy extends StrongHistory {
   /** Total size of the snapshot chunks sent to member 4. */
@@ -200,7 +200,7 @@ test('snapshots that are interrupted again and again during writes end with the 
         if (random.chance(0.3)) copy.operate(copy.member(copy.leader), random.pick(keys), true)
         copy.run(1)
       }
-      // The snapshot for member 5 advances the shared pass while member 4 is away.
+      // The snapshot for member 5 advances the shared store scan while member 4 is away.
       if (random.chance(0.5)) copy.learn(4, 5)
       else if (random.chance(0.3)) copy.learn(4)
       if (random.chance(0.5)) copy.run(random.below(300), [1, 2, 3, 5])

@@ -36,7 +36,7 @@ export class SnapshotSender implements PassReader {
   readonly from: EntryId
   /** When the unacknowledged chunk was first sent, or `Infinity` if no chunk is in flight. */
   waitsSinceMs = Number.POSITIVE_INFINITY
-  /** Marks the partition dirty, so that the leader processes it in this turn. */
+  /** Marks the partition dirty, so that the leader processes it in this event loop turn. */
   readonly wake: () => void
   isUrgent?: () => boolean
   readonly #passes: StorePasses
@@ -54,16 +54,17 @@ export class SnapshotSender implements PassReader {
   /** Index of the last entry added to the chunks. */
   #addedIndex: number
   readonly #replica: Replica
-  /** The resume point from which this snapshot continues, if any. */
+  /** How much of an interrupted snapshot the receiver already had when this one began, if this one continues it. */
   readonly #resumedFrom: ResumePoint | undefined
-  /** The resume point that the receiver will reach with all chunks built so far. */
+  /** How much of the snapshot the receiver will have after all chunks built so far. */
   #reachedPoint: Omit<ResumePoint, 'newest'> | undefined
   /** The key after which the scan began. */
   #beganAfter: Uint8Array = new Uint8Array()
   #last: { readonly end: EntryId; readonly entries: readonly Entry[] } | undefined
 
   /**
-   * `resume` is the resume point that the receiver has reported. It is ignored if this leader cannot continue from it.
+   * `resume` is how much of an interrupted snapshot the receiver has reported having. It is ignored if this leader
+   * cannot continue from there.
    */
   constructor(
     replica: Replica,
@@ -90,7 +91,7 @@ export class SnapshotSender implements PassReader {
     this.#passes = passes
   }
 
-  /** Number of records, of any partition, that have been scanned since this snapshot joined the pass. */
+  /** Number of records, of any partition, that have been scanned since this snapshot joined the shared store scan. */
   get visited(): number {
     return Math.max(0, this.#passes.visited - this.#visitedBefore)
   }
@@ -130,7 +131,8 @@ export class SnapshotSender implements PassReader {
     this.#nextBytes = this.#chunkBytes
     if (reached === undefined) return
     const { after, upTo } = reached
-    // A resume point's range must have no gap, so extend it only if the scan has passed `upTo`.
+    // The key range that the receiver is recorded as having must have no gap, so extend it only if the store scan has
+    // passed `upTo`.
     const began = this.#beganAfter
     const isNext =
       key !== undefined &&

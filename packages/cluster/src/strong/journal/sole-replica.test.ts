@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { StrongHistory } from '../../testing/strong-history.js'
 
 /**
- * Builds a history in which member 1 is the only replica of the keys `a` to `c`, and `b` is corrupt. Member 2 holds the
- * second partition.
+ * Simulates a cluster in which member 1 is the only replica of the keys `a` to `c`, and `b` is corrupt. Member 2 holds
+ * the second partition.
  */
 function withDamagedRecord() {
   const history = new StrongHistory({ rates: [1, 1], owners: [1], secondReplicas: [2] })

@@ -63,7 +63,10 @@ test('many deleted keys take several turns, and no record between them is left o
   expect(turns).toBeGreaterThan(5)
 })
 
-/** Returns a pass over 100 records of partition 0, each of which is charged as 100 bytes. */
+/**
+ * Returns a `StorePass` that scans 100 records of partition 0, each of which is charged as 100 bytes against its rate
+ * limit.
+ */
 function passOverHundred(bytesPerSecond: number): StorePass {
   const records = new MemoryStore()
   for (let i = 0; i < 100; i++) records.putSync(Buffer.from(`${100 + i}`), Buffer.alloc(65))

@@ -3,10 +3,13 @@ import type { BorrowingScan, StrongStore } from './journal-storage.js'
 import { isWithin, type RetainedKeys } from './resume-point.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
-/** A consumer of a `StorePass` that needs all records of one partition, such as a snapshot or a deletion. */
+/**
+ * A consumer of a shared store scan (`StorePass`) that needs all records of one partition, such as a snapshot or a
+ * deletion.
+ */
 export interface PassReader {
   readonly partition: number
-  /** Backpressure: while this is false, the reader can accept no more records, and the pass waits. */
+  /** Backpressure: while this is false, the reader can accept no more records, and the shared store scan waits. */
   readonly isReady: boolean
   /**
    * Receives one record. The record is borrowed, so copy what is needed. Modify the store only in `flush`, not here.
@@ -16,7 +19,7 @@ export interface PassReader {
   readonly retainedKeys?: RetainedKeys | undefined
   /** Whether a quorum may be waiting for this reader. */
   isUrgent?(): boolean
-  /** Called at the end of a step, when the scan is closed and the store may be modified. */
+  /** Called after each batch of visited records, when the store iterator is closed and the store may be modified. */
   flush?(): void
   /** Called once all records have been visited. */
   end(): void
@@ -32,16 +35,16 @@ const cursor = new WriteCursor()
 const beginning = new Uint8Array()
 /** Bytes charged per record in addition to its size, for the work that does not depend on the size. */
 export const recordOverheadBytes = 32
-/** At the base rate, one step scans this many milliseconds' worth of bytes. */
+/** At the base rate limit, one step of the store scan reads this many milliseconds' worth of bytes. */
 const stepMs = 4
 /**
- * Number of turns spent sorting memtables after which the sort steps per turn increase by one, so that sorting
- * overtakes any write rate.
+ * Memtables must be sorted before a scan. Whenever sorting has taken this many more event loop turns, one more sort
+ * step is done per turn, so that sorting overtakes any write rate.
  */
 const turnsPerSortStep = 100
 /**
- * Concurrent writes are sent along with a snapshot. To keep them a small fraction, the pass sends this multiple of
- * their size in scanned records.
+ * Concurrent writes are sent along with a snapshot. To keep them a small fraction of it, the store scan sends this
+ * multiple of their size in scanned records.
  */
 const sentPerWritten = 15
 
@@ -58,8 +61,8 @@ export function asScan(
 }
 
 /**
- * A circular, rate-limited scan of the store that does one bounded step per turn, and is shared by all partitions being
- * copied or deleted. `StorePasses` owns the passes.
+ * A circular, rate-limited scan of the store (a pass) that does one bounded step per event loop turn, and is shared by
+ * all partitions being copied or deleted. `StorePasses` owns the passes.
  *
  * A reader joins at the current position and ends when the scan returns there, so readers that join at different times
  * share the reads. Records written meanwhile may or may not be visited, and the records of a reader's first step may be
@@ -73,8 +76,8 @@ export class StorePass {
   /** Multiplier for the rate. The size and the frequency of the steps each scale with its square root. */
   share = 1
   /**
-   * Whether more range deleters are expected. If so, the pass does not run for deleters alone, so that one round can
-   * serve them all.
+   * Whether more partitions are expected to be deleted soon. If so, the scan pauses while all its readers are
+   * `RangeDeleter`s, so that one round over the store can serve them all.
    */
   batchesRangeDeleters = false
   readonly #store: StrongStore
@@ -87,8 +90,8 @@ export class StorePass {
   #unsortedTurns = 0
   #pausesUntilMs = 0
   /**
-   * Bytes that the pass must send to keep ahead of concurrent writes. Until then, it runs at no less than its base
-   * rate.
+   * Bytes that the scan must still send to keep ahead of concurrent writes. While any are owed, it runs at no less than
+   * its base rate.
    */
   #owedBytes = 0
   /**
@@ -116,15 +119,15 @@ export class StorePass {
 
   #add(reader: PassReader, end: ScanPosition): void {
     if (reader instanceof RangeDeleter) this.#rangeDeleters++
-    // Schedule a flush, because the reader may come from another pass in which its `flush` failed.
+    // Schedule a flush, because the reader may come from another `StorePass` in which its `flush` failed.
     if (reader.flush !== undefined) this.#unflushed.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
 
   /**
-   * Moves the readers that pass `test` to a new, unthrottled pass that continues from the same position. Returns
-   * `undefined` if no reader matches.
+   * Moves the readers that satisfy `test` to a new, unthrottled `StorePass` that continues from the same position.
+   * Returns `undefined` if no reader matches.
    */
   split(test: (reader: PassReader) => boolean): StorePass | undefined {
     let pass: StorePass | undefined
@@ -147,7 +150,7 @@ export class StorePass {
     this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
-  /** Records that a snapshot has had to include `bytes` of concurrent writes, which speeds up the pass. */
+  /** Records that a snapshot has had to include `bytes` of concurrent writes, which speeds up the store scan. */
   recordWritten(bytes: number): void {
     this.#owedBytes += sentPerWritten * bytes
   }
@@ -174,8 +177,8 @@ export class StorePass {
     }
     const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
     const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
-    // Opening the scan for a step is more expensive than reading a few records, so use larger steps while bytes are
-    // owed.
+    // Opening a store iterator for a step is more expensive than reading a few records, so use larger steps while the
+    // scan has to catch up with concurrent writes.
     const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
     const { round } = this.#position
     const after = this.#skip(this.#position.after)
@@ -209,7 +212,7 @@ export class StorePass {
     this.visited += visited
     this.countedBytes += counted
     const spentMs = counted / this.#bytesPerMs
-    // Give credit for a slightly late timer, so that it does not slow the pass down.
+    // Give credit for a slightly late timer, so that it does not slow the scan down.
     this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
     for (const reader of this.#unflushed) reader.flush!()
     this.#unflushed.clear()
@@ -222,7 +225,7 @@ export class StorePass {
 
   /**
    * Sorts part of the memtables, and returns whether they are fully sorted. Otherwise a scan would sort all their
-   * records in one turn.
+   * records in one event loop turn.
    */
   #sortSome(): boolean {
     for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) {
@@ -268,7 +271,7 @@ export class RangeDeleter implements PassReader {
   readonly retainedKeys: RetainedKeys | undefined
   readonly #store: StrongStore
   readonly #onDone: () => void
-  /** The deletions collected in the current step. */
+  /** The deletions collected since the last `flush`. */
   readonly #deletions = new WriteListBuilder()
 
   constructor(partition: number, store: StrongStore, onDone: () => void, retainedKeys?: RetainedKeys) {

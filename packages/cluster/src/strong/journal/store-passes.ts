@@ -2,9 +2,10 @@ import type { StrongStore } from './journal-storage.js'
 import { type PassReader, StorePass } from './store-pass.js'
 
 /**
- * A node's store scans for snapshots and deletions: one rate-limited bulk pass, and any number of urgent passes.
- * Readers for which a quorum may be waiting go into the urgent passes, which run first and unthrottled, so they never
- * wait for bulk copying or its receivers. `StrongNode` calls `work` for at most one step per turn.
+ * A node's shared store scans (passes) for snapshots and deletions: one rate-limited bulk pass, and any number of
+ * urgent passes. Readers for which a quorum may be waiting go into the urgent passes, which run first and unthrottled,
+ * so they never wait for bulk copying or its receivers. `StrongNode` calls `work` for at most one step per event loop
+ * turn.
  */
 export class StorePasses {
   readonly bulk: StorePass
@@ -17,12 +18,15 @@ export class StorePasses {
     this.bulk = new StorePass(store, bytesPerSecond)
   }
 
-  /** Number of records that all passes have visited. */
+  /** Number of records that all store scans have visited. */
   get visited(): number {
     return this.bulk.visited + this.#visitedUrgently
   }
 
-  /** Adds a reader to a suitable pass, and returns the key after which its scan begins. */
+  /**
+   * Adds a reader to the rate-limited store scan, or to an unthrottled one if it is urgent. Returns the key after which
+   * its scan begins.
+   */
   join(reader: PassReader): Uint8Array {
     if (reader.isUrgent?.() !== true) return this.bulk.join(reader)
     // Keep readers that need only some keys apart from readers that need all keys, or they would have to wait for a
@@ -41,7 +45,10 @@ export class StorePasses {
     for (const pass of [this.bulk, ...this.#urgent]) pass.leave(reader)
   }
 
-  /** Moves readers that have become urgent out of the bulk pass, keeping their progress. Call it periodically. */
+  /**
+   * Moves readers that a quorum has begun to wait for from the rate-limited store scan to unthrottled ones, keeping
+   * their progress. Call it periodically.
+   */
   promote(): void {
     for (const needsAll of [false, true]) {
       const pass = this.bulk.split(
@@ -58,7 +65,7 @@ export class StorePasses {
     return atMs
   }
 
-  /** Runs one step of one pass. Urgent passes have priority, and run round-robin. */
+  /** Runs one step of one store scan. The unthrottled (urgent) scans have priority, and run round-robin. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     const pass = this.#urgent.find(({ wakeAtMs }) => wakeAtMs <= nowMs)
     if (pass === undefined) {

@@ -26,7 +26,10 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
   readonly checkpointBytes: number
   /** Maximum bytes of uncommitted entries per partition. Beyond that, `StrongNode.begin` refuses further commands. */
   readonly pendingBytesMax: number
-  /** Maximum number of records scanned per turn for snapshots and repairs. The default takes about a millisecond. */
+  /**
+   * Maximum number of records scanned per event loop turn for snapshots and repairs. The default takes about a
+   * millisecond.
+   */
   readonly scannedPerTurn: number
 }
 
@@ -47,7 +50,10 @@ export interface StrongSink {
   send(to: MemberNumber, messages: readonly StrongMessage[]): void
   /** Reports the outcome of the command with this id. Its reply may be sent only if the outcome is `ok`. */
   answer(id: number, answer: CommitOutcome): void
-  /** Asks the topology to mark the configuration of this term as settled. Called repeatedly until it has done so. */
+  /**
+   * Asks the topology to record that the first entry of this term is committed, by marking its configuration `settled`.
+   * Called repeatedly until it has done so.
+   */
   settled(partition: number, term: number): void
   /**
    * Asks the topology to appoint `better`, which has records that the leader of this term is missing. Called
@@ -57,8 +63,8 @@ export interface StrongSink {
   /** Reports that the disk refused a write, for example because it is full. Replication work in flight is retried. */
   storageFailed(error: unknown): void
   /**
-   * Reports that too few replicas had intact logs, so writes after entry `number` may be lost. After corruption,
-   * earlier writes may be lost too.
+   * Reports that too few replicas still had all the entries that they acknowledged, so writes after entry `number` may
+   * be lost. After corruption, earlier writes may be lost too.
    */
   mayHaveLost(partition: number, number: number): void
   /**
@@ -130,9 +136,9 @@ export interface StrongDeps {
   /** Whether the member has permanently lost its data, and will never respond again. */
   readonly isGone: (member: MemberNumber) => boolean
   readonly membership: ReplicaMembership
-  /** The time of the input being handled. */
+  /** The clock readings for the message, command or tick that is being handled. */
   now: Now
-  /** The catalog from the topology, if it has one. */
+  /** The index and change history settings from the topology, if it has any. */
   catalog?: Catalog | undefined
   /** The latest wall-clock time against which this node has expired records. See `advanceExpiryClock`. */
   expiryClockMs: number

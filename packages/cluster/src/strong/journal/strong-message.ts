@@ -69,8 +69,8 @@ export interface Append extends PartitionHeader {
   readonly entries: readonly Entry[]
   readonly commit: number
   /**
-   * The leader's last index, and the follower's boot number as the leader knew it at that time. A follower needs both
-   * to regain an intact log (rule 26).
+   * The leader's last index, and the follower's boot number as the leader knew it at that time. A follower that has
+   * lost entries needs both to tell when it has them all again (rule 26).
    */
   readonly last: number
   readonly followerBoot: number
@@ -93,7 +93,7 @@ export interface AppendReject extends PartitionHeader {
   readonly kind: 'appendReject'
   readonly prevIndex: number
   readonly applied: number
-  /** The follower's resume point, if it has an unfinished snapshot. */
+  /** How much of an unfinished snapshot the follower already has, if any. */
   readonly resume?: ResumePoint | undefined
 }
 
@@ -107,8 +107,8 @@ export interface SnapshotChunk extends PartitionHeader {
   /** An entry whose writes the snapshot includes. A follower that has this entry needs no snapshot. */
   readonly from: EntryId
   /**
-   * The follower's resume point before this chunk. In the first chunk, it means that an earlier snapshot is being
-   * resumed.
+   * How much of the snapshot the follower has before this chunk. In the first chunk, it means that an earlier snapshot
+   * is being resumed.
    */
   readonly resume?: ResumePoint | undefined
   readonly writes: Uint8Array
@@ -166,8 +166,8 @@ export interface ResyncRequest {
 }
 
 /**
- * The new entries of one turn for one follower, across all partitions in which the follower is caught up. Since
- * protocol 6.
+ * The batch of new entries that a leader sends to one follower in one event loop turn, across all partitions in which
+ * the follower is caught up. Since protocol 6.
  */
 export interface Block {
   readonly kind: 'block'
@@ -194,13 +194,15 @@ export interface BlockAck {
   readonly boot: number
   readonly number: number
   readonly refused: readonly number[]
-  /** How many of the entries that the block announced as committed the follower has applied. */
+  /**
+   * Number of entries that the follower has applied, out of those that the acknowledged `Block` announced as committed.
+   */
   readonly applied: number
 }
 
 /**
- * Asks a follower to log a time floor, so that the leader can close that time for change stream readers. Since protocol
- * 6.
+ * Asks a follower to log a lower bound on its future timestamps, so that the leader can tell change stream readers that
+ * no earlier entry will follow. Since protocol 6.
  */
 export interface TimeFloor {
   readonly kind: 'timeFloor'

@@ -174,7 +174,7 @@ test('a node that reads two new rows soon after its start takes up the last one,
 test('a read that gets no lease is answered at its deadline, although nothing else happens', () => {
   const history = new StrongHistory()
   const { node } = history.member(1)
-  // Let the leader learn that its configuration is settled.
+  // Let the leader learn that the topology records its first entry as committed.
   history.syncTopology(history.member(1))
   history.work(200, [1, 2, 3])
   history.work(200, [1])
@@ -292,7 +292,7 @@ test('an owner that refuses the entries of one partition takes those of the next
   expect(history.partitions.map(({ answered }) => answered)).toEqual([0, 1])
 })
 
-/** Builds a history in which member 1 is the only voting replica and never fsyncs, and member 2 is a learner. */
+/** Simulates a cluster in which member 1 is the only voting replica and never fsyncs, and member 2 is a learner. */
 function withLearner(options: ConstructorParameters<typeof StrongHistory>[0] = {}) {
   const history = new StrongHistory({ rates: [1, 1], owners: [1], ...options })
   history.partition.learners = [2]
@@ -614,7 +614,7 @@ test('what has expired stays so if the clock of the leader is put back', () => {
 })
 
 describe('what has expired at a leader stays so at the next one', () => {
-  /** Builds a history in which member 1 has written a record that expires after 300 ms. */
+  /** Simulates a cluster in which member 1 has written a record that expires after 300 ms. */
   function withRecord() {
     const history = new StrongHistory()
     const [first, second] = history.members as [Member, Member]

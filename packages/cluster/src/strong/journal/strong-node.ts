@@ -238,8 +238,8 @@ export class StrongNode {
   }
 
   /**
-   * Applies a partition's configurations and learners from the topology. `partitionConfigs` starts at the last settled
-   * configuration. An outdated list is ignored.
+   * Applies a partition's configurations and learners from the topology. `partitionConfigs` starts at the last
+   * committed (`settled`) configuration. An outdated list is ignored.
    */
   adopt(partition: number, partitionConfigs: PartitionConfigs, learners: readonly MemberNumber[], now: Now): void {
     this.#deps.now = now
@@ -299,15 +299,15 @@ export class StrongNode {
   }
 
   /**
-   * Enables the block fast path, and journal version 2, which blocks need. Call it once the cluster protocol allows
-   * blocks.
+   * Enables the fast path that replicates entries of many partitions in one `Block` message, and journal version 2,
+   * which it needs. Call it once the cluster protocol allows such messages.
    */
   enableBlocks(): void {
     this.raiseVersion()
     this.#blockSender.isEnabled = true
   }
 
-  // History
+  // Serving the change history: closed timestamps and recent entries
 
   /** Sets the catalog, so that later entries include the index and history writes that it defines. */
   adoptCatalog(catalog: Catalog | undefined, partitions: number): void {
@@ -316,8 +316,8 @@ export class StrongNode {
   }
 
   /**
-   * Asks the other replicas of all partitions that this node leads to log the current time as a floor. See
-   * `ClosedTimeTracker`.
+   * Asks the other replicas of all partitions that this node leads to log the current time as a lower bound on their
+   * future timestamps. See `ClosedTimeTracker`.
    */
   requestTimeFloor(now: Now): void {
     this.#deps.now = now
@@ -328,7 +328,10 @@ export class StrongNode {
     this.closedTime.requestTimeFloor(followers)
   }
 
-  /** Returns a closed time for the partitions, all of which this node must lead. See `ClosedTimeTracker.close`. */
+  /**
+   * Returns a closed timestamp: no future entry of these partitions will have a time at or below it. This node must
+   * lead them all. See `ClosedTimeTracker.close`.
+   */
   closeTime(partitions: readonly number[]): ReturnType<ClosedTimeTracker['close']> {
     return this.closedTime.close(partitions.map((partition) => this.#replicas[partition]!))
   }
@@ -354,7 +357,7 @@ export class StrongNode {
     return storage.syncedLsn >= lsn
   }
 
-  // Damage
+  // Reporting and handling corruption and lagging replicas
 
   /**
    * Whether the store has found corruption that it is about to remove. If so, other replicas take over, and whatever a
@@ -418,8 +421,8 @@ export class StrongNode {
   }
 
   /**
-   * Finishes the running command. The sink gets its outcome under `id`, at the earliest in the next `tick`. Throws if
-   * the disk is full, in which case the command has written nothing and gets no outcome.
+   * Finishes the running command. Its outcome is reported under `id` to `StrongSink.answer`, at the earliest in the
+   * next `tick`. Throws if the disk is full, in which case the command has written nothing and gets no outcome.
    */
   end(id: number, deadlineMs: number): void {
     const { running, view } = this.#leaderRole
@@ -445,8 +448,8 @@ export class StrongNode {
 
   /**
    * Tries to finish the running command without waiting for `tick`. The time passed to `begin` must have been read
-   * after the command arrived. Returns true if the command wrote nothing and may be answered immediately, without a
-   * call to the sink. Otherwise the caller must call `end`.
+   * after the command arrived. Returns true if the command wrote nothing and may be answered immediately, without
+   * `StrongSink.answer`. Otherwise the caller must call `end`.
    */
   endNow(): boolean {
     const isAnswered = this.#leaderRole.endNow()
@@ -545,8 +548,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether the bulk pass is working for a voting replica with incomplete records, which may be this node or a
-   * follower.
+   * Whether the rate-limited store scan is serving a snapshot or deletion for a voting replica with incomplete records,
+   * which may be this node or a follower.
    */
   get isRepairing(): boolean {
     const reader = this.#passes.bulk.findReader(({ partition }) => {
@@ -558,24 +561,27 @@ export class StrongNode {
     return reader !== undefined
   }
 
-  /** Total number of records that the store passes have visited. */
+  /** Total number of records that the store scans for snapshots and deletions have visited. */
   get visited(): number {
     return this.#passes.visited
   }
 
-  /** Total bytes charged against the rate limit of the bulk pass. Urgent passes are not paced, and are excluded. */
+  /**
+   * Total bytes charged against the rate limit of the store scan for snapshots and deletions. Scans that a quorum waits
+   * for are unthrottled, and are excluded.
+   */
   get scannedBytes(): number {
     return this.#passes.bulk.countedBytes
   }
 
-  /** Sets the rate multiplier of the bulk pass. See `StorePass.share`. */
+  /** Sets the multiplier for the rate limit of the store scan for snapshots and deletions. See `StorePass.share`. */
   set passShare(share: number) {
     this.#passes.bulk.share = share
   }
 
   /**
-   * Sets whether the bulk pass defers deletions so that they share one round. It never defers them while a snapshot for
-   * this node is waiting for a deletion.
+   * Sets whether deletions of partitions are deferred, so that they share one scan of the store. They are never
+   * deferred while a snapshot for this node is waiting for a deletion.
    */
   batchRangeDeleters(isWanted: boolean): void {
     const isLearner = ({ partition }: PassReader) => this.#replicas[partition]!.learners.includes(this.#deps.self)
@@ -596,11 +602,11 @@ export class StrongNode {
   }
 
   /**
-   * Times for the history's timeline and clock checks.
+   * Times from which the change history detects restored disks and clocks that were ahead.
    *
    * - `found`: each partition's time on disk at startup (see `TimeReport`).
    * - `latest`: the highest hybrid time of any applied entry or leader heartbeat.
-   * - `hasSavedTimeFloor`: whether this process has saved a time floor.
+   * - `hasSavedTimeFloor`: whether this process has logged a lower bound on its timestamps for a change stream reader.
    */
   get times(): { readonly found: readonly number[]; readonly latest: number; readonly hasSavedTimeFloor: boolean } {
     const applied = Array.from(this.#allReplicas(), ({ appliedTime }) => appliedTime)
@@ -783,7 +789,7 @@ export class StrongNode {
     if (replica.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#followerRole.onAppend(replica, from, message)
-    // An append usually changes only the journal and the records, and needs no end-of-turn processing.
+    // An append usually changes only the journal and the records, so `ReplicaScheduler` need not process the partition.
     if (replica.partial || !replica.isInConfig) this.#scheduler.markDirty(replica)
   }
 
@@ -834,7 +840,10 @@ export class StrongNode {
     if (this.#queues.flush() || isUnsynced || needsSync) storage.sync()
   }
 
-  /** Runs at most one scan step per turn. Range repairs have priority over snapshots and deletions. */
+  /**
+   * Runs at most one step of a store scan per event loop turn. Range repairs have priority over snapshots and
+   * deletions.
+   */
   #scan(): void {
     const { config, now } = this.#deps
     if (this.repair.wakeAtMs <= now.monotonicMs && this.repair.work()) return

@@ -4,39 +4,45 @@ import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { keyText } from './pending-writes.js'
 
 /*
- * Encodes transaction steps, their results and hidden records. See docs/cluster/strong-formats.md#transaction-format.
+ * Encodes the steps that a transaction's coordinator sends to partition leaders, their results, and the stored lock and
+ * outcome records. See docs/cluster/strong-formats.md#transaction-format.
  */
 
 /** Identifies one attempt to run a transaction. */
 export type AttemptId = Uint8Array
 
-/** A key that an attempt uses in a participant, meaning a partition other than its home. */
+/**
+ * A key that a transaction uses in a participant: a partition other than the one that executes its command (the home).
+ */
 export interface LockedKey {
   readonly key: Uint8Array
   /** Whether the commands read the key. If they only overwrite it, its record is not sent. */
   readonly isRead: boolean
 }
 
-/** A lock record: the keys that a partition has locked for an attempt. */
+/** A lock record: the keys that a partition has locked for one attempt of a transaction. */
 export interface Lock {
   readonly home: number
-  /** Deadline of the attempt, on the home partition's clock. The attempt cannot run after it. */
+  /**
+   * Deadline of the transaction attempt, on the clock of the partition that executes its command (`home`). The attempt
+   * cannot run after it.
+   */
   readonly limitMs: number
   readonly keys: readonly Uint8Array[]
   /**
-   * Whether the lock is early: the attempt commits no write to this partition until it has locked it again without this
-   * flag.
+   * Whether the lock is preliminary: the transaction commits no write to this partition until it has locked it again
+   * without this flag.
    */
   readonly isEarly?: boolean | undefined
 }
 
-/** Keepalive of a long-running attempt, with the partitions in which it holds locks. */
+/** Keepalive of a long-running transaction attempt, with the partitions in which it holds locks. */
 export interface AttemptKeepalive {
   readonly id: AttemptId
   readonly partitions: readonly number[]
 }
 
-/** Keys and records fetched from a participant, for the commands that run at the home partition. */
+/** Keys and records fetched from one partition, for the partition that executes the transaction's commands. */
 export interface FetchedKeys {
   readonly partition: number
   readonly keys: readonly LockedKey[]
@@ -44,7 +50,7 @@ export interface FetchedKeys {
   readonly records: Uint8Array
 }
 
-/** An attempt's writes for another partition, as a write list. */
+/** A transaction's writes for another partition, as a write list. */
 export interface PartitionWrites {
   readonly partition: number
   readonly writes: Uint8Array
@@ -59,7 +65,10 @@ export type TransactionStep =
       readonly limitMs: number
       /** Whether the step waits at the leader if a key is locked. Otherwise it is rejected as `busy`. */
       readonly waits: boolean
-      /** Whether to take an early lock, under which nothing commits. See `Lock.isEarly`. */
+      /**
+       * Whether to take a preliminary lock, which the transaction must upgrade before it commits writes to this
+       * partition. See `Lock.isEarly`.
+       */
       readonly isEarly?: boolean
       readonly keys: readonly LockedKey[]
     }
@@ -76,12 +85,15 @@ export type TransactionStep =
       /** The command, in the server's encoding. */
       readonly command: Uint8Array
       /**
-       * Set if the history is enabled: the latest hybrid time of the attempt's locks, which the entry's time must
-       * exceed.
+       * Set if the change history is enabled: the latest hybrid time of the transaction's locks, which the time of its
+       * commit entry must exceed.
        */
       readonly after?: number | undefined
     }
-  /** Applies the writes and releases the lock. If the history is enabled, `after` is the time of the home's entry. */
+  /**
+   * Applies the transaction's writes and releases its lock. If the change history is enabled, `after` is the time of
+   * the entry that committed the transaction.
+   */
   | {
       readonly kind: 'unlock'
       readonly id: AttemptId
@@ -90,26 +102,36 @@ export type TransactionStep =
     }
   | { readonly kind: 'resolve'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget' }
-  /** Writes a reset to the partition's history. This step is not part of a transaction. */
+  /**
+   * Writes a reset to the partition's change history, so that readers reread all records. This step is not part of a
+   * transaction.
+   */
   | { readonly kind: 'reset' }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
-  /** Reads a page of a collection that the attempt has locked, or all its pages if there are at most `pagesMax`. */
+  /**
+   * Reads a B-tree page of a collection that the transaction has locked, or all its pages if there are at most
+   * `pagesMax`.
+   */
   | { readonly kind: 'pages'; readonly key: Uint8Array; readonly pagesMax: number }
   /**
-   * `fetch` reads locked keys, and `stage` writes ahead of the commit. Both return `aborted` if the attempt holds fewer
-   * than `locked` keys in the partition.
+   * `fetch` reads locked keys, and `stage` writes new collection pages ahead of the commit. Both return `aborted` if
+   * the transaction attempt holds fewer than `locked` keys in the partition.
    */
   | { readonly kind: 'fetch'; readonly id: AttemptId; readonly locked: number; readonly keys: readonly Uint8Array[] }
   | { readonly kind: 'stage'; readonly id: AttemptId; readonly locked: number; readonly writes: Uint8Array }
   /**
-   * Commits like `run`, but for a command that has already been executed elsewhere. `reply` is stored for the token.
+   * Commits like `run`, but for a command that a worker thread has already executed. `reply` is stored for the
+   * idempotency token.
    */
   | {
       readonly kind: 'commit'
       readonly id: AttemptId
       readonly limitMs: number
       readonly token: Uint8Array
-      /** Checksum of the coordinator's bucket definitions. If the home's checksum differs, the result is `busy`. */
+      /**
+       * Checksum of the coordinator's bucket definitions. If the committing leader's checksum differs, the result is
+       * `busy`.
+       */
       readonly bucketsChecksum: number
       readonly partitionWrites: readonly PartitionWrites[]
       readonly reply: Uint8Array
@@ -131,7 +153,7 @@ const kinds = [
 ] as const
 /** Added to the kind byte if the time `after` follows it. */
 const withTime = 128
-/** Added to the home partition number in the record of an early lock. */
+/** Added to the `home` partition number in a lock record to flag the lock as preliminary (`Lock.isEarly`). */
 const earlyMark = 1 << 16
 
 /**
@@ -369,7 +391,7 @@ export function readKeepalive(reader: ByteReader): AttemptKeepalive {
 export const writeTime = (timeMs: number): Uint8Array => written((writer) => writer.varint(timeMs))
 export const readTime = (bytes: Uint8Array): number => readerOf(bytes).varint()
 
-// Hidden records
+// Encoding the stored lock and outcome records
 
 export const writeLock = ({ home, limitMs, keys, isEarly }: Lock): Uint8Array =>
   written((writer) => {

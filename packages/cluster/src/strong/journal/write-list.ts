@@ -24,7 +24,10 @@ interface PlacedEntry extends NumberedEntry {
  */
 const flagDelete = 1
 const flagExpires = 2
-/** Flag for a write that carries its own stamp instead of using the entry's time, as in snapshots. */
+/**
+ * Flag for a write that carries its own version or write time (stamp) instead of using the entry's time, as in
+ * snapshots.
+ */
 const flagStamp = 4
 
 const sharedEntryBytesMax = 32 << 10
@@ -38,11 +41,13 @@ export const noWrites = new Uint8Array()
 export class WriteListBuilder {
   readonly #writer = new ByteWriter()
   /**
-   * Buffer shared by small sealed entries, which are kept only until the followers have applied them, or for about a
-   * second.
+   * Buffer shared by the small entries that `seal` encodes, which are kept only until the followers have applied them,
+   * or for about a second.
    */
   readonly #entryMemory = new OwnedMemory(64 << 10)
-  /** Buffer shared by larger sealed entries, such as those with several collection pages. */
+  /**
+   * Buffer shared by the larger entries that `seal` encodes, such as those with several B-tree pages of a collection.
+   */
   readonly #longEntryMemory = new OwnedMemory(8 * sharedEntryBytesMax)
   readonly sealed: SealedEntry = new SealedEntry()
   /** Number of writes. */
@@ -88,7 +93,9 @@ export class WriteListBuilder {
     this.count++
   }
 
-  /** Adds those writes of an entry that pass `isWanted`. A put without its own stamp gets `time`, the entry's time. */
+  /**
+   * Adds those writes of an entry that pass `isWanted`. A put without its own version gets `time`, the entry's time.
+   */
   addEntry(writes: Uint8Array, time: number, isWanted: (write: WriteCursor) => boolean = () => true): void {
     const from = new WriteCursor().begin(writes)
     while (from.next()) {
@@ -118,8 +125,8 @@ export class WriteListBuilder {
   }
 
   /**
-   * Encodes the writes as a block entry, and returns `sealed`, whose header fields the caller must have set. See
-   * `sealEntry` for the arguments.
+   * Encodes the writes as a journal entry (block-format.ts), and returns `sealed`, whose header fields the caller must
+   * have set. See `sealEntry` for the arguments.
    */
   seal(commit: number, hasHidden: boolean): SealedEntry {
     const { length } = this.#writer

@@ -23,25 +23,25 @@ import { addPartition, hasPartition, noPartitions, type PageRequest, type PageRe
 import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './queued-page-request.js'
 
 /**
- * Maximum time that requests wait for the followers to log the time floor. After that, they get the closed time of an
- * earlier round.
+ * Maximum time that change history requests wait for the followers to acknowledge a `TimeFloor` message. After that,
+ * they are served only up to the closed timestamp of an earlier round.
  */
 const roundMsMax = 200
 /** Maximum lag of a reader that is served from the journals: 3 seconds, as a hybrid time. */
 const recentMax = 3000 * 4096
-/** Maximum size of the journal entries that are read in one turn. */
+/** Maximum size of the journal entries that are read in one event loop turn. */
 const journalBytesMax = 2 << 20
-/** Maximum number of records that a scan examines in one turn. */
+/** Maximum number of records that a history scan examines in one event loop turn. */
 const scannedMax = 3000
 const noKey = new Uint8Array()
 
 /**
- * Serves pages of the history for the partitions that this node leads. `StrongPartitions` passes it the page requests
- * for the history, and ticks it.
+ * Serves pages of the change history for the partitions that this node leads. `StrongPartitions` passes it the requests
+ * for those pages, and ticks it.
  *
- * Requests are handled in rounds, each of which first asks the followers to log a time floor. A page never extends
- * beyond the closed time of its partitions. Readers that keep up are served from the journals, because a store scan
- * would have to sort the memtable.
+ * Requests are handled in rounds, each of which first asks the followers to log a lower bound on their future
+ * timestamps. A page never extends beyond the resulting closed timestamp of its partitions. Readers that keep up are
+ * served from the journals, because a store scan would have to sort the memtable.
  */
 export class HistoryReader {
   catalog: TopologyCatalog | undefined
@@ -51,9 +51,9 @@ export class HistoryReader {
   readonly #partitions: number
   readonly #replies: PageReplies
   readonly #list = new WriteListBuilder()
-  /** Requests that wait for the next time floor round. */
+  /** Requests that wait for the next round of `TimeFloor` messages, which advances the closed timestamp. */
   #nextRound: QueuedPageRequest[] = []
-  /** Requests of the current time floor round. */
+  /** Requests that are served once the followers have acknowledged the current round of `TimeFloor` messages. */
   #currentRound: QueuedPageRequest[] = []
   /**
    * Requests that need a scan, and wait while the store sorts its memtable incrementally. They do not delay the next
@@ -76,8 +76,8 @@ export class HistoryReader {
   }
 
   /**
-   * Starts a time floor round if requests are waiting for one. Call it before `StrongNode.tick`, which sends the
-   * round's messages.
+   * If requests are waiting, starts a round of `TimeFloor` messages, which advances the closed timestamp. Call it
+   * before `StrongNode.tick`, which sends those messages.
    */
   beginRound(now: Now): void {
     if (this.#nextRound.length === 0 || this.#currentRound.length > 0) return
@@ -92,7 +92,7 @@ export class HistoryReader {
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
     const { monotonicMs } = now
     const isOver = this.#strong.closedTime.isRoundComplete || monotonicMs >= this.#roundEndsAtMs
-    // Read at most one page per turn, and only when no response is unsent, to bound memory.
+    // Read at most one page of results per event loop turn, and only when no response is unsent, to bound memory.
     for (const queue of isOver ? [this.#awaitingSort, this.#currentRound] : [this.#awaitingSort]) {
       const queued = this.#pages.length === 0 ? queue.shift() : undefined
       if (queued !== undefined && queued.deadlineMs > monotonicMs) this.#attempt(queued, now)

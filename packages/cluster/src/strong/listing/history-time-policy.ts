@@ -4,8 +4,8 @@ import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf } from '../../port/partition-config.js'
 
 /*
- * Decides when a history timeline begins, and which timestamps are ahead of the clocks (rules 8 and 9 of
- * docs/engine/history.md).
+ * Decides when the change history begins a new timeline (its stretch between two restarts of the cluster), and which
+ * timestamps are ahead of the clocks (rules 8 and 9 of docs/engine/history.md).
  */
 
 /** A member's report of its clock and stored times. Sent as JSON. */
@@ -18,15 +18,23 @@ export interface TimeReport {
   readonly found: readonly number[]
   readonly startedMs: number
   readonly clockMs: number
-  /** Whether the member's process has run in the newest timeline. */
+  /**
+   * Whether the member's process has run in the newest timeline: the stretch of change history since the cluster's last
+   * restart.
+   */
   readonly isInTimeline: boolean
-  /** The id that the member's process will give to a timeline that it begins. */
+  /**
+   * The id that the member's process will use if it begins a new timeline (the change history between two restarts).
+   */
   readonly ownId: string
   /** Revision of the member's catalog. */
   readonly revision: number
 }
 
-/** Delay before the first timeline of a running cluster begins, so that all members know of the timeline by then. */
+/**
+ * Delay before a running cluster's first `Timeline` (stretch of change history) begins, so that all members know of it
+ * by then.
+ */
 const announceMs = 2000
 /**
  * Amount by which a span of future timestamps is extended while a clock stays ahead. Each extension needs a new
@@ -35,8 +43,9 @@ const announceMs = 2000
 const extendMs = 10_000
 
 /**
- * Decides what a process does before it first reads the history: continue in the newest timeline, wait for more
- * reports, or begin the returned timeline. `replicas` lists the replicas of each partition.
+ * Decides what a process does before it first reads the change history: continue in the newest timeline (the history
+ * between two restarts), wait for more reports, or begin the returned timeline. `replicas` lists the replicas of each
+ * partition.
  */
 export function timelineStep(
   newest: Timeline | undefined,

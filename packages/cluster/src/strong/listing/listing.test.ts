@@ -118,7 +118,7 @@ class Cluster {
     this.listing.disconnected(number)
   }
 
-  /** Gives member 1's listing the current leaders. */
+  /** Tells member 1's `Listing`, which runs the range scans, the current leaders. */
   adopt(): void {
     const leaders = this.leaderStates.map(({ leader }) => leader)
     this.listing.adopt((partition) => leaders[partition]!)

@@ -13,7 +13,7 @@ import {
 } from './page-format.js'
 import { mergeResponses, type PartitionOf } from './page-merge.js'
 
-/** One page of a listing: the next records of all partitions, in key order. */
+/** One page of results of a cluster-wide range scan: the next records of all partitions, in key order. */
 export interface ListedPage {
   /** The records, as a write list (see `WriteCursor`). The list may be empty even though more records follow. */
   readonly records: Uint8Array
@@ -64,8 +64,8 @@ export class Listing {
   readonly #listRequests = new Set<ListRequest>()
   #leaderOf: (partition: number) => MemberNumber = () => 0
   /**
-   * The last request id. Ids start from the boot number, so responses to an earlier process have lower ids and match no
-   * request.
+   * The last request id. Ids start at the boot number times 2^32, so responses to an earlier process have lower ids and
+   * match no request.
    */
   #id: number
   #nowMs = 0

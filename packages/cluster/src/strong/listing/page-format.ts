@@ -1,9 +1,12 @@
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 
-/* docs/cluster/strong-formats.md#page-format */
+/*
+ * Encodes the requests and responses for pages of results of a range scan. See
+ * docs/cluster/strong-formats.md#page-format.
+ */
 
-/** Selects the records of the next page of a listing. */
+/** Selects the records of the next page of results of a cluster-wide range scan. */
 export interface PageRange {
   /** The page starts after this key, or at the first key if this is empty. */
   readonly after: Uint8Array
@@ -25,8 +28,8 @@ export interface PageRange {
   /** Whether to list in descending key order. */
   readonly reverse?: boolean
   /**
-   * If set, the page lists the history, and this is the catalog revision that the leaders must have. The page ends at
-   * the leaders' closed time.
+   * If set, the change history is read instead of the records, and this is the `Catalog` revision that the leaders must
+   * have. The results end at the leaders' closed timestamp.
    */
   readonly history?: number | undefined
   /** A filter that the leaders apply to the records. Requires protocol 8. */
@@ -41,7 +44,7 @@ export interface PageFilter {
   readonly tags: number
 }
 
-/** A request to a leader for one page of the partitions that it leads. */
+/** A request to a leader for one page of range scan results from the partitions that it leads. */
 export interface PageRequest {
   readonly id: number
   /** Bitmap of the partitions to list. */
@@ -65,7 +68,7 @@ export interface PageResponse {
   readonly history?: HistoryPageInfo | undefined
 }
 
-/** The metadata of a history page. */
+/** The metadata of one page of results from the change history. */
 export interface HistoryPageInfo {
   /**
    * The hybrid time since which the history is retained, according to the leader's catalog. 0 if the history is off, or
@@ -74,7 +77,7 @@ export interface HistoryPageInfo {
   readonly since: number
   /** An upper bound on the hybrid times of all entries so far. */
   readonly latest: number
-  /** Whether the page was cut off before the closed time. */
+  /** Whether a size limit cut the results off before the closed timestamp, up to which the history is final. */
   readonly isCut: boolean
 }
 
@@ -147,7 +150,7 @@ export function readPageResponse(reader: ByteReader): PageResponse {
   return { ...response, history: { since: reader.varint(), latest: reader.varint(), isCut: reader.u8() === 1 } }
 }
 
-// Partition bitmaps
+// Bitmaps with one bit per partition
 
 export const noPartitions = (count: number): Uint8Array => new Uint8Array(Math.ceil(count / 8))
 

@@ -15,8 +15,8 @@ const none = new Uint8Array()
 
 let store: Store
 /**
- * Work done in the current turn: the number of records that the store has sorted, and of expired records that it has
- * skipped.
+ * Work done in the current event loop turn: the number of records that the store has sorted, and of expired records
+ * that it has skipped.
  */
 let work = { sorted: 0, passed: 0 }
 
@@ -42,7 +42,7 @@ beforeEach(async () => {
   onTestFinished(() => void Reflect.deleteProperty(Uint32Array, 'from'))
 })
 
-/** Lists all keys at a leader, with one turn per millisecond. */
+/** Lists all keys at a leader, with one simulated tick per millisecond. */
 function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
   const strong = { leadsSince: () => 1, hasLease: () => true, mayMissTransaction: () => false } as unknown as StrongNode
   const records = { records: store, partitionOf: () => 0 } as unknown as StrongStore

@@ -36,7 +36,7 @@ export interface KeyFilter {
 /** Compiles the pattern of a `PageFilter`. Returns `undefined` if all keys match. */
 export type CompilePattern = (pattern: Uint8Array) => KeyFilter | undefined
 
-/** The state of a page that is still being read, which may take several turns. */
+/** The state of a page of results that is still being read, which may take several event loop turns. */
 interface OpenPage {
   readonly wanted: Uint8Array
   readonly elsewhere: Uint8Array
@@ -45,7 +45,7 @@ interface OpenPage {
   readonly keyFilter: KeyFilter | undefined
   /** The next scan begins after this key. */
   after: Uint8Array
-  /** The open scan. It is kept across turns only while it is still preparing its next step. */
+  /** The open store iterator. It is kept across event loop turns only while its `prepareStep` still has work to do. */
   scan: BorrowingScan | undefined
   /** Number of records that may still be read from `scan`. */
   scanLeft: number
@@ -76,24 +76,24 @@ const scannedPerWanted = 4
 const stepsPerRecord = 256
 /** Delay before retrying a response that cannot be sent yet. */
 const retryMs = 10
-/** Maximum time for which a page that is skipping deleted keys may delay other requests. */
+/** Maximum time for which a range scan request that is skipping deleted keys may delay other requests. */
 const stallMsMax = 20
-/** A key after all history and index records: 47 is the last derived key space, and has no records. */
+/** A key after all change history and index records. Their key spaces end with number 47, which has no records. */
 const lastDerivedKey = hiddenPrefix(47)
 
 /**
- * Serves the pages of listings from this node's store, for the partitions that it leads. `StrongPartitions` passes it
- * the page requests, and ticks it.
+ * Serves pages of range scan results from this node's store, for the partitions that it leads. `StrongPartitions`
+ * passes it the page requests, and ticks it.
  *
- * Requests are handled in order, with a bounded amount of work per turn, so a long page takes several turns. A page is
- * sent in a later turn than it was read. If the node has led a partition throughout and still holds its leases then,
- * the page reflects every write acknowledged before the request.
+ * Requests are handled in order, with a bounded amount of work per event loop turn, so a long page takes several turns.
+ * A page is sent in a later turn than it was read. If the node has led a partition throughout and still holds its
+ * leases then, the page reflects every write acknowledged before the request.
  */
 export class PageReader {
   readonly #strong: StrongNode
   readonly #store: StrongStore
   readonly #partitions: number
-  /** Maximum number of records examined in one turn. */
+  /** Maximum number of records examined in one event loop turn. */
   readonly #perTurn: number
   readonly #replies: PageReplies
   readonly #compilePattern: CompilePattern | undefined
@@ -225,8 +225,8 @@ export class PageReader {
     const list = this.#list
     for (let scanned = 1; ; scanned++) {
       if (scan.prepareStep?.() === false) {
-        // Unless the page is late, the scan stays open: a new scan would also have to sort the records written
-        // meanwhile.
+        // Keep the store iterator open unless the request is running out of time, because a new one would also have to
+        // sort the records written meanwhile.
         const passedKey = this.#isLate(queued, nowMs) ? scan.passedKey?.() : undefined
         if (passedKey !== undefined) return this.#finish(passedKey, budget)
         extendDeadlines(this.#queue, this.#replies, nowMs)
@@ -308,9 +308,9 @@ export class PageReader {
   }
 
   /**
-   * Whether the open page has run out of time, and must end in the middle of a range of deleted keys. Ending there is a
-   * last resort, because the store remembers such a range, and skips it next time, only if one scan has passed all of
-   * it.
+   * Whether the page of results being read has run out of time, and must end in the middle of a run of deleted keys.
+   * That is a last resort: the store remembers such a run, and skips it next time, only if a single scan has covered
+   * all of it.
    */
   #isLate({ receivedAtMs, deadlineMs }: QueuedPageRequest, nowMs: number): boolean {
     const stallsOthers = this.#queue.length > 1 && nowMs - this.#open!.beganAtMs >= stallMsMax

@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { PageRequest, PageResponse } from './page-format.js'
 
-/** A page request that waits at a leader. */
+/** A request for a page of range scan results that waits at a leader. */
 export interface QueuedPageRequest {
   readonly from: MemberNumber
   readonly request: PageRequest

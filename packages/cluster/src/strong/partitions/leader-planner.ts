@@ -14,14 +14,16 @@ import type { Propose } from '../../rebalance/rebalance.js'
 const planMsPerPartition = 0.25
 /** Timeout of a proposal, after which it is retried. */
 const proposalMs = 2000
-/** Time after which a member whose steps have had no effect sends them to the next proposer. */
+/**
+ * Time after which a member whose configuration changes have not reached the topology sends them to the next proposer.
+ */
 const proposerTimeoutMs = 2000
 
 export interface PlannerDeps {
   readonly view: ConfigPolicyView
   readonly pace: PlannedPace
   readonly propose: Propose
-  /** Asks another member to propose the steps. */
+  /** Asks another member to propose these partition configuration changes. */
   readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
 }
 
@@ -33,15 +35,15 @@ export interface PlannerDeps {
  * members. At most one proposal of this member is in flight, and at most one step per partition is pending.
  */
 export class LeaderPlanner {
-  /** The time at which non-urgent steps are planned next. */
+  /** The time at which non-urgent configuration changes are planned next. */
   plansAtMs = 0
   isProposing = false
-  /** Maximum number of unsettled leadership transfers while this node shuts down. See `nextConfigSteps`. */
+  /** Maximum number of leadership transfers in progress while this node shuts down. See `nextConfigSteps`. */
   leaderTransfersMax = Number.POSITIVE_INFINITY
   readonly #deps: PlannerDeps
-  /** The steps that have not been proposed yet, by partition. */
+  /** The configuration changes that have not been proposed yet, by partition. */
   readonly #pending = new Map<number, ConfigStep>()
-  /** The time since which this member's own steps have had no effect. */
+  /** The time since which this member has been waiting for its own configuration changes to produce a new topology. */
   #waitsSinceMs = Number.POSITIVE_INFINITY
 
   constructor(deps: PlannerDeps) {
@@ -57,8 +59,8 @@ export class LeaderPlanner {
   }
 
   /**
-   * Plans steps, and proposes or forwards them. Returns whether there were any steps. Must not be called while
-   * `isProposing` is true.
+   * Plans partition configuration changes, and proposes or forwards them. Returns whether there were any. Must not be
+   * called while `isProposing` is true.
    */
   plan(topology: Topology, now: Now): boolean {
     const { view, pace, forward } = this.#deps
@@ -79,7 +81,8 @@ export class LeaderPlanner {
     if (this.#pending.size === 0) return false
     const steps = [...this.#pending.values()]
     const proposer = hasForwardedSteps ? view.self : this.#proposer(topology, now)
-    // Defer non-urgent steps to the next call, by which time the other members' steps will have arrived.
+    // Defer non-urgent changes to the next call, so that they share one proposal with those that other members forward
+    // meanwhile.
     if (!hasForwardedSteps && proposer === view.self && !steps.some(isUrgent)) return true
     this.#pending.clear()
     if (proposer === view.self) this.#propose(steps, now)
@@ -88,8 +91,9 @@ export class LeaderPlanner {
   }
 
   /**
-   * Returns the member that should propose this member's steps: each live, fit voter in turn, and finally this member
-   * itself. If all members proposed their own changes concurrently, the proposals would keep preempting each other.
+   * Returns the member that should propose this member's configuration changes: each live, healthy voter in rotation,
+   * and finally this member itself. If all members proposed their own changes concurrently, the proposals would keep
+   * preempting each other.
    */
   #proposer(topology: Topology, { monotonicMs }: Now): MemberNumber {
     const { view } = this.#deps

@@ -75,7 +75,7 @@ export class MemberWatch {
     return wasAbsent
   }
 
-  /** Checks for missing heartbeats. Call it in each turn. Returns whether `update` must be called. */
+  /** Checks for missing heartbeats. Call it in each event loop turn. Returns whether `update` must be called. */
   checkSilence(now: Now): boolean {
     return this.#silence.check(this.#ids, now)
   }

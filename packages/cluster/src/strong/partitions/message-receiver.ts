@@ -16,8 +16,8 @@ import { type PageRequest, type PageResponse, readPageRequest, readPageResponse 
  */
 const entryMemory = new OwnedMemory(120 << 10)
 /**
- * Message types that are copied on arrival, because their replies and pages outlive the frame. One copy of the message
- * serves all its parts.
+ * Message types that are copied on arrival, because the command replies and range scan data in them outlive the network
+ * frame. One copy of the message serves all its parts.
  */
 const copiedTypes: ReadonlySet<number> = new Set([
   strongType.commandResponses,

@@ -19,7 +19,7 @@ const messageBytesMin = 4 << 20
 export interface SenderOptions {
   readonly self: MemberNumber
   readonly send: SendCold
-  /** Sends a message on the bulk connection. See `NodeSink.sendBulk`. */
+  /** Sends a message on the separate connection for snapshots. See `NodeSink.sendBulk`. */
   readonly sendBulk?: ((to: NodeId, type: number, body: Uint8Array) => void) | undefined
 }
 

@@ -41,7 +41,10 @@ export class SilenceWatch {
     return this.#unreachable.has(member)
   }
 
-  /** Checks for silent members. Call it in each turn. Returns whether `isUnreachable` has changed for any member. */
+  /**
+   * Checks for silent members. Call it in each event loop turn. Returns whether `isUnreachable` has changed for any
+   * member.
+   */
   check(members: ReadonlyMap<MemberNumber, NodeId>, now: Now): boolean {
     if (now.monotonicMs < this.#checkedAtMs + checkEveryMs) return false
     const nowMs = this.#awakeMsAt(now)

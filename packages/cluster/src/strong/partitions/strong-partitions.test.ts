@@ -17,9 +17,9 @@ function member(nodes: number, leader: number, self = 1, count = 1, isRecopying 
   const events: string[] = []
   /** The members that were asked to propose topology changes. */
   const proposers = new Set<string>()
-  /** The steps that this member has proposed. */
+  /** The partition configuration changes that this member has proposed. */
   const steps: ConfigStep[] = []
-  /** The membership verdict about the leader. */
+  /** The leader's state according to the failure detector. */
   const verdict = { now: 'alive' as Verdict }
   const ids = Array.from({ length: nodes }, (_, i) => `node${i + 1}`)
   const created = createTopology({
@@ -115,7 +115,8 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
   for (let i = 0; i < 5000; i++) {
     partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
     turn()
-    // The configuration never becomes settled in this test, so the step is proposed repeatedly.
+    // The topology never marks the configuration as committed (`settled`) in this test, so that change is proposed
+    // repeatedly.
     if (i === 3000) proposers.clear()
   }
   expect([...proposers]).toEqual(['node1'])

@@ -60,9 +60,12 @@ export interface StrongOptions {
   readonly run: RunCommand
   readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
-  /** Runs large commands off the event loop. Without it, large commands are rejected. */
+  /**
+   * Runs commands that are too large for a leader's event loop in a worker thread. Without it, such commands are
+   * rejected.
+   */
   readonly largeRunner?: LargeRunner | undefined
-  /** Compiles key patterns for listings. Without it, listings ignore the pattern of a filter. */
+  /** Compiles key patterns for range scans. Without it, range scans ignore the pattern of a `PageFilter`. */
   readonly compilePattern?: CompilePattern | undefined
   /**
    * Handles a request that another node has sent with `ask`, and returns the response. Without it, the response is
@@ -276,7 +279,7 @@ export class StrongPartitions implements ColdReceiver {
     reader.enqueue(from, request, now)
   }
 
-  // Topology
+  // Reacting to changes of the topology and of member health
 
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
@@ -306,12 +309,14 @@ export class StrongPartitions implements ColdReceiver {
     this.#listing.adopt(leaderOf)
   }
 
-  /** Reevaluates leadership in the next tick, because a node's membership or health verdict has changed. */
+  /**
+   * Reevaluates leadership in the next tick, because the failure detector or a health check has changed a node's state.
+   */
   onVerdict(): void {
     this.#reconciler.reconcileNow()
   }
 
-  // Messages
+  // Handling messages and connection changes
 
   receive(_from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     if (member !== 0) this.#receiver.receive(member, type, body, now)
@@ -344,7 +349,7 @@ export class StrongPartitions implements ColdReceiver {
     if (this.#members.present(id)) this.#reconciler.reconcileNow()
   }
 
-  // Commands
+  // Running commands, transactions and range scans
 
   /**
    * Runs a command at the leader of its partition, forwarding it if necessary. Commands for one partition run in
@@ -396,9 +401,9 @@ export class StrongPartitions implements ColdReceiver {
   prefetch(_partitions: Int32Array, _count: number): void {}
 
   /**
-   * Begins a command that runs locally where it is parsed. Returns the store if this node leads the partition and no
-   * earlier command is waiting. Otherwise returns `undefined`, and the command must be submitted. After running the
-   * command, call `endHere` before anything else.
+   * Begins a command on the fast path, on which the caller executes it directly as it parses it. Returns the store if
+   * this node leads the partition and no earlier command is waiting. Otherwise returns `undefined`, and the command
+   * must be submitted. After running the command, call `endHere` before anything else.
    */
   beginHere(partition: number, now: Now): PartitionStore | undefined {
     return this.#router.beginHere(partition, now)
@@ -482,15 +487,16 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * The factor, at least 1, by which the rebalancing pace slows down moves. Multi-master rebalancing divides its limit
-   * on concurrent moves by this factor.
+   * The factor, at least 1, by which the adaptive rebalancing rate limit slows down partition moves. Multi-master
+   * rebalancing divides its limit on concurrent moves by this factor.
    */
   get intervalFactor(): number {
     return Math.max(1, this.#reconciler.pace.intervalFactor)
   }
 
   /**
-   * The factor, at least 1, by which the rebalancing pace speeds up multi-master pulls. See `PlannedPace.pullShare`.
+   * The factor, at least 1, by which the adaptive rebalancing rate limit speeds up the fetching of multi-master
+   * records. See `PlannedPace.pullShare`.
    */
   get pullBoost(): number {
     return this.#reconciler.pace.pullShare
@@ -500,7 +506,7 @@ export class StrongPartitions implements ColdReceiver {
     return this.#options.self
   }
 
-  // Corruption
+  // Reporting and handling corruption
 
   /**
    * Whether the store has found corruption that it is about to remove. Check this after reading through `readNow` or
@@ -540,7 +546,7 @@ export class StrongPartitions implements ColdReceiver {
     return this.#options.store
   }
 
-  /** Times for the history's timeline and clock checks. See `StrongNode.times`. */
+  /** Times from which the change history detects restored disks and clocks that were ahead. See `StrongNode.times`. */
   get times(): StrongNode['times'] {
     return this.#node.times
   }
@@ -621,7 +627,8 @@ export class StrongPartitions implements ColdReceiver {
    */
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
-    // After a power loss, the leader of an unsettled configuration may be waiting for a dead replica.
+    // After a power loss, a leader that has not committed its first entry yet (`settled` is false) may be waiting for a
+    // dead replica.
     const canFetch = (partitionConfig: PartitionConfig): boolean =>
       partitionConfig.leader !== this.self &&
       isAvailable(this.#view, partitionConfig) &&
@@ -683,7 +690,7 @@ export class StrongPartitions implements ColdReceiver {
     this.#sender.nodeRequest(to, id, request)
   }
 
-  // Turns
+  // Work done in each event loop turn
 
   /**
    * Ends an event loop turn: runs timers and waiting commands, and sends the messages. `now` must have been read after

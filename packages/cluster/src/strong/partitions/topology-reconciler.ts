@@ -43,7 +43,10 @@ export interface ReconcilerOptions {
   readonly topology: Topology
   readonly fitness?: Fitness | undefined
   readonly propose: Propose
-  /** Returns the number of multi-master requests since startup. They count as commands for the rebalancing pace. */
+  /**
+   * Returns the number of multi-master requests since startup. They count as client load when the rebalancing rate
+   * limit is set.
+   */
   readonly multiMasterRequests?: () => number
   /** Returns the bytes pulled for multi-master moves since startup. See `PullScheduler.filledBytes`. */
   readonly filledBytes?: () => number
@@ -65,7 +68,7 @@ export interface ReconcilerDeps {
    * start.
    */
   readonly node: () => ReconciledNode
-  /** Asks another member to propose the steps. */
+  /** Asks another member to propose these partition configuration changes. */
   readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
 }
 
@@ -154,7 +157,7 @@ export class TopologyReconciler {
     this.#unfit.set(partition, { term, better })
   }
 
-  /** Queues the steps that another member has asked this member to propose. */
+  /** Queues the partition configuration changes that another member has asked this member to propose. */
   onForwarded(steps: readonly ConfigStep[], now: Now): void {
     for (const step of steps) this.#planner.onForwarded(step)
     this.changed(now)
@@ -170,13 +173,16 @@ export class TopologyReconciler {
     this.changed(now)
   }
 
-  /** Runs the loop at its short interval for a while, because an input of the plan has changed. */
+  /**
+   * Runs the reconciliation loop at its short interval for a while, because something that affects leader placement has
+   * changed.
+   */
   changed({ monotonicMs }: Now): void {
     this.#changedAtMs = monotonicMs
     this.#reconcilesAtMs = Math.min(this.#reconcilesAtMs, monotonicMs + reconcileEveryMs)
   }
 
-  /** Makes the loop run in the next tick. */
+  /** Makes the reconciliation loop run in the next tick. */
   reconcileNow(): void {
     this.#reconcilesAtMs = 0
   }

@@ -1,6 +1,6 @@
 /*
  * Generator-based coroutines, for writing work that waits for responses as sequential code. Promises are not used,
- * because they would resume outside the node's turns.
+ * because they would resume outside the node's `tick`.
  */
 
 /** Starts an asynchronous operation, and calls `ended` with its result later. */

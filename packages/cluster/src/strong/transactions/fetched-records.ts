@@ -13,18 +13,24 @@ import { WriteCursor } from '../journal/write-list.js'
 import type { RecordRequest, RecordResponse } from './large-run.js'
 
 /**
- * Read-ahead for collection pages: the first fetch includes `nearPagesMin` pages with nearby numbers, and each later
- * fetch twice as many, up to `nearPagesMax`.
+ * Read-ahead for the B-tree pages of a collection: the first fetch includes `nearPagesMin` pages with nearby numbers,
+ * and each later fetch twice as many, up to `nearPagesMax`.
  */
 const nearPagesMin = 16
 const nearPagesMax = 1024
 
 export const nameOf = (key: Uint8Array): string => keyText(key, 0, key.length)
 
-/** Returns a string that identifies the collection of a page or owner record. */
+/**
+ * Returns a string that identifies a collection, given the key of one of its B-tree pages or of its owner record, which
+ * points back to the collection's key.
+ */
 export const collectionOfPage = (key: Uint8Array): string => nameOf(inSpace(key, hiddenSpace.page))
 
-/** Returns a string that identifies the collection of a head record, or `undefined` if the record has no pages. */
+/**
+ * Returns a string that identifies a collection, given its root (head) record. Returns `undefined` if the record has no
+ * B-tree pages.
+ */
 export function collectionOfHead(key: Uint8Array, record: BorrowedRecord): string | undefined {
   if (collectionTypeOf(record.tag) === undefined) return undefined
   const { id } = decodeHead(record.bytes, record.valueStart, record.valueEnd)
@@ -47,22 +53,22 @@ const recordAt = ({ bytes, valueStart, valueEnd, expiresAt, tag, stamp }: WriteC
 })
 
 /**
- * Caches the stored records that a large command has fetched. The records are locked, so they stay valid for all runs
- * of the command.
+ * Caches the stored records that a command in a worker thread has fetched from the leaders. The records are locked, so
+ * they stay valid each time the command is re-executed.
  */
 export class FetchedRecords {
   /** Total value size of the records that the command has read. */
   usedBytes = 0
-  /** Number of keys fetched, not counting pages. */
+  /** Number of keys fetched, not counting the B-tree pages of collections. */
   keyCount = 0
   #bytes = 0
   readonly #fetch: (request: RecordRequest) => RecordResponse
   readonly #aheadBytesMax: number
   readonly #records = new Map<string, FetchedRecord | undefined>()
-  /** Per collection, the number of pages to read ahead in the next fetch. */
+  /** Per collection, the number of B-tree pages to read ahead in the next fetch. */
   readonly #nearPages = new Map<string, number>()
 
-  /** `aheadBytesMax` limits the size of pages that have been read ahead, and that the command may never use. */
+  /** `aheadBytesMax` limits the size of B-tree pages that have been read ahead, and that the command may never use. */
   constructor(fetch: (request: RecordRequest) => RecordResponse, aheadBytesMax: number) {
     this.#fetch = fetch
     this.#aheadBytesMax = aheadBytesMax

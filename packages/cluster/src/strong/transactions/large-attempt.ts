@@ -33,25 +33,34 @@ export interface LargeCommandDeps {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
 }
 
-/** Timeout of each step. The client's deadline does not apply to a large command. */
+/**
+ * Timeout of each request (step) to a partition leader. The client's deadline does not apply to a command that runs in
+ * a worker thread.
+ */
 const stepTimeoutMs = 10_000
 const stepsAtOnce = 32
 const stagedBatchesAtOnce = 2
 const fetchedKeysMax = 1024
 const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnly: true }
 /**
- * Maximum total size of an attempt's keys. A partition's lock is a single record, and all keys may be in one partition.
+ * Maximum total size of the keys that one offloaded command locks. A partition's lock is a single record, and all keys
+ * may be in one partition.
  */
 const keyBytesMax = 8 << 20
-/** Maximum total size of the records that an attempt fetches, not counting pages. */
+/**
+ * Maximum total size of the records that one try at an offloaded command fetches, not counting the B-tree pages of
+ * collections.
+ */
 const recordBytesMax = 512 << 20
 
 /**
- * One attempt to run a large command (rules 17 to 21). `LargeCommands` creates and runs it.
+ * One attempt to run a command that is too large for its leader in a worker thread (rules 17 to 21). `LargeCommands`
+ * creates and runs it.
  *
- * The attempt locks the keys, serves the worker thread's requests for records, stages new pages, and commits at the
- * home partition. After a failure, it sends no more steps except to unlock. If the commit's outcome is uncertain, it
- * leaves the locks for the leaders to resolve (rule 3).
+ * The attempt locks the keys, serves the worker thread's requests for records, writes new B-tree pages of collections
+ * ahead of the commit, and commits at the command's own (home) partition. After a failure, it sends the leaders no more
+ * steps except to unlock. If the commit's outcome is uncertain, it leaves the locks for the leaders to resolve (rule
+ * 3).
  */
 export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
@@ -210,8 +219,8 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Locks all keys of the home, and lists one page of them (rule 21). If the lock is lost meanwhile, the attempt has
-   * been aborted, and its commit will fail.
+   * Locks all keys of the command's own (home) partition, and reads one page of results from a range of them (rule 21).
+   * If the lock is lost meanwhile, the attempt has been aborted, and its commit will fail.
    */
   *#list(range: RequestedRange): Coroutine<RecordResponse | undefined> {
     const { steps, list } = this.#deps
@@ -253,8 +262,8 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Stages pages, upgrades the early locks, and commits at the home (rules 19 and 20). Returns the writes that the
-   * unlock steps must apply.
+   * Writes new collection pages ahead of the commit, upgrades the preliminary locks, and commits at the command's own
+   * (home) partition (rules 19 and 20). Returns the writes that the unlock steps must apply.
    */
   *#commit({ staged, parts: partitionWrites, reply }: LargeResult): Coroutine<readonly PartitionWrites[]> {
     const { home, token = noBytes } = this.#command

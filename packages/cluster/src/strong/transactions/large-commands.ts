@@ -14,11 +14,15 @@ const interruptionsMax = 5
  * parallel without waiting.
  */
 const fewKeys = 8
-/** Memory limit for queued large commands. It is half of the router's limit, which leaves space for other commands. */
+/**
+ * Memory limit for the commands that wait for the worker thread. It is half of the limit of `CommandRouter`, which
+ * leaves space for other commands.
+ */
 const queuedBytesMax = waitingBytesMax / 2
 
 /**
- * Queues and runs the large commands of this node's clients. `Transactions` and `CommandRouter` submit them.
+ * Queues those commands of this node's clients that are too large for a leader's event loop, and runs them in a worker
+ * thread. `Transactions` and `CommandRouter` submit them.
  *
  * Only one command runs at a time, which bounds memory. A command is retried with a new `LargeAttempt` after a lock
  * conflict or an interruption.
@@ -34,7 +38,7 @@ export class LargeCommands {
     this.#long = long
   }
 
-  /** Queues a large command. The command is always answered in a later turn. */
+  /** Queues a command for the worker thread. The command is always answered in a later event loop turn. */
   submit(command: LargeCommand): void {
     const { steps, runner } = this.#deps
     const named = runner.keysOf(command.command)

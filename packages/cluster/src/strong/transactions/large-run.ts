@@ -7,9 +7,9 @@ import type { PartitionWrites } from '../journal/transaction-format.js'
 
 export interface LargeJob {
   readonly command: Uint8Array
-  /** The keys that the attempt has locked. */
+  /** The keys that have been locked for the command. */
   readonly keys: readonly Uint8Array[]
-  /** The command's home partition. */
+  /** The partition at which the command commits (its home). */
   readonly partition: number
   /** Whether the command may use keys of any partition. See `PartitionStore.isSpanning`. */
   readonly isSpanning: boolean
@@ -22,18 +22,18 @@ export interface LargeJob {
  * A request for records, on which the worker thread blocks.
  *
  * - `keys`: lock and read these keys.
- * - `pages`: read these pages of one collection. Only the first is required; the rest are read-ahead.
+ * - `pages`: read these B-tree pages of one collection. Only the first is required; the rest are read-ahead.
  * - `guess`: read one key without locking it.
- * - `listing`: list the first page of `range`.
+ * - `listing`: return the first keys of `range`.
  */
 export interface RecordRequest {
   readonly kind: 'keys' | 'pages' | 'guess' | 'listing'
   readonly keys: readonly Uint8Array[]
-  /** The range whose first page is requested. Set only for `listing`. */
+  /** The key range whose first keys are requested. Set only for `listing`. */
   readonly range?: RequestedRange
 }
 
-/** A range of the home partition's keys to list. */
+/** A range of keys to list, in the partition at which the command commits. */
 export interface RequestedRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
@@ -56,11 +56,11 @@ export interface LargeResult {
   readonly kind: 'done'
   readonly reply: Uint8Array
   /**
-   * Batches of pages to write under new collection ids before the commit. Each batch begins with the collection's owner
-   * record.
+   * Batches of B-tree pages to write under new collection ids before the commit. Each batch begins with the
+   * collection's owner record, through which garbage collection finds the pages if the commit fails.
    */
   readonly staged: readonly PartitionWrites[]
-  /** The writes that are not staged, by partition. */
+  /** The writes that are part of the commit itself, rather than `staged` before it, by partition. */
   readonly parts: readonly PartitionWrites[]
 }
 
@@ -68,21 +68,21 @@ export type LargeRunEvent = RecordRequest | LargeResult | { readonly kind: 'too 
 
 export interface LargeRun {
   supply(response: RecordResponse): void
-  /** Called when the run's result has been committed. */
+  /** Called when the command's result has been committed. */
   committed(): void
-  /** Ends the run. Always called, possibly while the command is still running. */
+  /** Ends the command's execution in the worker thread. Always called, possibly while the command is still running. */
   end(): void
 }
 
-/** Runs large commands off the event loop, one at a time. */
+/** Runs commands that are too large for a leader's event loop in a worker thread, one at a time. */
 export interface LargeRunner {
-  /** Returns the command's declared keys, or `undefined` if the command cannot run as a large command. */
+  /** Returns the command's declared keys, or `undefined` if the command cannot run in a worker thread. */
   keysOf(command: Uint8Array): readonly Uint8Array[] | undefined
-  /** Starts a run. `onEvent` is called once, and once more after each `supply`. */
+  /** Starts executing a command in the worker thread. `onEvent` is called once, and once more after each `supply`. */
   begin(job: LargeJob, onEvent: (event: LargeRunEvent) => void): LargeRun
 }
 
-/** Wraps a runner so that `wake` is called after each event of a run. */
+/** Wraps a runner so that `wake` is called after each request or result from the worker thread. */
 export const waking = (runner: LargeRunner, wake: () => void): LargeRunner => ({
   keysOf: (command) => runner.keysOf(command),
   begin: (job, onEvent) =>

@@ -26,28 +26,28 @@ export interface LargeRules extends WriteRules {
 const writeBytes = 100
 
 /**
- * If a run misses fewer keys than this, it has probably stopped early because of a wrong guess, so later runs read
- * undeclared keys instead of guessing that they are absent.
+ * If an execution of a command finds fewer unfetched keys than this, it has probably stopped early because it wrongly
+ * assumed a key to be absent. Later executions then read undeclared keys instead of assuming that.
  */
 const fewKeys = 64
 
-/** How a run handles undeclared keys (rule 18). */
+/** How one execution of a command handles the keys that the command has not declared (rule 18). */
 interface KeyPlan {
   /**
-   * Number of undeclared keys that the run locks and fetches as soon as it uses them. Without this, a script that picks
-   * random key names would never finish.
+   * Number of undeclared keys that one execution locks and fetches as soon as it uses them. Without this, a script that
+   * picks random key names would never finish.
    */
   readonly awaited: number
   /**
-   * Whether the run reads the remaining undeclared keys without locks. Otherwise it guesses that they are absent, which
-   * needs no round trip.
+   * Whether the execution reads the remaining undeclared keys without locks. Otherwise it assumes that they are absent,
+   * which needs no round trip.
    */
   readonly readsGuesses: boolean
 }
 
 /**
- * Runs a large command repeatedly until a run has missed no key. `fetch` blocks the thread, and the keys in its request
- * are valid only until it returns.
+ * Executes a command in the worker thread repeatedly, until an execution uses only keys that are locked and fetched.
+ * `fetch` blocks the thread, and the keys in its request are valid only until it returns.
  */
 export function runLarge(
   job: LargeJob,
@@ -58,7 +58,7 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    // Each run lists the keys afresh, so that it does not find a key that expired before it was fetched.
+    // Each execution lists the keys afresh, so that it does not find a key that expired before it was fetched.
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
@@ -76,8 +76,8 @@ export function runLarge(
 }
 
 /**
- * Iterates over the stored keys of a large command's home partition, excluding the command's own writes. No other
- * command writes to that partition until the large command ends.
+ * For a command in a worker thread, iterates over the stored keys of the partition at which it commits, excluding its
+ * own writes. No other command writes to that partition until this one ends.
  */
 export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<Entry> {
   const { missing, listed } = store as LargeStore
@@ -85,7 +85,10 @@ export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<
   return listed.within(range)
 }
 
-/** The store for one run of a large command. Reads go through `FetchedRecords`, and writes are buffered in memory. */
+/**
+ * The store for one execution of a command in a worker thread. Reads go through `FetchedRecords`, and writes are
+ * buffered in memory.
+ */
 class LargeStore implements PartitionStore {
   readonly isSpanning: boolean
   readonly nowMs: number
@@ -103,7 +106,7 @@ class LargeStore implements PartitionStore {
   readonly #bytesMax: number
   /** Undo log: for each write, the previous value in `written`. */
   readonly #undoLog: [name: string, record: BorrowedRecord | null | undefined][] = []
-  /** The sorted keys of the first `#sortedCount` writes in `#undoLog`, excluding pages. */
+  /** The sorted keys of the first `#sortedCount` writes in `#undoLog`, excluding the B-tree pages of collections. */
   readonly #sorted: Uint8Array[] = []
   #sortedCount = 0
   readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
@@ -144,7 +147,7 @@ class LargeStore implements PartitionStore {
 
   #guess(name: string, key: Uint8Array): void {
     const record = this.#fetched.guess(key)
-    // A collection must be locked, because only a lock keeps its pages consistent with its head.
+    // A collection must be locked, because only a lock keeps its B-tree pages consistent with its root record.
     if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
     this.missing.add(name)
     this.#guesses!.set(name, record)
@@ -165,7 +168,10 @@ class LargeStore implements PartitionStore {
     return record && entryOf(key, record)
   }
 
-  /** Returns the sorted keys that this run has written. The result may include keys whose writes were rolled back. */
+  /**
+   * Returns the sorted keys that this execution of the command has written. The result may include keys whose writes
+   * were rolled back.
+   */
   unappliedKeys(): Uint8Array[] {
     const sorted = this.#sorted
     const names = this.#undoLog.slice(this.#sortedCount).map(([name]) => name)

@@ -22,9 +22,12 @@ export interface WriteRules {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   /** Returns a new collection id: 8 random bytes. */
   readonly newId: () => Buffer
-  /** Target size of one batch of staged pages. */
+  /** Target size of one batch of B-tree pages that are written ahead of the commit. */
   readonly stagedBatchBytes: number
-  /** Target maximum size of the commit. Above it, collections are staged instead. */
+  /**
+   * Target maximum size of the commit. Above it, the B-tree pages of collections are written ahead of the commit
+   * (staged) instead.
+   */
   readonly commitBytes: number
 }
 
@@ -43,8 +46,9 @@ interface WriteGroup {
 const headerBytes = 16
 
 /**
- * Number of page writes above which a commit would stall the replicas, however small the pages are. Staging a copy of
- * the collection does not stall them, and is preferred for collections of up to `copiedPagesMax` pages.
+ * Number of B-tree page writes above which a commit would stall the replicas, however small the pages are. Writing a
+ * copy of the collection in batches before the commit does not stall them, and is preferred for collections of up to
+ * `copiedPagesMax` pages.
  */
 const manyWrites = 16_384
 const copiedPagesMax = 400_000
@@ -55,9 +59,9 @@ const isCheapToCopy = (head: BorrowedRecord | null | undefined): boolean =>
 const keyOf = (name: string): Buffer => Buffer.from(name, 'latin1')
 
 /**
- * Splits a large command's writes into staged pages and the commit (rule 19). Collections are staged, largest first,
- * until the commit is small enough. Returns `undefined` if the writes other than pages, or any single record, are too
- * large.
+ * Splits the writes of a command in a worker thread into B-tree pages that are written in advance (staged) and the
+ * commit itself (rule 19). Collections are staged, largest first, until the commit is small enough. Returns `undefined`
+ * if the writes other than pages, or any single record, are too large.
  */
 export function divideWrites(
   store: CommandStore & { readonly written: WriteSet },
@@ -83,7 +87,8 @@ export function divideWrites(
       continue
     }
     left -= bytes
-    // Without a head, the writes can be dropped: the collector removes any pages stored under that collection id.
+    // The collection has no root record any more, so its page writes can be dropped: garbage collection removes any
+    // pages stored under that collection id.
     if (head === undefined) continue
     staged.push(
       ...stagedBatchesOf(isStored ? copyUnderNewId(store, head, written.get(head)!, rules) : names, written, rules),
@@ -93,8 +98,8 @@ export function divideWrites(
 }
 
 /**
- * Groups the writes into the pages of each collection and all other writes. `heads` maps each collection to the key
- * that finally holds its head.
+ * Groups the writes into the B-tree pages of each collection and all other writes. `heads` maps each collection to the
+ * key that finally holds its root record.
  */
 function groupsOf(written: WriteSet): {
   others: WriteGroup
@@ -120,7 +125,10 @@ function groupsOf(written: WriteSet): {
   return { others, collections, heads }
 }
 
-/** Copies a collection under a new collection id, keeping its key. Returns the keys of the new hidden records. */
+/**
+ * Copies a collection under a new collection id, keeping its key. Returns the keys of the new internal records: its
+ * B-tree pages and its owner record.
+ */
 function copyUnderNewId(store: CommandStore, name: string, head: BorrowedRecord, { newId }: WriteRules): string[] {
   const key = keyOf(name)
   const names: string[] = []
@@ -141,8 +149,8 @@ function add(builder: WriteListBuilder, name: string, written: WriteSet): void {
 }
 
 /**
- * Splits one collection's pages into batches for staging. Each batch includes the owner record, so that the collector
- * can find orphaned pages however late the batch arrives.
+ * Splits one collection's B-tree pages into batches that are written ahead of the commit. Each batch includes the owner
+ * record, through which garbage collection finds orphaned pages, however late the batch arrives.
  */
 function stagedBatchesOf(
   names: readonly string[],

@@ -14,14 +14,20 @@ interface Page {
 
 const cachedPagesMax = 32
 /**
- * Page sizes of a scan. The first page is short, because `RANDOMKEY` needs only a few keys from each of many ranges.
+ * Number of keys per request of a range scan. The first request is short, because `RANDOMKEY` needs only a few keys
+ * from each of many ranges.
  */
 const [firstKeysMax, laterKeysMax] = [300, 8192]
 
-/** Lists the stored keys of a large command's home partition, page by page (rule 21). */
+/**
+ * For a command in a worker thread, lists the stored keys of the partition at which it commits, fetching one page of
+ * results at a time (rule 21).
+ */
 export class ListedKeys {
   readonly #fetch: (request: RecordRequest) => RecordResponse
-  /** The latest page for each upper bound, because a `SCAN` loop consumes only a few keys of a page per call. */
+  /**
+   * The latest page of results for each upper bound, because a `SCAN` loop consumes only a few keys of a page per call.
+   */
   readonly #cache = new Map<string, Page>()
 
   constructor(fetch: (request: RecordRequest) => RecordResponse) {
@@ -44,7 +50,7 @@ export class ListedKeys {
     } while (after !== undefined)
   }
 
-  /** Returns a page that covers the start of the range. A cached page may begin before the range. */
+  /** Returns a page of results that covers the start of the range. A cached page may begin before the range. */
   #pageWith(range: RequestedRange): Page {
     const name = nameOf(range.lt ?? noBytes)
     const cached = this.#cache.get(name)

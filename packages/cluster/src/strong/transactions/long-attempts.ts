@@ -5,8 +5,8 @@ import { nameOf } from './fetched-records.js'
 export interface LongAttempt {
   readonly id: AttemptId
   /**
-   * Whether the attempt runs a large command. Its steps are slow, including the unlock after it ends, so its last
-   * keepalive is never withdrawn.
+   * Whether the attempt runs its command in a worker thread. Its requests to the leaders are slow, including the unlock
+   * after it ends, so its last keepalive is never withdrawn.
    */
   readonly isLarge?: boolean
   /** Returns the partitions in which the attempt holds locks. */
@@ -22,15 +22,15 @@ const keepaliveEveryMs = 200
 const keepaliveTtlMs = 2000
 
 /**
- * Tracks which long attempts of all nodes are still running, and broadcasts keepalives for this node's own attempts
- * (rule 16).
+ * Tracks which long-running transaction attempts of all nodes are still alive, and broadcasts keepalives for this
+ * node's own attempts (rule 16).
  *
- * `Transactions` ticks it, and uses it to exempt live attempts from resolution and to extend the deadlines of commands
- * that wait for them. Safety never depends on a keepalive.
+ * `Transactions` ticks it, and uses it to keep live attempts from being treated as abandoned, and to extend the
+ * deadlines of commands that wait for them. Safety never depends on a keepalive.
  */
 export class LongAttempts {
   readonly #announce: (attempt: AttemptKeepalive) => void
-  /** This node's long attempts, each with the time of its next keepalive. */
+  /** This node's long-running transaction attempts, each with the time of its next keepalive. */
   readonly #own = new Map<LongAttempt, number>()
   readonly #keepalives = new Map<string, { readonly partitions: readonly number[]; readonly untilMs: number }>()
 
@@ -57,8 +57,8 @@ export class LongAttempts {
   }
 
   /**
-   * Records a keepalive. One without partitions withdraws the previous keepalive, but the attempt stays exempt from
-   * resolution (rule 7) until that previous keepalive expires.
+   * Records a keepalive. One without partitions withdraws the previous keepalive, but the transaction is not treated as
+   * abandoned (rule 7) until that previous keepalive expires.
    */
   onKeepalive({ id, partitions }: AttemptKeepalive, nowMs: number): void {
     const name = nameOf(id)

@@ -1,11 +1,14 @@
 import { notLent } from '../journal/command-view.js'
 
-/** A run may miss up to `countMin` keys, or three times as many as it already has, whichever is more. */
+/**
+ * One execution of a command may collect up to `countMin` unfetched keys, or three times as many keys as it already
+ * has, whichever is more.
+ */
 const countMin = 2048
 const bytesMax = 1 << 20
 /**
- * Size limit for the missed keys of a run that has listed keys. Such a run has no count limit, because each further run
- * would repeat the listing.
+ * Size limit for the unfetched keys of a command that has scanned a key range. Such a command has no count limit,
+ * because each further execution would repeat the range scan.
  */
 const listedBytesMax = 16 << 20
 /**
@@ -15,8 +18,8 @@ const listedBytesMax = 16 << 20
 const usesPerKey = 16
 
 /**
- * Collects the keys that one run of a command has needed but did not have (rule 14). If there are any, the run is
- * discarded.
+ * Collects the keys that one execution of a command has needed but that were not fetched yet (rule 14). If there are
+ * any, that execution is discarded.
  */
 export class MissingKeys {
   hasListed = false
@@ -25,7 +28,7 @@ export class MissingKeys {
   #bytes = 0
   #uses = 0
 
-  /** `known` is the number of keys that the run already has. */
+  /** `known` is the number of keys that have already been fetched for the command. */
   constructor(known: number) {
     this.#countMax = Math.max(countMin, 3 * known)
   }
@@ -34,12 +37,15 @@ export class MissingKeys {
     return this.#names.size
   }
 
-  /** The missed keys, in order of first use. */
+  /** The keys that were needed but not fetched, in order of first use. */
   get keys(): Uint8Array[] {
     return Array.from(this.#names, (name) => Buffer.from(name, 'latin1'))
   }
 
-  /** Records a missed key. Throws `notLent` to abort the run once it has exceeded a limit. */
+  /**
+   * Records a key that is needed but not fetched. Throws `notLent` to abort the command's execution once it has
+   * exceeded a limit.
+   */
   add(name: string): void {
     if (++this.#uses > usesPerKey * Math.max(this.#countMax, this.size)) throw notLent
     if (this.#names.has(name)) return

@@ -9,13 +9,16 @@ import {
 } from '@caskade/engine'
 import type { CommandView } from '../journal/command-view.js'
 
-/* Chooses which pages of a collection a participant sends along with a requested record (rule 13). */
+/*
+ * Chooses which B-tree pages of a collection a partition sends along with a record that a transaction has requested
+ * (rule 13).
+ */
 
-/** Maximum number of pages for which a head is sent together with all its pages. */
+/** A collection's root record is sent together with all its B-tree pages if there are at most this many. */
 export const firstPagesMax = 64
 /**
- * A requested page is sent with the pages whose numbers differ by at most this distance. In lists and streams, those
- * are its neighbours.
+ * A requested B-tree page is sent with the pages whose numbers differ by at most this distance. In lists and streams,
+ * those are its neighbours.
  */
 const nearPages = 16
 
@@ -27,8 +30,8 @@ function allPages(collection: Collection, pagesMax: number): number[] | undefine
 }
 
 /**
- * Returns the keys of the pages to send with a record, if it is a collection head: all pages, or those at both ends of
- * its trees.
+ * Returns the keys of the B-tree pages to send with a record, if it is a collection's root record: all pages, or those
+ * at both ends of its trees.
  */
 export function pagesWith(view: CommandView, key: Uint8Array, record: BorrowedRecord): Uint8Array[] {
   const collection = storedCollection(view, key, record)

@@ -31,23 +31,25 @@ const membersOf = (record: BorrowedRecord | undefined): number =>
     : (decodeHead(record.bytes, record.valueStart, record.valueEnd).trees[0]?.count ?? 0)
 
 /**
- * The store on which a transaction's commands run at the home: the home partition's records, plus the records fetched
- * from other partitions. `runStep` creates one for each `run` step.
+ * The store on which a transaction's commands run, at the one partition that executes them (the home): that partition's
+ * records, plus the records fetched from other partitions. `runStep` creates one for each `run` step.
  *
  * Writes to the home's keys go to its `CommandView`. Writes to fetched keys are buffered for `partitionWrites`, and the
- * versions that they return are the records' final versions only if the history is on. A key that has not been fetched
- * is recorded in `missing`, and the run is then discarded.
+ * versions that they return are the records' final versions only if the change history is on. A key that has not been
+ * fetched is recorded in `missing`, and the execution is then discarded.
  */
 export class SpanningStore implements PartitionStore {
   readonly isSpanning = true
   readonly missing: MissingKeys
   readonly #home: CommandView
   /**
-   * Whether keys of the home were locked and fetched too (rule 14). All its keys are then treated like those of another
-   * partition.
+   * Whether keys of the executing (home) partition were locked and fetched too (rule 14). All its keys are then treated
+   * like those of another partition.
    */
   readonly #isHomeFetched: boolean
-  /** The home's keys that the commands have used. Stays empty if `#isHomeFetched` is true. */
+  /**
+   * The keys of the executing (home) partition that the commands have used. Stays empty if `#isHomeFetched` is true.
+   */
   readonly #usedAtHome: string[] = []
   readonly #fetched = new Map<string, FetchedKey>()
   /** Undo log: for each write to a fetched key, the previous state of that key. */
@@ -65,7 +67,8 @@ export class SpanningStore implements PartitionStore {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
         const name = keyText(bytes, keyStart, keyEnd)
         const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
-        // The records may include collection pages that are not in `keys`, because pages are sent unrequested.
+        // The records may include B-tree pages of collections that are not in `keys`, because such pages are sent as
+        // read-ahead.
         this.#fetched.set(name, {
           key: bytes.subarray(keyStart, keyEnd),
           partition,
@@ -93,7 +96,9 @@ export class SpanningStore implements PartitionStore {
     return { ...loader, load }
   }
 
-  /** Prefetches the keys of the home partition. Other keys are not read from this node's store. */
+  /**
+   * Prefetches the keys of the partition that executes the transaction. Other keys are not read from this node's store.
+   */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
     const home = this.#home
     const own: number[] = []
@@ -116,8 +121,8 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The keys that the next run needs: the missed keys and, unless those are all pages, the keys used at the home, which
-   * must then be locked and fetched too.
+   * The keys that the command's next execution needs: those in `missing` and, unless those are all B-tree pages, the
+   * keys used in this partition, which must then be locked and fetched too.
    */
   get neededKeys(): Uint8Array[] {
     const { keys } = this.missing
@@ -125,8 +130,8 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The best home for the next attempt: among the current home and the partitions of missed pages, the one that has the
-   * collection with the most members.
+   * The best partition to execute the transaction's next attempt: among the current one and those with unfetched B-tree
+   * pages, the one that has the collection with the most members.
    */
   get bestHome(): number {
     const home = this.#home
@@ -164,8 +169,9 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * Returns the state of a fetched key, or `undefined` if the home's own store handles the key. Any other key is
-   * recorded as missing, except a page that is written (`isWrite`), because the lock on its head covers it.
+   * Returns the state of a fetched key, or `undefined` if the executing partition's own store handles the key. Any
+   * other key is recorded as missing, except a B-tree page that is written (`isWrite`), because the lock on its
+   * collection's root record covers it.
    */
   #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): FetchedKey | undefined {
     const fetched = this.#fetched.get(name)
@@ -180,7 +186,7 @@ export class SpanningStore implements PartitionStore {
       this.missing.add(name)
       throw notLent
     }
-    // Continue the run with a guess, to discover the other missing keys (rule 14).
+    // Continue executing with a guess at the record, to discover the other missing keys (rule 14).
     this.missing.add(name)
     const record = isWrite ? undefined : this.#home.borrowUnlocked(source, start, end)
     return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }
@@ -191,7 +197,8 @@ export class SpanningStore implements PartitionStore {
     if (fetched === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = fetched
     if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
-    // Check expiry only for this run's writes. A fetched record was already checked against its own partition's clock.
+    // Check expiry only for the command's own writes. A fetched record was already checked against its own partition's
+    // clock.
     const hasExpired = isWritten && record !== undefined && record.expiresAt !== 0 && record.expiresAt <= this.nowMs
     return hasExpired ? undefined : record && { ...record }
   }
@@ -239,7 +246,7 @@ export class SpanningStore implements PartitionStore {
     this.#fetched.set(name, { ...fetched, record, isWritten: true })
   }
 
-  /** Deletes a hidden record at the home. `writeNothing` needs this method. */
+  /** Deletes an internal transaction record in the executing partition. `writeNothing` needs this method. */
   deleteHidden(...args: Parameters<CommandView['deleteHidden']>): void {
     this.#home.deleteHidden(...args)
   }

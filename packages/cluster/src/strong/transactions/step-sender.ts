@@ -14,13 +14,13 @@ import {
 
 type StepCallback = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
 
-/** Maximum time between the start of an attempt and its commit (rule 4). */
+/** Maximum time between the start of a transaction attempt and its commit (rule 4). */
 export const attemptTimeoutMs = 600_000
 /** Timeout of the cleanup steps after the client's reply. If those steps fail, the leaders repeat them. */
 export const cleanupTimeoutMs = 2000
 /**
- * How long the removal of an outcome record waits to be piggybacked on another step for the same partition, which saves
- * a journal entry.
+ * How long the removal of a transaction's commit decision (outcome record) waits to be piggybacked on another request
+ * to the same partition, which saves a journal entry.
  */
 export const forgetDelayMs = 1500
 
@@ -47,11 +47,11 @@ export class StepSender implements Asker {
   readonly #freeReplySlots: number[] = []
   /** Actions to run in the next `tick`. */
   #actions: (() => void)[] = []
-  /** Outcome records that can be removed, by home partition. */
+  /** The transactions whose commit decisions (outcome records) can be removed, by the partition that stores them. */
   readonly #outcomesToForget = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
   /**
-   * The latest time that a home has reported when rejecting an attempt. It corrects `limitMs` if this node's clock
-   * lags.
+   * The latest time that a partition has reported when rejecting a transaction attempt as aborted. It corrects
+   * `limitMs` if this node's clock lags.
    */
   #latestHomeTimeMs = 0
 
@@ -67,7 +67,10 @@ export class StepSender implements Asker {
     return attemptId(this.#self, ++this.#lastAttemptNumber)
   }
 
-  /** The limit of an attempt that begins now: the time on the home's clock from which the attempt can no longer run. */
+  /**
+   * The deadline of a transaction attempt that begins now, on the clock of the partition that will execute it. From
+   * then on, the attempt cannot run.
+   */
   get limitMs(): number {
     return Math.floor(Math.max(this.now.wallMs, this.#latestHomeTimeMs)) + attemptTimeoutMs
   }
@@ -156,7 +159,10 @@ export class StepSender implements Asker {
       })
   }
 
-  /** Schedules the removal of an outcome record, with the next step for its home or after `afterMs` (rule 6). */
+  /**
+   * Schedules the removal of a transaction's commit decision from partition `home`, with the next step sent there or
+   * after `afterMs` (rule 6).
+   */
   forget(home: number, id: AttemptId, afterMs: number): void {
     const others = this.#outcomesToForget.get(home)
     if (others === undefined) this.#outcomesToForget.set(home, { ids: [id], atMs: this.now.monotonicMs + afterMs })

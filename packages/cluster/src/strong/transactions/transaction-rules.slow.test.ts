@@ -30,7 +30,7 @@ function viewAt(nowMs: number): CommandView {
 const withoutLimit = 'an attempt has no limit'
 
 test(`an exact history finds that ${withoutLimit}`, async () => {
-  /** Runs an attempt that arrives after its limit, when its abort marker has expired. */
+  /** Runs a transaction attempt that arrives after its deadline, when its abort marker has expired. */
   const runLate = (run: typeof runStep) => {
     const step = writeStep({ kind: 'run', id, limitMs, waits: false, token: noBytes, fetched: [], command: noBytes })
     return readResult(run(viewAt(limitMs), step, 1, () => noBytes)).result
@@ -64,8 +64,8 @@ const readAfterCommit = 'a lock on all keys lets others read after its commit'
 
 test(`an exact history finds that ${readAfterCommit}`, async () => {
   /**
-   * Takes an early lock on all keys, and then upgrades it for the commit. Returns whether a read must wait after each
-   * step.
+   * Takes a preliminary lock (`isEarly`) on all keys, and then upgrades it for the commit. Returns whether a read must
+   * wait after each of the two.
    */
   const readWaits = (locks: Locks) =>
     [true, false].map((isEarly) => {

@@ -52,7 +52,8 @@ export function runStep(
   const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blockedBy !== undefined
-  // A step may always wait for the disk or for a later turn, because that cannot cause a deadlock.
+  // A transaction step may always wait for the disk or for a later event loop turn, because that cannot cause a
+  // deadlock.
   const waits = view.blockedBy?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
   if (isBlocked && waits) return result
   // Only steps up to the commit can be rejected as too long. The steps that finish a transaction must succeed.
@@ -112,7 +113,8 @@ function addRecord(key: Uint8Array, record: BorrowedRecord): void {
 }
 
 /**
- * Adds the pages that fit into the size budget. A page with a large entry is sent only when it is explicitly requested.
+ * Adds those B-tree pages of a collection that fit into the size budget. A page with a large entry is sent only when it
+ * is explicitly requested.
  */
 function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
   if (keys.length === 0) return
@@ -123,7 +125,10 @@ function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: numb
   }
 }
 
-/** Returns a requested page and the pages near it (rule 13). The lock on the collection's head covers its pages. */
+/**
+ * Returns a requested B-tree page and the pages near it (rule 13). The lock on the collection's root record covers its
+ * pages.
+ */
 function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
   builder.clear()
   const record = view.borrow(key, 0, key.length)
@@ -194,7 +199,7 @@ function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Ar
   if (after !== undefined) view.advanceTimePast(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
   if (known !== undefined) return writeResult('done', writeRunResult(writePartitionWrites([]), known))
-  // An attempt cannot run after its limit, or once it has an outcome record (rule 4).
+  // A transaction attempt cannot run after its deadline, or once a commit or abort decision is stored for it (rule 4).
   return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? abortedResult(view) : undefined
 }
 
@@ -208,7 +213,10 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   return writeResult('missing many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 
-/** Commits the writes of a large command, provided that the coordinator has the same bucket definitions (rule 20). */
+/**
+ * Commits the writes of a command that a worker thread has executed, provided that the coordinator has the same bucket
+ * definitions (rule 20).
+ */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
   if (step.bucketsChecksum !== view.bucketsChecksum) return writeResult('busy')
   const stamped = ({ partition, writes }: PartitionWrites): PartitionWrites => {
@@ -302,8 +310,8 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
   const bytesMax = view.writtenBytes + unlockBytes
   for (const given of writesIn(writes)) {
     const { key, record } = given
-    // Turn an expired, indexed record into a deletion. Otherwise the next run would not find the record, and would
-    // write its index entries again.
+    // Turn an expired, indexed record into a deletion. Otherwise, if this step has to run again, it would not find the
+    // record, and would write its index entries again.
     const hasExpired = record !== undefined && record.expiresAt !== 0 && record.expiresAt <= view.nowMs
     const write = hasExpired && view.isIndexed(key) ? { key, record: undefined } : given
     if (!view.changesIndexes(key, write.record)) others.push(write)
@@ -330,12 +338,12 @@ function apply(view: CommandView, { key, record }: Write): void {
 }
 
 /**
- * Resolves an in-doubt attempt at its home, and aborts the attempt if it has no outcome yet (rule 4). The result
- * contains the writes for the requesting partition.
+ * Resolves an in-doubt transaction attempt at the partition that decides its commit, and aborts the attempt if it has
+ * no outcome yet (rule 4). The result contains the writes for the requesting partition.
  */
 function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'resolve'>): Uint8Array {
   const outcome = view.getHidden(hiddenKind.outcome, id)
-  // After its limit, the attempt cannot run anyway, so no abort marker is needed.
+  // After its deadline, the transaction attempt cannot run anyway, so no abort marker is needed.
   if (outcome === undefined && view.nowMs < limitMs)
     view.putHidden(hiddenKind.outcome, id, writePartitionWrites([]), limitMs)
   const group = readPartitionWrites(outcome ?? writePartitionWrites([])).find((each) => each.partition === partition)

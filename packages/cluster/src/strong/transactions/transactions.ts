@@ -77,13 +77,13 @@ interface PendingTransaction {
   readonly transaction: Transaction
   /** The partition where the command runs. */
   home: number
-  /** Whether the home has been moved, which happens at most once (rule 13). */
+  /** Whether the command's execution has been moved to another partition, which happens at most once (rule 13). */
   hasMoved: boolean
   token: Uint8Array | undefined
   deadlineMs: number
   /**
-   * The participants other than the home, in ascending order, each with its keys. Once undeclared keys are found, the
-   * home may be a participant too (rule 14).
+   * The participating partitions other than the executing one (`home`), in ascending order, each with its keys. Once
+   * undeclared keys are found, `home` may be listed too (rule 14).
    */
   others: readonly Participant[]
   attempts: number
@@ -98,7 +98,7 @@ type Participant = readonly [partition: number, keys: readonly LockedKey[]]
 interface Attempt {
   readonly pending: PendingTransaction
   readonly id: AttemptId
-  /** The time on the home's clock from which the attempt can no longer run. */
+  /** Deadline of the attempt, on the clock of the partition that executes it. From then on, the attempt cannot run. */
   readonly limitMs: number
   /**
    * The only participant at which the attempt waits, before it holds any lock. The attempt then locks all other
@@ -110,7 +110,10 @@ interface Attempt {
   fetchedBytes: number
   /** The versions that an optimistic attempt has read, by partition. `undefined` for an attempt that takes locks. */
   readonly readVersions: Map<number, Uint8Array> | undefined
-  /** Number of runs that have missed records. `pageMisses` counts the runs that have missed pages. */
+  /**
+   * Number of executions of the command that needed unfetched records. `pageMisses` counts those that needed unfetched
+   * B-tree pages.
+   */
   misses: number
   pageMisses: number
   /** When a step was last answered. */
@@ -139,19 +142,22 @@ const sweepSteps = 5
 /** Maximum delay between two attempts. */
 const backoffMaxMs = 20
 /**
- * With more than `fewPartitions` participants, locking them one after another is slow. The first `gatedMax` attempts
- * therefore wait at only one participant.
+ * With more than `fewPartitions` participants, locking them one after another is slow. The first `gatedMax` attempts of
+ * a transaction therefore wait for a lock at only one participant, and then lock the others in parallel.
  */
 const fewPartitions = 8
 const gatedMax = 8
 /**
- * Limits on an attempt's runs with missed records, its runs with missed pages, and its keys. Beyond any of them, the
- * command continues as a large command.
+ * Limits for one transaction attempt: on executions that needed unfetched records, on those that needed unfetched
+ * B-tree pages, and on its keys. Beyond any of them, the command moves to a worker thread.
  */
 const missesMax = 32
 const pageMissesMax = 8
 const keysMax = 8192
-/** Maximum number of pages to fetch at a time. The read-ahead quadruples with each page miss, up to this limit. */
+/**
+ * Maximum number of a collection's B-tree pages to fetch at a time. The read-ahead quadruples each time a page is
+ * missing, up to this limit.
+ */
 const fetchedPagesMax = 4096
 const noRunner: LargeRunner = {
   keysOf: () => undefined,
@@ -189,7 +195,7 @@ export class Transactions {
   /** Estimated memory of the unanswered transactions. The router counts only their steps. */
   #bytes = 0
   #sweepsAtMs = 0
-  /** The next partition to sweep. */
+  /** The next partition to check for abandoned transactions. */
   #nextSweptPartition = 0
   #jitterSeed: number
 
@@ -233,7 +239,7 @@ export class Transactions {
     }
   }
 
-  /** The home partitions of writing transactions that cannot start because the home has no leader. */
+  /** The executing (home) partitions of writing transactions that cannot start because that partition has no leader. */
   get awaited(): number[] {
     return [...this.#retryAtMs.keys()]
       .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
@@ -248,7 +254,7 @@ export class Transactions {
     })
   }
 
-  // Attempts
+  // Locking, running and retrying transactions
 
   /** Starts a new attempt by locking the participants (rule 1), or by reading them if the attempt is optimistic. */
   #begin(pending: PendingTransaction): void {
@@ -256,7 +262,7 @@ export class Transactions {
     pending.isOptimistic = false
     if (!isOptimistic) pending.attempts++
     if (!this.#router.hasLeader(home)) {
-      // Wait until the home has a leader, or keys would be locked for an attempt that cannot commit.
+      // Wait until the executing partition has a leader, or keys would be locked for an attempt that cannot commit.
       this.#backOff(pending)
       return
     }
@@ -336,7 +342,10 @@ export class Transactions {
     }
   }
 
-  /** Sends the `run` step, with which the home executes the command and commits the transaction (rule 2). */
+  /**
+   * Sends the `run` step, with which the leader of partition `home` executes the command and commits the transaction
+   * (rule 2).
+   */
   #run(attempt: Attempt): void {
     const { pending, id, limitMs, fetched } = attempt
     const { home, others, token = noBytes, deadlineMs } = pending
@@ -375,8 +384,8 @@ export class Transactions {
   }
 
   /**
-   * Fetches the records that the command has missed, and runs the command again (rules 13 and 14). The attempt keeps
-   * its locks.
+   * Fetches the records that the command needed but did not have, and runs the command again (rules 13 and 14). The
+   * attempt keeps its locks.
    */
   #fetchMissing(attempt: Attempt, { bestHome, keys }: MissingRecords): void {
     const { pending, id, limitMs, readVersions } = attempt
@@ -433,8 +442,8 @@ export class Transactions {
   }
 
   /**
-   * Ends the attempt, and starts a new one with `home` as its home and all keys locked (rule 13). Returns false if the
-   * home cannot or need not move.
+   * Ends the attempt, and starts a new one that executes the command in partition `home`, with all keys locked (rule
+   * 13). Returns false if the execution cannot or need not move.
    */
   #moveHome(attempt: Attempt, home: number): boolean {
     const { pending } = attempt
@@ -451,8 +460,8 @@ export class Transactions {
   }
 
   /**
-   * Adds keys that the attempts must lock from now on. The home's declared keys are added too, because the command may
-   * have derived the new keys from their values. Returns all added keys, by partition.
+   * Adds keys that the transaction must lock from now on. Its declared keys in the executing partition are added too,
+   * because the command may have computed the new keys from their values. Returns all added keys, by partition.
    */
   #addKeys(pending: PendingTransaction, keys: readonly LockedKey[]): Participant[] {
     const { home, others, transaction } = pending
@@ -486,8 +495,8 @@ export class Transactions {
   }
 
   /**
-   * Aborts an attempt that has not committed at the home and never will (rule 3). The transaction is then retried, run
-   * as a large command, or failed.
+   * Aborts an attempt that has not committed and never will (rule 3). The transaction is then retried, moved to a
+   * worker thread, or failed.
    */
   #abort(attempt: Attempt, failure: Failure): void {
     const { pending } = attempt
@@ -531,10 +540,11 @@ export class Transactions {
       )
   }
 
-  // Turns
+  // Periodic work: retries and abandoned transactions
 
   /**
-   * Runs step callbacks, due retries and the sweep. Call it after `StrongNode.tick` and before `CommandRouter.tick`.
+   * Runs the callbacks of answered steps, due retries, and the check for abandoned transactions. Call it after
+   * `StrongNode.tick` and before `CommandRouter.tick`.
    */
   tick(now: Now): void {
     this.steps.tick(now)
@@ -565,7 +575,10 @@ export class Transactions {
     }
   }
 
-  /** Extends the deadlines of commands and transactions in partitions where a long attempt holds locks (rule 16). */
+  /**
+   * Extends the deadlines of commands and transactions in partitions where a long-running transaction holds locks (rule
+   * 16).
+   */
   #extend(partitions: ReadonlySet<number>, ms: number): void {
     if (partitions.size === 0) return
     this.#router.extend(partitions, ms)
