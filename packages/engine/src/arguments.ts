@@ -67,7 +67,10 @@ export function checkStamp(stamp: number): void {
     throw new RangeError(`a stamp is a whole number from 0 (none) to ${versionMax}, not ${stamp}`)
 }
 
-/** Checks `writtenAt` and `version`, and returns them as one number (see `hybrid-time.ts`). */
+/**
+ * Validates the write options `writtenAt` and `version`, and returns the record's stamp: one number that holds
+ * whichever was given, or 0 for neither (see `hybrid-time.ts`).
+ */
 export function checkedStamp({ writtenAt, version }: WriteOptions): number {
   if (version === undefined) {
     if (writtenAt === undefined) return 0

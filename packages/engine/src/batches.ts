@@ -1,10 +1,15 @@
-/** Maximum number of rolled-back batches to track. Beyond it, all earlier batches are invalidated. */
+/**
+ * Maximum number of rolled-back atomic batches to remember. Beyond it, `Batches.isValid` returns `false` for all
+ * earlier batches.
+ */
 const rolledBackMax = 4096
 
 /**
- * Numbers the atomic batches of a store, or the commands of a leader, so that caches can detect rollbacks. A
- * rolled-back batch's versions are reused for different data. A cache therefore stores `current` with each version, and
- * trusts the version only while `isValid` holds for that number.
+ * Numbers the atomic batches of a store, or the commands of a partition leader, so that caches can detect rollbacks.
+ *
+ * After a rollback, the batch's record versions are reused for different data, so a version alone cannot validate a
+ * cache entry. A cache therefore stores the batch number (`current`) with each version, and trusts the version only
+ * while `isValid` holds for that number.
  */
 export class Batches {
   current = 1

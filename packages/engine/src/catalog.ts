@@ -28,7 +28,8 @@ export interface TimeSpan {
  */
 export interface Timeline {
   /**
-   * 12 random hexadecimal digits. Empty while several opens share the timeline, until the first reader assigns the id.
+   * 12 random hexadecimal digits that identify this timeline (a period between restarts). Empty until the history is
+   * first read in it: until then, no cursor refers to the timeline, so later restarts can share it.
    */
   readonly id: string
   readonly from: number
@@ -41,11 +42,11 @@ export interface Timeline {
   readonly began: number
 }
 
-/** The history's settings and state, as stored in the catalog. */
+/** The settings and state of the history (change log), as stored in the database's metadata. */
 export interface CatalogHistory extends HistorySettings {
   /** Hybrid timestamp after which every commit is in the history. It is 0 while a cluster is enabling the history. */
   readonly since: number
-  /** The database's timelines, oldest first. */
+  /** The history's periods between one database start and the next, oldest first. */
   readonly timelines?: readonly Timeline[] | undefined
   /**
    * Spans in which commit timestamps ran ahead of the clock. A write acknowledged within such a span may have any
@@ -64,8 +65,8 @@ export interface CatalogIndex {
    */
   readonly number: number
   /**
-   * Build progress, absent once the index is ready. `after` is the last indexed key in base64, and `scanned` counts the
-   * records so far.
+   * Progress of the index build, absent once the index is ready. `after` is the last indexed key in base64, and
+   * `scanned` counts the records scanned so far.
    */
   readonly building?: { readonly after: string; readonly scanned: number } | undefined
 }
@@ -89,7 +90,9 @@ export interface CatalogUser {
   /** Password hashes, each in the form `scrypt:SALT:HASH`. */
   readonly passwords: readonly string[]
   readonly takesAnyPassword?: true
-  /** The user's permissions. A request is allowed only if a single selector permits all of it. */
+  /**
+   * The user's permission sets (Redis ACL selectors). A request is allowed only if a single selector permits all of it.
+   */
   readonly selectors: readonly CatalogSelector[]
 }
 
@@ -117,17 +120,20 @@ export interface Catalog {
    */
   readonly id: string
   readonly indexes?: readonly CatalogIndex[] | undefined
-  /** Number of index numbers assigned so far. */
+  /** Counter from which each new or rebuilt index gets its unique `CatalogIndex.number`. */
   readonly indexCount?: number
   /** History settings and state. Absent while the history is off. */
   readonly history?: CatalogHistory | undefined
-  /** In a cluster, the number of times that the history has been switched or reconfigured. */
+  /** In a cluster, the number of times that the history (change log) has been enabled, disabled or reconfigured. */
   readonly switched?: number
   /**
    * In a cluster, the hybrid timestamp up to which the history was last on, or 0 while that is still being determined.
    */
   readonly historyEnd?: number
-  /** Records whether the history is on only for backups. It is valid only while `number` equals `switched`. */
+  /**
+   * Describes the last change of the history settings: `isTemporary` means that the history is on only for backups. It
+   * is stale unless `number` equals `switched`.
+   */
   readonly lastSwitch?: { readonly number: number; readonly isTemporary: boolean }
   readonly users?: readonly CatalogUser[]
   /** Number of times that `users` has been changed. */
@@ -143,7 +149,7 @@ export interface Catalog {
 export interface StoreCatalog {
   /** The store's secondary indexes. */
   readonly indexes: StoreIndexes
-  /** The current catalog, or `undefined` if the store has never had one. */
+  /** The store's current metadata, or `undefined` if none has ever been written. */
   readonly value: Catalog | undefined
   /** Upper bound on the hybrid timestamps of all commits so far, or 0 if the store does not assign such timestamps. */
   readonly latest: number
@@ -152,17 +158,17 @@ export interface StoreCatalog {
   /** History statistics: its approximate disk usage in bytes, and the number of readers waiting for changes. */
   readonly figures: { readonly bytes: number; readonly readers: number }
   /**
-   * Applies `edit` to the catalog immediately, and resolves when the result is on disk.
+   * Applies `edit` to the catalog (the store's metadata) immediately, and resolves when the result is on disk.
    *
-   * The first call raises the directory to format 2, and makes record versions hybrid timestamps. It also reserves the
-   * key range `derivedKeys`: writes to it are rejected, range deletions skip it, and a scan yields its keys only if the
-   * scan's range lies entirely within it.
+   * The first call upgrades the directory to on-disk format 2, and makes record versions hybrid timestamps. It also
+   * reserves the key range `derivedKeys` for history records and index entries: writes to it are rejected, range
+   * deletions skip it, and a scan yields its keys only if the scan's range lies entirely within it.
    */
   change(edit: (catalog: Catalog) => Catalog): Promise<void>
   /**
-   * Hands the catalog over to a cluster, which then writes versions, history and index entries itself. The store treats
-   * those as ordinary records, even after reopening. Returns the latest hybrid timestamp that the store has used, or 0
-   * if it has no catalog.
+   * Hands the catalog (the store's metadata) over to a cluster, which then writes versions, history and index entries
+   * itself. The store treats history and index entries as ordinary records, even after reopening. Returns the latest
+   * hybrid timestamp that the store has used, or 0 if it has no catalog.
    */
   handOver(): number
   /**

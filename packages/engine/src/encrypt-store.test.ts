@@ -63,7 +63,8 @@ test('without koffi, space is allocated by writing zeros, and never over the fra
   await using first = await open(directory)
   for (let i = 0; i < 3000; i++) first.putSync(bytes(`key ${i}`), bytes('value'))
   cpSync(directory, killed, { recursive: true })
-  // Opening the crashed copy seals its segment. Holding back the background jobs delays the segment's flush.
+  // Opening the crashed copy ends its log segment. Hold back the background jobs, so that the segment is still
+  // unflushed when the directory is copied again.
   const jobs: (() => void)[] = []
   const second = await open(killed, (run) => jobs.push(run))
   second.putSync(bytes('later'), bytes('value'))

@@ -2,7 +2,8 @@ import { crc16, slotCount } from './bytes/key-slot.js'
 import { databaseKeys } from './database-key-format.js'
 
 /*
- * docs/engine/history.md#hidden-key-format
+ * Key format of hidden (internal) records, such as collection pages, index entries and history. The slot mark is a hash
+ * tag that places the record in a hash slot. See docs/engine/history.md#hidden-key-format.
  *
  *   "\0caskade\0db" | space u8 | any bytes without "{" | slot mark | any bytes
  */
@@ -32,7 +33,10 @@ export const derivedKeys: { readonly gte: Uint8Array; readonly lt: Uint8Array } 
   lt: hiddenPrefix(48),
 }
 
-/** Returns the key space of a hidden key or of a key in Redis databases 1 to 15, and 0 for any other key. */
+/**
+ * Returns the byte that identifies the key space of an internal record's key, or of a key in Redis databases 1 to 15.
+ * Returns 0 for any other key.
+ */
 export function spaceOf(bytes: Uint8Array, start: number, end: number): number {
   if (bytes[start] !== 0 || end - start <= spaceAt) return 0
   for (let i = 1; i < spaceAt; i++) if (bytes[start + i] !== commonPrefix[i]) return 0
@@ -50,7 +54,7 @@ export function hiddenSpaceOf(bytes: Uint8Array, start: number, end: number): nu
 export const isHiddenKey = (bytes: Uint8Array, start = 0, end: number = bytes.length): boolean =>
   hiddenSpaceOf(bytes, start, end) !== 0
 
-/** Whether the key space lies within `derivedKeys`. */
+/** Whether the key space lies within `derivedKeys`, the range of history and index entries. */
 export const isDerivedSpace = (space: number): boolean => space >> 4 === 2
 
 /** Whether the key lies in `derivedKeys`, the range of history and index entries. */
@@ -94,14 +98,17 @@ function findMarks(): Uint16Array {
   return markBySlot
 }
 
-/** Returns the offset just after the slot mark (hash tag) in a hidden key. */
+/** Returns the offset just after the hash tag in an internal record's key. */
 export function afterSlotMark(bytes: Uint8Array, start: number, end: number): number {
   let at = start + hiddenPrefixBytes
   while (at < end && bytes[at] !== openBrace) at++
   return Math.min(at + slotMarkBytes, end)
 }
 
-/** Writes the hash tag for `mark` at offset `at`: "{", the mark's two bytes and "}". Returns the end offset. */
+/**
+ * Writes a hash tag at offset `at`: "{", the two bytes of `mark` (a result of `slotMark`) and "}". Returns the end
+ * offset.
+ */
 export function writeSlotMark(target: Uint8Array, at: number, mark: number): number {
   target[at] = openBrace
   target[at + 1] = mark >> 8

@@ -18,10 +18,10 @@ const garbageBytesMax = 64 << 20
 const { port, done, queue, dedicatedBytes, idleMs } = workerData as ThreadStart
 const isDedicated = dedicatedBytes !== undefined
 
-// Lower the priority of background threads, so that reads and writes on the main thread go first on a busy machine. The
-// write throttle keeps these threads from starving. Healing keeps its priority, because reads and writes may be waiting
-// for it. So does the warm-up, because a cold store keeps the main thread busy and nothing throttles reads. Only Linux
-// has per-thread priorities: elsewhere the call would affect the entire process.
+// Lower the priority of background threads, so that reads and writes on the main thread go first on a busy machine.
+// Write throttling keeps these threads from starving. Two kinds of thread keep their priority: online repair, because
+// reads and writes may be waiting for it, and the cache warm-up, because unthrottled reads of a cold store would starve
+// it. Only Linux has per-thread priorities: elsewhere the call would affect the entire process.
 const isBackground = queue !== 'healing' && queue !== 'warmup' && process.platform === 'linux'
 if (isBackground && isDedicated) enableCpuYield()
 try {

@@ -17,9 +17,15 @@ export interface ListableStore {
   scan(options: ScanOptions & ReadOptions): Iterable<Entry> & Pick<Scan, 'prepareStep' | 'passedKey'>
 }
 
-/** Options of a listing. `limit` counts only the records that are yielded, not those that are filtered out. */
+/**
+ * Options of an incremental range scan (`listing`). `limit` counts only the records that are yielded, not those that
+ * are filtered out.
+ */
 export interface ListRange extends ScanOptions, ReadOptions {
-  /** Yields only records of the kinds that serve this purpose. If absent, all kinds are yielded. */
+  /**
+   * Yields only the kinds of record that have this property, such as being visible to clients. If absent, all kinds are
+   * yielded.
+   */
   readonly purpose?: RecordPurpose | undefined
   /**
    * Yields only keys of this Redis database. If absent, keys are not filtered. Keys and bounds include the database
@@ -28,9 +34,9 @@ export interface ListRange extends ScanOptions, ReadOptions {
   readonly database?: number | undefined
 }
 
-/** A point at which a listing's consumer may yield to the event loop. */
+/** A point at which the consumer of an incremental scan may yield to the event loop. */
 export class Pause {
-  /** Key after which a new listing can resume, or `undefined` if this listing has not passed any key yet. */
+  /** Key after which a new scan can resume, or `undefined` if this scan has not passed any key yet. */
   readonly after: Uint8Array | undefined
   /** Work done since the last pause, in units of one small record read. */
   readonly work: number
@@ -48,7 +54,10 @@ const workPerPause = 64
 export const prepareStepWork = 512
 /** Number of key and value bytes that count as one unit of work. */
 const bytesPerWork = 512
-/** Maximum work per event loop turn. `turnMs` can end a turn earlier, because the disk or the consumer may be slow. */
+/**
+ * Maximum work per event loop turn, in units of one small record read. `turnMs` can end a turn earlier, because the
+ * disk or the consumer may be slow.
+ */
 const workPerTurn = 8192
 const turnMs = 5
 
@@ -93,8 +102,8 @@ export function* listing(store: ListableStore, range: ListRange): Generator<Entr
 }
 
 /**
- * Minimum work for which `renewedListing` keeps one scan. It adds four times the work that the scan spent on its
- * initial sort.
+ * Minimum work, in small record reads, before `renewedListing` replaces its scan with a new one. Four times the cost of
+ * the scan's initial memtable sort is added, to amortise that sort.
  */
 const workPerScanMin = 16_384
 
@@ -111,8 +120,8 @@ export function* renewedListing(
   do {
     const steps = listing(store, { ...range, gt: after })
     let workLeft = workPerScanMin
-    // Renew only a scan that has found records older than the listing. Otherwise the listing could chase a writer of
-    // ascending keys forever.
+    // Switch to a new scan only if this one has found records from before the call. Otherwise, successive scans could
+    // chase a writer of ascending keys forever.
     let hasOldRecords = false
     after = undefined
     for (const step of steps) {
@@ -129,8 +138,8 @@ export function* renewedListing(
 }
 
 /**
- * Returns the scans that a listing needs. In an ordered store, they skip other databases and irrelevant hidden key
- * spaces.
+ * Splits a range into the store scans that cover it. In an ordered store, they skip the key ranges of other Redis
+ * databases and of unwanted internal records.
  */
 function scanRangesOf({ capabilities }: ListableStore, { purpose, database, ...options }: ListRange): ScanOptions[] {
   if (purpose === undefined && database === undefined) return [options]
@@ -158,10 +167,13 @@ export function* visitRecords(store: ListableStore, range: ListRange, visit: (en
 }
 
 export interface PageLimits {
-  /** Limit on the bytes of keys and values. The record that reaches the limit is the page's last. */
+  /**
+   * Limit on the bytes of keys and values in one page of results. The record that reaches the limit is the page's last.
+   */
   readonly bytesMax?: number | undefined
   /**
-   * Limit on the work. It can end a page that has no records, but only after the listing has passed at least one key.
+   * Limit on the work for one page of results, in small record reads. The page may end without any records, but only
+   * after the scan has advanced by at least one key.
    */
   readonly workMax?: number | undefined
 }

@@ -5,6 +5,6 @@ import { type Runtime, realRuntime } from './runtime.js'
 const uniqueDigits = (runtime: Runtime, count: number): string =>
   createHash('sha256').update(runtime.uniqueName()).digest('hex').slice(0, count)
 
-/** Creates an empty catalog with a new random database id. */
+/** Creates empty database metadata (a `Catalog`) with a new random database id. */
 export const newCatalog = (runtime: Runtime = realRuntime): Catalog => ({ id: uniqueDigits(runtime, 32) })
 export const newTimelineId = (runtime: Runtime): string => uniqueDigits(runtime, 12)

@@ -191,8 +191,8 @@ export async function openRecordLog(directory: string, options: RecordLogOptions
 }
 
 function openRecordLogNow(directory: string, options: RecordLogOptions): Promise<RecordLog> {
-  // Copy-on-write file systems get no mapped segments. A record log has only segments and must know whether they are
-  // mapped, so disable mapping entirely.
+  // Log segments are never memory-mapped on a copy-on-write file system. A record log has no other data files and must
+  // know whether its segments are mapped, so disable mapping entirely.
   const mmap = isCopyOnWrite(directory) ? 'off' : mappingFor(options.mmap)
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
   const resolvedOptions = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }

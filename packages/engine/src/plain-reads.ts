@@ -11,12 +11,15 @@ import type { BorrowedRecord, Store } from './store.js'
  */
 
 /**
- * Whether the current thread's reads are plain reads. Change the flag only around synchronous code, and restore it in
- * `finally`.
+ * Whether the current thread's reads may skip the checksum of data that was already verified. Change the flag only
+ * around synchronous code, and restore it in `finally`.
  */
 export const reads = { arePlain: false }
 
-/** Runs `read` with plain reads, which skip checksum reverification, enabled or disabled. */
+/**
+ * Runs `read` synchronously. If `arePlain` is true, its reads skip the checksum of data that was already verified.
+ * Otherwise they always verify it.
+ */
 export function withPlainReads<T>(arePlain: boolean, read: () => T): T {
   const before = reads.arePlain
   reads.arePlain = arePlain

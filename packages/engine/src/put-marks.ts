@@ -1,6 +1,6 @@
 import { hashKey } from './bytes/key-hash.js'
 
-/** A key's mark is kept until at least this many other keys have been marked. */
+/** `PutMarks` tracks a key until at least this many other keys have been tracked after it. */
 const keysMin = 1 << 18
 
 /**
@@ -18,7 +18,10 @@ export class PutMarks {
   #older = new Map<number, number>()
   #count = 0
 
-  /** Returns the current mark, a positive integer, of the key with this `markedHash`. */
+  /**
+   * Returns the current mark of the key with this `markedHash`: a positive integer that changes whenever the key is
+   * put.
+   */
   markOf(hash: number): number {
     const existing = this.#newer.get(hash)
     if (existing !== undefined) return existing
@@ -31,7 +34,9 @@ export class PutMarks {
     return mark
   }
 
-  /** Records a put of the key `source[start, end)`, which changes its mark. Call it for every put. */
+  /**
+   * Records a put of the key `source[start, end)`, so that `markOf` returns a new number for it. Call it for every put.
+   */
   notePut(source: Uint8Array, start: number, end: number): void {
     if (this.#newer.size === 0 && this.#older.size === 0) return
     const hash = markedHash(source, start, end)
@@ -39,7 +44,7 @@ export class PutMarks {
     this.#older.delete(hash)
   }
 
-  /** Changes the marks of all keys. Call it when any key may have been put. */
+  /** Makes `markOf` return a new number for every key. Call it when any key may have been put. */
   clear(): void {
     this.#newer.clear()
     this.#older.clear()

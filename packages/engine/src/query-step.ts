@@ -13,8 +13,8 @@ export interface QueryStepRange {
 }
 
 /**
- * Receives the results of a query step. Its methods must not call the store, and the bytes that they receive are valid
- * only during the call.
+ * Receives the results of an index query from `queryStep`. Its methods must not call the store, and the bytes that they
+ * receive are valid only during the call.
  */
 export interface QueryStepSink {
   /** Filters index entries before their records are read. If absent, all entries are accepted. */

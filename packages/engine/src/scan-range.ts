@@ -68,7 +68,10 @@ export const isWithinDerived = ({ lower, upper }: KeyInterval): boolean =>
   compareBytes(derivedKeys.gte, lower) <= 0 &&
   compareBytes(upper, derivedKeys.lt) <= 0
 
-/** Returns the key space that contains the entire interval, or 0 if there is none. */
+/**
+ * Returns the key space (a Redis database from 1 to 15, or a kind of internal record) that contains the entire
+ * interval, or 0 if there is none.
+ */
 export function spaceContaining({ lower, upper }: KeyInterval): number {
   const space = lower === undefined ? 0 : spaceOf(lower, 0, lower.length)
   return space !== 0 && upper !== undefined && compareBytes(upper, hiddenPrefix(space + 1)) <= 0 ? space : 0

@@ -22,8 +22,8 @@ type PutFrom = (
 ) => number
 
 /**
- * Direct access to the backend, bypassing the commit hook. These writes skip validation, and are accepted even on a
- * nearly full disk.
+ * Direct access to the backend, bypassing the `CommitHook` that maintains history and indexes. These writes skip
+ * validation, and are accepted even on a nearly full disk.
  */
 export interface PlainWrites extends Pick<Store, 'borrow' | 'deleteFrom'> {
   borrowRange(range: KeyRange): Iterable<BorrowedEntry>
@@ -31,8 +31,8 @@ export interface PlainWrites extends Pick<Store, 'borrow' | 'deleteFrom'> {
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
   atomic<T>(apply: () => T): T
   /**
-   * Like `atomic`, but for a single user write. Such a write either fails before it has written anything, or fails on a
-   * disk error.
+   * Like `atomic`, but for a single user write. Such a write needs no rollback: it either fails before it has written
+   * anything, or fails on a disk error.
    */
   single<T>(apply: () => T): T
 }
@@ -47,7 +47,7 @@ export interface CommitHook extends Pick<PlainWrites, 'deleteRange' | 'atomic'> 
   beginIngest(): (record: IngestRecord) => number
 }
 
-/** The services that a backend provides to the features. */
+/** The services that a storage backend provides to its history, indexes and other `StoreFeatures`. */
 export interface FeatureHost {
   readonly store: Store
   readonly plain: PlainWrites
@@ -66,18 +66,23 @@ export interface FeatureHost {
    * `isUrgent`, the fsync completes before the call returns.
    */
   persist(state: CatalogState, isUrgent: boolean): Promise<void>
-  /** Routes all later writes through the hook, and hides derived records from scans. `undefined` removes the hook. */
+  /**
+   * Routes all later writes through the hook, and hides history records and index entries from scans. `undefined`
+   * removes the hook.
+   */
   setCommitHook(hook: CommitHook | undefined): void
   isDiskFull(): boolean
   everySecond?(run: () => void): () => void
   onEvent?(event: StoreEvent): void
 }
 
-/** The calls that a backend makes to the features. */
+/**
+ * The interface through which a storage backend drives the features built on it: history, indexes and background tasks.
+ */
 export interface StoreFeatures extends StoreCatalog {
-  /** See `Store.bareCatalog`. */
+  /** Access to the metadata for edits that must not enable history or indexes. See `Store.bareCatalog`. */
   readonly bare: Store['bareCatalog']
-  /** Starts the features. Call it once the store can accept writes. */
+  /** Starts the history, indexes and background tasks. Call it once the store can accept writes. */
   open(): void
   /**
    * Completes overdue background work that earlier processes left. `tableBytesIn` estimates a range's size from the
@@ -90,18 +95,18 @@ export interface StoreFeatures extends StoreCatalog {
    */
   rebuildIndexes(first?: Uint8Array, last?: Uint8Array): void
   /**
-   * Writes a `reset` to the history, ahead of writes that bypass it. Readers do not see the reset until the returned
-   * function is called.
+   * Writes a `reset` to the history, which makes its readers reread all records. Call it before writes that bypass the
+   * history. Readers do not see the reset until the returned function is called.
    */
   beginReset(): () => void
   /**
-   * Removes the history's witness. The next open then assumes that writes were lost, unless the store closes with all
-   * writes on disk.
+   * Removes the shared memory (`HistoryWitness`) through which the next open could rule out lost writes. That open then
+   * assumes a loss, unless the store closes with all writes on disk.
    */
   discardWitness(): void
   /** Stops history readers and background tasks. */
   stop(): void
-  /** Closes the features, after the store's last write. `isOnDisk` says that all writes are durable. */
+  /** Closes the history and indexes, after the store's last write. `isOnDisk` says that all writes are durable. */
   close(isOnDisk: boolean): void
 }
 

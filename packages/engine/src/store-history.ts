@@ -5,8 +5,8 @@ export interface HistoryPosition {
   /** Hybrid timestamp of the commit. `wallMsOf` converts it to milliseconds since the epoch. */
   readonly time: number
   /**
-   * Tie-breaker among changes with the same `time`. It encodes the commit's hash slot, the write's index in the commit
-   * and the timeline.
+   * Tie-breaker among changes with the same `time`. It encodes the commit's hash slot, the write's index in the commit,
+   * and the period between restarts in which it was made.
    */
   readonly order: number
 }
@@ -46,8 +46,8 @@ export interface HistoryRequest {
    */
   readonly prefix?: Uint8Array | undefined
   /**
-   * Returns only changes that clients of this Redis database (0 to 15) can see. Collection pages are omitted, and a
-   * collection's head record has an empty value.
+   * Returns only changes that clients of this Redis database (0 to 15) can see. A collection's internal records are
+   * omitted, and a change to the collection's own key has an empty value.
    * @default undefined (all changes)
    */
   readonly database?: number | undefined

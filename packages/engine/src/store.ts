@@ -255,8 +255,8 @@ export interface StoreStats {
   /** Sequence number of the newest write. */
   sequence: number
   /**
-   * Number of writes since the store was created: `sequence` minus the jumps that `uniqueVersions` causes. If absent,
-   * it equals `sequence`.
+   * Number of writes since the store was created: `sequence` minus the numbers that `uniqueVersions` has skipped at
+   * opens. If absent, it equals `sequence`.
    */
   writes?: number
   /** Estimated number of live keys. Overwritten and deleted records may distort it until compactions remove them. */
@@ -335,7 +335,10 @@ export interface Store extends AsyncDisposable {
   readonly capabilities: StoreCapabilities
   /** Absolute path of the store's directory, or `':memory:'` for a `MemoryStore`. */
   readonly directory: string
-  /** Batch numbers, by which the collection cache detects rolled-back writes. Absent in a `MemoryStore`. */
+  /**
+   * Numbers the atomic batches, so that the cache of collection pages can detect rolled-back writes. Absent in a
+   * `MemoryStore`.
+   */
   readonly batches?: Batches | undefined
   /** Online repair of corrupt data. Present only in an LSM store. */
   readonly healing?: StoreHealing
@@ -365,8 +368,8 @@ export interface Store extends AsyncDisposable {
    */
   readonly catalog?: StoreCatalog
   /**
-   * Access to the catalog for edits that must not enable history, indexes or hybrid timestamps, such as changes to a
-   * server's users. Absent in a `MemoryStore`.
+   * Access to the store's metadata for edits that must not enable history, indexes or hybrid timestamps, such as
+   * changes to a server's users. Absent in a `MemoryStore`.
    */
   readonly bareCatalog?: Pick<StoreCatalog, 'value' | 'change'>
   /** Loads blocks from disk ahead of synchronous reads. Present only in an LSM store. */

@@ -12,18 +12,20 @@ export const valueTag = {
   /** Binary data. */
   binary: 3,
   /**
-   * The head record of a hash. The tags `list`, `set`, `zset` and `stream` mark the heads of the other collection
-   * types.
+   * The root (head) record of a Redis hash, stored under the user's key. The tags `list`, `set`, `zset` and `stream`
+   * mark the root records of the other collection types.
    */
   hash: 8,
   list: 9,
   set: 10,
   zset: 11,
   stream: 12,
-  /** A collection's page or owner record. */
+  /** An internal record of a collection: a B-tree page, or the record that maps the collection's id back to its key. */
   page: 13,
   /** A history record or an index entry. See `derivedKeys`. */
   derived: 14,
-  /** A cluster's internal transaction record. Only the cluster writes such records, and listings omit them. */
+  /**
+   * A cluster's internal transaction record. Only the cluster writes such records, and key scans for clients omit them.
+   */
   hidden: 15,
 } as const

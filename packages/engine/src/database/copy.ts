@@ -17,7 +17,7 @@ import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
-/** Maps each catalog field to the part whose copy rule applies to it. */
+/** Maps each field of the database's metadata (`Catalog`) to the column of `copyRules` that governs it. */
 const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   id: 'id',
   indexes: 'indexes',
@@ -84,8 +84,8 @@ export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {
 export async function copyCatalog(method: CopyMethod, from: Catalog | undefined, to: CopyTarget): Promise<void> {
   const rules: Record<CopiedPart, CopyTreatment> = copyRules[method]
   const kept = fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept')
-  // Write the catalog only if there are real settings. A catalog raises the directory's format, which a counter alone
-  // does not justify.
+  // Write the metadata only if it holds real settings. Writing it upgrades the directory's on-disk format, which a
+  // leftover counter such as `userChanges` does not justify.
   if (Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
     await to.bareCatalog!.change((own) => ({ ...own, ...kept }))
   if (rules.indexes === 'renewed')

@@ -3,7 +3,7 @@ import type { Runtime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
 import type { TaskRound, Tasks } from './tasks.js'
 
-/** Limit on the value bytes in one listed page. The record that reaches the limit is the page's last. */
+/** Limit on the value bytes in one page of range scan results. The record that reaches the limit is the page's last. */
 export const pageBytesMax = 1 << 20
 
 export interface PageRange {
@@ -51,17 +51,22 @@ export type IndexWork =
     }
   | { readonly action: 'remove'; readonly index?: undefined; readonly keys: readonly Uint8Array[] }
 
-/** One atomic step in deleting the hidden records of a collection whose head record is gone. */
+/**
+ * One atomic step in deleting the internal records of a collection whose key was deleted or overwritten. `ownerKey` is
+ * the key of its owner record, which maps the collection's id back to its key.
+ */
 export interface GarbageStep {
   readonly ownerKey: Uint8Array
-  /** Version of the owner record, as returned by the first step. 0 in the first step itself. */
+  /**
+   * Version of the record at `ownerKey`, as returned by the first step for this collection. 0 in the first step itself.
+   */
   readonly version: number
-  /** Keys to delete: pages or, in the last step, the owner record. */
+  /** Keys to delete: those of the collection's B-tree pages or, in the last step, `ownerKey`. */
   readonly deleted: readonly Uint8Array[]
 }
 
 export interface BuildProgress {
-  /** Number of records since the previous report. */
+  /** Number of records that the index build has scanned since its previous progress report. */
   readonly count: number
   /** All records up to this key have been indexed. `undefined` once the index is complete. */
   readonly last: Uint8Array | undefined
@@ -83,12 +88,15 @@ export interface DatabaseEnv {
   /** Throws if the database cannot currently be used through this environment. */
   admit(): void
 
-  /** The current catalog, or `undefined` if no feature has ever been enabled. */
+  /**
+   * The database's current metadata, or `undefined` if no feature that needs it, such as history or an index, has ever
+   * been enabled.
+   */
   readonly catalog: Catalog | undefined
   /**
-   * Applies `edit` to the catalog, and resolves when the result is on disk. `edit` is called again if a concurrent
-   * change wins. Set `isBare` if the change needs no derived records, so that a standalone store keeps its plain write
-   * path.
+   * Applies `edit` to the catalog (the database's metadata), and resolves when the result is on disk. `edit` is called
+   * again if a concurrent change wins. Set `isBare` if the change needs no history records or index entries, so that a
+   * standalone store keeps its faster write path.
    */
   change(edit: CatalogEdit, isBare?: boolean): Promise<void>
   /**
@@ -99,9 +107,12 @@ export interface DatabaseEnv {
 
   // `announce`, `spread` and `catchUp` either establish their guarantee or throw. They never time out silently.
 
-  /** Resolves once all later writes use the current catalog, and listings include all earlier writes. */
+  /**
+   * Resolves once all later writes use the current catalog (the database's metadata), and `list` includes all earlier
+   * writes.
+   */
   announce(): Promise<void>
-  /** Resolves once all live nodes have the current catalog. */
+  /** Resolves once all live nodes have the current catalog (the database's metadata). */
   spread(): Promise<void>
   /**
    * Resolves once `catalog` includes every change acknowledged by any node. Returns `undefined` if there are no other
@@ -126,7 +137,10 @@ export interface DatabaseEnv {
    * instead.
    */
   build?(index: CatalogIndex, range: PageRange): AsyncIterable<BuildProgress>
-  /** Runs `runGarbageStep` at the leader of the collection, and resolves to its result. */
+  /**
+   * Runs one step of deleting an orphaned collection (`runGarbageStep`) at the leader of its partition, and resolves to
+   * the step's result.
+   */
   collect(step: GarbageStep): Promise<number>
   /** Deletes a range of entries that belong to dropped indexes. */
   remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void>

@@ -28,11 +28,12 @@ const readOnlyProblem = {
 } as const
 
 /**
- * Keeps a store's catalog in its manifest, and connects the features that depend on it: commit timestamps, history,
- * indexes and background tasks. Opening a store creates one, and the backend calls it through `StoreFeatures`.
+ * Keeps a store's catalog (its metadata) in the manifest, and connects the features that depend on it: commit
+ * timestamps, history, indexes and background tasks. Opening a store creates one, and the backend calls it through
+ * `StoreFeatures`.
  *
- * It is *active*, and routes all writes through `Commits`, once the store has more than a bare catalog (one with only
- * users or eviction settings). It is inactive after `handOver` has passed the catalog to a cluster. See
+ * It is *active*, and routes all writes through `Commits`, once the catalog holds more than users and eviction
+ * settings. It is inactive after `handOver` has passed the catalog to a cluster. See
  * docs/engine/history.md#the-catalog.
  */
 export class ManifestCatalog implements StoreFeatures {
@@ -42,7 +43,7 @@ export class ManifestCatalog implements StoreFeatures {
   readonly #host: FeatureHost
   readonly #runtime: Runtime
   #state: CatalogState | undefined
-  /** Set only while this store assigns commit timestamps and writes derived records itself. */
+  /** Set only while this store assigns commit timestamps, and writes history records and index entries itself. */
   #active: { readonly commits: Commits; readonly times: CommitTimes } | undefined
   #isHandedOver = false
   #isStopped = false
@@ -107,7 +108,8 @@ export class ManifestCatalog implements StoreFeatures {
     const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
     this.#activate(latest, lastCommit)
     const { isReadOnly, store } = this.#host
-    // Begin two ticks early, so that neither the first closed time nor the tick before it counts as downtime.
+    // Date the start two hybrid clock ticks early. A cursor issued immediately can lie up to two ticks before now, and
+    // would otherwise be rejected as dating from when the store was down.
     const began = hybridTimeOf(store.clock.now()) - 2
     if (!isReadOnly) this.#pendingStart = { from: this.latest, began, mayHaveLost }
     this.#bestEffort(() => this.#finishStart())
@@ -145,9 +147,9 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Persists the outcome of recovery: a new timeline, a reset if writes may have been lost, a new id for a copy, and
-   * the rebuild of stale indexes. On a full disk the store opens without this step, but readers get no changes until it
-   * has succeeded.
+   * Persists the outcome of recovery: the restart (a new `Timeline`), a history `reset` if writes may have been lost, a
+   * new database id for a copied store, and the rebuild of stale indexes. On a full disk the store opens without this
+   * step, but history readers get no changes until it has succeeded.
    */
   #finishStart(): void {
     if (this.#pendingStart === undefined) return
@@ -168,14 +170,14 @@ export class ManifestCatalog implements StoreFeatures {
     }
     this.#persist({ ...state, value })
     this.#pendingStart = undefined
-    // Remove the old `HistoryWitness` only once the manifest durably names the new one. Until then, the next open needs
-    // the old one.
+    // Remove the previous process's shared memory (`HistoryWitness`) only once the manifest durably names the new one.
+    // Until then, the next open needs the old one to detect lost writes.
     this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
   /**
-   * Prepares the catalog for a history reader. In particular, a shared timeline must get its id before its first cursor
-   * is issued.
+   * Prepares the metadata for a history reader. In particular, if the current timeline (period between restarts) has no
+   * id yet, it gets one, because cursors include that id.
    */
   #beginReading(): void {
     this.#finishStart()
@@ -249,7 +251,7 @@ export class ManifestCatalog implements StoreFeatures {
     }
   }
 
-  // Changes of the catalog
+  // Editing the catalog (the store's metadata), and handing it over to a cluster
 
   async change(edit: (catalog: Catalog) => Catalog): Promise<void> {
     this.#host.admit()
@@ -267,8 +269,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Returns the state with which the catalog first becomes active, keeping the contents of a bare catalog. A copied
-   * store gets a new id, because it must not share the original's.
+   * Returns the initial state for when history or indexes are first enabled, keeping any stored users and eviction
+   * settings. A copied store gets a new database id, because it must not share the original's.
    */
   #firstState(): CatalogState {
     const { value, past } = this.#state ?? {}
@@ -325,7 +327,8 @@ export class ManifestCatalog implements StoreFeatures {
     const state = this.#state
     if (state !== undefined && state.isBare !== true && !this.#isHandedOver) {
       this.#beginReading()
-      // Release the unused part of the reservation. Otherwise the cluster's timestamps would start ahead of the clock.
+      // Lower the persisted upper bound on timestamps to the present. It is normally seconds ahead, and the cluster's
+      // timestamps would start from it.
       const reserved = this.#active!.times.close()
       this.#persist({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
       this.#stopTimer?.()
@@ -346,7 +349,7 @@ export class ManifestCatalog implements StoreFeatures {
     this.open()
   }
 
-  // Commits
+  // Reacting to commits, and persisting the upper bound on their timestamps
 
   #onCommit(time: number, records: number, bytes: number): void {
     const { times } = this.#active!
@@ -357,8 +360,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Extends the timestamp reservation in the manifest if that is due. Commits do not wait for the fsync, but history
-   * readers do.
+   * Raises the manifest's upper bound on commit timestamps if that is due. Commits do not wait for the fsync, but
+   * history readers do.
    */
   #reserve(nowMs: number): void {
     const reserved = this.#active!.times.reservationDue(nowMs)
@@ -366,8 +369,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Closes time for a history reader, and returns the closed time. If no reservation can be written, as on a full disk,
-   * the closed time advances only with commits.
+   * Returns a timestamp for a history reader that all future commits will exceed, even after a crash. If the manifest's
+   * upper bound on timestamps cannot be raised, as on a full disk, the result advances only with commits.
    */
   #closeForReaders(): number {
     const { store, isReadOnly } = this.#host
@@ -382,7 +385,7 @@ export class ManifestCatalog implements StoreFeatures {
     return this.history.hold(this.#active.commits.reset())
   }
 
-  // Closing
+  // Stopping background work and closing
 
   stop(): void {
     this.#recordClockLead()

@@ -21,7 +21,7 @@ import { recordKeyOf } from './indexes/index-key-format.js'
 import { workOnIndex } from './indexes/index-writes.js'
 import { Tasks } from './tasks.js'
 
-/** The services that `ManifestCatalog` provides to a `StoreEnv`, for a store that supports derived records. */
+/** The services that `ManifestCatalog` provides to a `StoreEnv`, for a store that supports history and indexes. */
 export interface DerivingHost {
   readonly plain: PlainWrites
   catalog(): Catalog | undefined
@@ -32,7 +32,10 @@ export interface DerivingHost {
   isDiskFull(): boolean
 }
 
-/** Default number of keys in a listed page, chosen so that a background step takes a millisecond or two. */
+/**
+ * Default number of keys that one `list` call returns, chosen so that a step of background work takes a millisecond or
+ * two.
+ */
 const keysPerStep = 256
 
 /**
@@ -43,9 +46,9 @@ export const envOf = (store: Store, runtime: Runtime = realRuntime): DatabaseEnv
   (store.catalog as { env?: DatabaseEnv } | undefined)?.env ?? new StoreEnv(store, runtime)
 
 /**
- * The `DatabaseEnv` of a standalone store. The store is the leader for all keys, so catalog changes take effect
- * immediately and steps run directly on it. `ManifestCatalog` owns one, and `envOf` creates one for a store without
- * catalog support.
+ * The `DatabaseEnv` of a standalone store. The store is the leader for all keys, so metadata changes take effect
+ * immediately, and background work runs directly on it. `ManifestCatalog` owns one, and `envOf` creates one for a store
+ * without `Store.catalog`.
  */
 export class StoreEnv implements DatabaseEnv {
   readonly runtime: Runtime
@@ -91,7 +94,10 @@ export class StoreEnv implements DatabaseEnv {
     for (const listener of this.#listeners) listener(this.catalog)
   }
 
-  /** Writes use a new catalog immediately, so this only checks that the store accepts writes. */
+  /**
+   * A standalone store's writes see metadata changes immediately, so there is nothing to wait for. This only checks
+   * that the store accepts writes.
+   */
   async announce(): Promise<void> {
     this.#host?.admitWrite()
   }

@@ -19,11 +19,11 @@ export interface TaskRound {
   /** Signal that is aborted when the task is stopped. */
   readonly signal: AbortSignal
   /**
-   * Yields and throttles. Call it after each bounded step. Throws if the round must end. `workedMs` defaults to all the
-   * time since the last pause.
+   * Yields to the event loop and throttles the task. Call it after each bounded step. Throws if the task was stopped or
+   * is no longer wanted. `workedMs` defaults to all the time since the last pause.
    */
   pause(workedMs?: number): Promise<void>
-  /** Runs `steps` like `inTurns`, calling this round's `pause` between slices of work. */
+  /** Runs the generator `steps` to completion, calling `pause` after every few milliseconds of work. */
   through<T>(steps: Steps<T>): T | Promise<T>
 }
 
@@ -36,7 +36,7 @@ export interface Task {
    */
   isWanted?(): boolean
   /**
-   * The pace at which each round starts.
+   * How strongly each run of the task is throttled at its start.
    * @default 'shared'
    */
   readonly pace?: Pace
@@ -86,8 +86,8 @@ const retryMs = 1000
 const sharedPauseMsMax = 1000
 const slowShare = 0.01
 /**
- * A slow task rests only after this many milliseconds of work. Each scan sorts what was written since the previous
- * scan, so scans are cheaper in bursts.
+ * A task with the pace `slow` rests only after this many milliseconds of work. Each scan first sorts what was written
+ * since the previous scan, so scans are cheaper in bursts.
  */
 const burstMs = 500
 
@@ -110,7 +110,7 @@ export class Tasks {
   readonly #controllers = new Set<AbortController>()
   /** Callbacks that wake sleeping rounds early, each mapped to its task's name. */
   readonly #sleepers = new Map<() => void, string>()
-  /** Time until which earlier steps have used up the shared time budget, in milliseconds. */
+  /** Throttled tasks pause until this time, in milliseconds, to make up for the work that they have already done. */
   #freeAtMs = 0
   #isClosed = false
 
@@ -210,8 +210,8 @@ export class Tasks {
           burstWorkMs = 0
         } else if (task.endsWithProcess === true) await this.#sleep(task.name, pauseMs, signal)
         else if (pauseMs >= 1) await runtime.sleep(pauseMs)
-        // Yield a full turn even after a timer. Otherwise the timers of two tasks could alternate without the event
-        // loop ever polling the sockets.
+        // Yield a full event loop turn even after a timer. Otherwise the timers of two tasks could alternate without
+        // the event loop ever polling the sockets.
         await runtime.nextTurn()
         if (mustEnd()) throw new CaskadeError('CASKADE_CLOSED', `the task ${task.name} was stopped`)
         beganMs = runtime.nowMs()

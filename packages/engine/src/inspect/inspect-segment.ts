@@ -8,8 +8,9 @@ import { salvageFrames } from '../log/segment-salvage.js'
 import { hex, line, recordText } from './inspect-text.js'
 
 /**
- * Dumps every readable frame of a segment, and the gaps between frames. `merged` marks a Bitcask merge output, which
- * must be sealed. Without memory mapping, the entire segment is read into memory.
+ * Dumps every readable frame (checksummed batch) of a log segment, and the gaps between frames. `merged` marks a
+ * Bitcask merge output, which is corrupt without its end marker (seal). Without memory mapping, the entire segment is
+ * read into memory.
  */
 export function* inspectSegment(storage: Storage, path: string, number: number, merged = false): Generator<string> {
   const file = storage.openSegment(path)

@@ -56,8 +56,8 @@ export interface KernelCode {
 }
 
 /**
- * The JavaScript callbacks that the kernel imports. Pointer arguments are addresses in the kernel's memory. Callbacks
- * that return a number return how many more bytes fit into the current output table.
+ * The JavaScript callbacks that the WebAssembly module imports. Pointer arguments are addresses in its memory.
+ * Callbacks that return a number return how many more bytes fit into the current output table.
  */
 export interface KernelHost {
   /**
@@ -67,7 +67,7 @@ export interface KernelHost {
   readBlocks(run: number): boolean
   /** Throws an error for the corrupt or invalid record whose key is at address `at`. `fault` is the error code. */
   refuse(run: number, at: number, fault: number): never
-  /** Starts an output table with the given first key, and passes the table's split key to `setCut`. */
+  /** Starts an output table with the given first key, and passes the key at which that table must end to `setCut`. */
   beginTable(key: number, keyBytes: number): number
   /**
    * Chooses the table's compression dictionary and passes it to `setDictionary`. `values` points to the address and
@@ -79,8 +79,8 @@ export interface KernelHost {
    */
   noteExpiries(expiries: number, count: number): void
   /**
-   * Announces that the next block omits its large value, which the host must append. `at` is the address that the value
-   * would have if it had been copied with its key.
+   * Announces that the next block omits a large value, which the JavaScript side must append. `at` is the address that
+   * the value would have if it had been copied into WebAssembly memory with its key.
    */
   noteLongValue(run: number, at: number, size: number): void
   writeBlock(at: number, length: number, separator: number, separatorBytes: number, continues: Bit): number
@@ -98,7 +98,7 @@ export interface KernelHost {
  */
 export class Kernel {
   readonly code: KernelCode
-  /** Receives the kernel's callbacks during the current job. */
+  /** Receives the WebAssembly module's callbacks during the current job. */
   host: KernelHost | undefined
   #bytes: Uint8Array = new Uint8Array(0)
   #view: DataView = new DataView(this.#bytes.buffer)
@@ -118,15 +118,15 @@ export class Kernel {
   }
 
   /**
-   * The kernel's entire memory. Read this property again after any call that may allocate, because growing the memory
-   * detaches the array.
+   * The WebAssembly instance's entire memory. Read this property again after any call that may allocate, because
+   * growing the memory detaches the array.
    */
   get bytes(): Uint8Array {
     if (this.#bytes.length === 0) this.#refreshViews()
     return this.#bytes
   }
 
-  /** A `DataView` of the kernel's entire memory. Like `bytes`, it is detached when the memory grows. */
+  /** A `DataView` of the WebAssembly instance's entire memory. Like `bytes`, it is detached when the memory grows. */
   get view(): DataView {
     if (this.#bytes.length === 0) this.#refreshViews()
     return this.#view
@@ -138,7 +138,7 @@ export class Kernel {
   }
 
   /**
-   * Copies an array into newly allocated kernel memory. Returns its address and element count, or `[0, 0]` for
+   * Copies an array into newly allocated WebAssembly memory. Returns its address and element count, or `[0, 0]` for
    * `undefined`.
    */
   copyIn(array: Uint8Array | Float64Array | undefined): [at: number, length: number] {
@@ -153,7 +153,7 @@ export class Kernel {
   }
 }
 
-/** A reusable buffer in the kernel's memory, which is reallocated when it is too small. */
+/** A reusable buffer in WebAssembly memory, which is reallocated when it is too small. */
 export class KernelBuffer {
   readonly #kernel: Kernel
   #at = 0
@@ -194,15 +194,16 @@ function start(): Kernel | undefined {
 }
 
 /**
- * Drops this thread's cached kernel, so that the garbage collector can free its memory. The compiled module is kept.
+ * Drops this thread's cached WebAssembly instance, so that the garbage collector can free its memory. The compiled
+ * module is kept.
  */
 export function dropKernel(): void {
   cachedKernel = undefined
 }
 
 /**
- * Runs `work` with this thread's kernel. Returns `undefined` if the kernel cannot start or traps, for example when it
- * runs out of memory. The caller must then fall back to JavaScript.
+ * Runs `work` with this thread's WebAssembly instance. Returns `undefined` if the instance cannot start or traps, for
+ * example when it runs out of memory. The caller must then fall back to JavaScript.
  */
 export function withKernel<T>(work: (kernel: Kernel) => T): T | undefined {
   const kernel = cachedKernel ?? start()

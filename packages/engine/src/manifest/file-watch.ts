@@ -47,8 +47,8 @@ export class FileWatch {
   }
 
   /**
-   * Throws unless the lock file, CURRENT, the manifest and the segments without a recorded end are still in place for
-   * the next open.
+   * Throws unless the lock file, CURRENT, the manifest and the log segments still being written (those without a
+   * recorded end offset) are in place for the next open.
    */
   checkLog({ segments }: ManifestState, manifestPath: string): void {
     this.checkDirectory()

@@ -18,9 +18,12 @@ export function runRemove(storage: Storage, { manifest, files }: RemoveJob): voi
   for (const file of files) storage.remove(file)
 }
 
-/** Number of files deleted per small job, which can run without a worker thread. */
+/** Maximum number of files that one deletion job may have and still run without a worker thread. */
 const filesOfSmallJob = 4
-/** Maximum backlog of obsolete files that is split into small jobs. A larger backlog goes to a worker as one job. */
+/**
+ * Up to this many obsolete files are deleted in small jobs, which need no worker thread. A larger backlog goes to a
+ * worker as one job.
+ */
 const filesInSmallJobs = 32
 
 /**

@@ -166,9 +166,11 @@ export class ManifestLog {
   }
 
   /**
-   * Starts a new manifest if one is due. Call it before `allocateFile` for a segment. A manifest started between
-   * `allocateFile` and the edit that lists the segment would record its number as used. If a power loss then dropped
-   * that edit, the next open would delete the segment as an orphan.
+   * Starts a new manifest if one is due. Call it before `allocateFile` for a log segment.
+   *
+   * Otherwise the edit that lists the segment could start the new manifest, whose snapshot would mark the segment's
+   * number as used without listing the segment. If a power loss then dropped the edit, the next open would delete the
+   * segment as an orphan.
    */
   beginIfDue(): void {
     this.#throwIfFailed()

@@ -29,7 +29,7 @@ export interface SalvagedManifest {
    * empty.
    */
   isComplete: boolean
-  /** Files that a readable edit dropped. */
+  /** Numbers of the files that the readable manifest edits declare obsolete. */
   dropped: ReadonlySet<number>
   damage: { file: string; offset: number; message: string }[]
 }
@@ -51,7 +51,8 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
       ...[...state.segments.values()].map(({ number, merged }) => dataPath(directory, number, merged ?? false)),
     ].filter((path) => storage.size(path) === undefined)
     for (const file of missing) damage.push({ file, offset: 0, message: `${file} is missing` })
-    // A torn last edit counts as corruption only if files are missing.
+    // An invalid last edit is normally a harmless torn write. If listed files are missing, however, the edit was
+    // durable before they were deleted, so it is corrupt.
     const torn = read !== undefined && read.tail.bytes > 0 && missing.length > 0
     if (torn) damage.push({ file: read.path, offset: read.tail.offset, message: 'an edit does not match its checksum' })
     return { state, isComplete: !torn, dropped: new Set(), damage }

@@ -77,17 +77,17 @@ export interface SegmentEntry {
   merged?: boolean
 }
 
-/** Present only in the manifest of a Bitcask store. */
+/** Bitcask's settings in the manifest. Their presence marks the directory as a Bitcask store. */
 export interface BitcaskMetadata {
   /** Secret key of the hash function that identifies record keys in hint files. */
   secret: readonly [number, number]
 }
 
-/** Present only in the manifest of a record log. */
+/** A record log's state in the manifest. Its presence marks the directory as a record log rather than a store. */
 export interface RecordLogMetadata {
   /**
-   * Id of the witness, the shared-memory copy of the log's end position. It is set while unsynced records may exist. If
-   * the witness is gone, recovery cannot prove that the log is complete.
+   * Id of the shared memory cell that holds the log's end position. It is set while unsynced records may exist. If the
+   * cell is gone, as after a reboot, recovery cannot prove that the log is complete.
    */
   unsyncedIn?: string
 }
@@ -102,7 +102,7 @@ export interface KeydirEntry {
   salt: number
 }
 
-/** A flushed segment that is retained for `changes`. It is complete and fsynced. */
+/** A flushed log segment that is retained so that `Store.changes` can read it. It is complete and fsynced. */
 export interface RetainedSegmentEntry {
   number: number
   salt: number
@@ -114,28 +114,33 @@ export interface RetainedSegmentEntry {
 }
 
 /**
- * A sequence jump: after an open, sequence numbers continue above `to` instead of `from`. See
- * `sequence-jump-policy.ts`.
+ * A gap in sequence numbers, which keeps record versions unique: after an open, the numbers continue above `to` instead
+ * of `from`. See `sequence-jump-policy.ts`.
  */
 export interface SequenceJump {
   from: number
   to: number
-  /** Time of that open by the system clock, in Unix milliseconds. */
+  /** Time of the open that created this gap in sequence numbers, by the system clock, in Unix milliseconds. */
   atMs: number
-  /** Total of the sequence numbers that earlier jumps skipped. */
+  /** How many sequence numbers were skipped in total at previous opens, excluding the gap from `from` to `to`. */
   skipped: number
-  /** The earlier jumps that may still lie between two segments of the log, oldest first. */
+  /**
+   * The gaps in sequence numbers from previous opens that may still lie between two segments of the log, oldest first.
+   */
   earlier?: [from: number, to: number][]
 }
 
-/** The catalog, and the state that keeps the change history consistent across restarts. Requires manifest version 2. */
+/**
+ * The database's metadata (`Catalog`), and the state that keeps the change history consistent across restarts. Requires
+ * manifest version 2.
+ */
 export interface CatalogState {
   readonly value: Catalog
   /** Upper bound on the hybrid timestamps of all commits and cursors. */
   readonly reserved: number
   /**
-   * Id of the history's shared-memory witness, set while the store is open with history enabled. If the witness is gone
-   * at the next open, writes may have been lost.
+   * Id of the shared memory (`HistoryWitness`) that records how far the history has been read. It is set while the
+   * store is open with history enabled. If that memory is gone at the next open, writes may have been lost.
    */
   readonly openIn?: string | undefined
   /** Set if a checkpoint or repair wrote this manifest, until the history records that event. */
@@ -145,9 +150,12 @@ export interface CatalogState {
    * the indexes.
    */
   readonly hasStaleIndexes?: boolean
-  /** Set if the catalog was edited only through `Store.bareCatalog`. Writes then behave as if there were no catalog. */
+  /**
+   * Set if the metadata was edited only through `Store.bareCatalog`, as for users or eviction settings. Writes then get
+   * no commit timestamps, history or index entries.
+   */
   readonly isBare?: true
-  /** The store's sequence number when `StoreCatalog.handOver` passed the catalog to a cluster. */
+  /** The store's sequence number when a cluster took over its metadata, through `StoreCatalog.handOver`. */
   readonly handedOverAt?: number
 }
 
@@ -161,18 +169,18 @@ export interface ManifestEdit {
   dropTables?: number[]
   addSegments?: SegmentEntry[]
   dropSegments?: number[]
-  /** Segments that leave the log but are retained for `changes`. */
+  /** Segments that leave the write-ahead log, but are retained so that `Store.changes` can read them. */
   addKept?: RetainedSegmentEntry[]
   dropKept?: number[]
   bitcask?: BitcaskMetadata
   recordLog?: RecordLogMetadata
   /** Whether a repair has changed the store. See `StoreHealing.wasRepaired`. */
   repaired?: boolean
-  /** The latest sequence jump. */
+  /** The gap in sequence numbers that the latest open created to keep versions unique. */
   leap?: SequenceJump
   /**
-   * Whether a checkpoint or repair wrote this state and no sequence jump has followed. Higher sequence numbers may then
-   * already have been used.
+   * Whether a checkpoint or repair wrote this state, and no open has skipped sequence numbers since. The original store
+   * may then already have used numbers above this state's.
    */
   mayBeBehind?: boolean
   catalog?: CatalogState
@@ -187,7 +195,7 @@ export interface ManifestState {
   sequence: number
   tables: Map<number, TableMeta>
   segments: Map<number, SegmentEntry>
-  /** Flushed segments retained for `changes`, oldest first. */
+  /** Flushed log segments retained so that `Store.changes` can read them, oldest first. */
   kept: Map<number, RetainedSegmentEntry>
   bitcask?: BitcaskMetadata
   recordLog?: RecordLogMetadata

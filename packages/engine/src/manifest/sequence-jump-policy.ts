@@ -1,26 +1,30 @@
 import type { ManifestState, SequenceJump } from './manifest-state.js'
 
 /*
- * Chooses the sequence jump that keeps record versions unique.
+ * Chooses how many sequence numbers to skip after an open (the *sequence jump*), to keep record versions unique.
  *
  * A record's version is the sequence number of its write. A store that has lost writes (through a restored backup, a
  * copied directory, a repair or a power loss) would reuse their numbers. A copy cannot always detect that it is a copy,
  * so with `uniqueVersions` the sequence jumps after every open, to a number derived from the current time.
  *
- * Rejected alternatives: hybrid timestamps as sequence numbers (the formats have only 48 bits), or as record stamps (a
- * deletion has no stamp).
+ * Rejected alternatives: hybrid timestamps as sequence numbers (the formats have only 48 bits), or in each record's
+ * version field (a deletion has no such field).
  */
 const epochMs = Date.UTC(2026, 0)
 /**
- * Rate at which the time-based sequence number grows. It must exceed a store's average write rate between two opens.
+ * After an open, sequence numbers resume from a value derived from the clock, which grows at this rate. The rate must
+ * exceed a store's average write rate between two opens.
  */
 const sequencesPerMs = 512
 /**
- * Cap on the time-based sequence number, reached in 2041. It leaves 2^45 numbers free, even if the clock was set far
- * ahead.
+ * Cap on the clock-derived sequence number from which writes resume after an open, reached in 2041. It leaves 2^45
+ * numbers free, even if the clock was set far ahead.
  */
 const timeSequenceMax = 2 ** 48 - 2 ** 45
-/** Extra jump when writes may have been lost. It exceeds the number of writes that a power loss can drop. */
+/**
+ * Extra sequence numbers to skip at an open when writes may have been lost. It exceeds the number of writes that a
+ * power loss can drop, so their numbers are not reused.
+ */
 const lostWritesMax = 2 ** 24
 
 export interface SequenceJumpInputs {
@@ -49,25 +53,26 @@ export function chooseSequenceJump(
   let to = Math.max(highest, byTime)
   if (hasCrashed || isClockBack || mayBeBehind === true) {
     to += lostWritesMax
-    // Add a random offset if the clock cannot distinguish two copies of the store.
+    // Two copies of the store could reach the same number here, because the clock has gone back or does not determine
+    // `to`. A random offset separates them.
     if (isClockBack || byTime <= highest || byTime === timeSequenceMax) to += random % lostWritesMax
   }
   return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
 }
 
-/** Returns how many sequence numbers up to `sequence` were skipped by jumps. */
+/** Returns how many sequence numbers up to `sequence` were skipped at opens, and so belong to no write. */
 export function skippedSequences(jump: SequenceJump | undefined, sequence: number): number {
   if (jump === undefined) return 0
   return jump.skipped + (sequence > jump.to ? jump.to - jump.from : 0)
 }
 
 /**
- * Chooses the sequence jump and records it in `state`. The manifest that starts with this state is fsynced before any
- * write.
+ * Chooses the gap in sequence numbers for this open, and records it in `state`. The manifest that starts with this
+ * state is fsynced before any write.
  */
 export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInputs): SequenceJump {
-  // Keep one earlier jump per segment, since each jump starts a new segment. Keep one more, because the previous
-  // process may have left segments unlisted.
+  // Remember as many earlier sequence gaps as there are log segments, since each gap starts a new segment. Keep one
+  // more, because the previous process may have left segments that the manifest does not list.
   const earlier = jumpsOf(state.leap)
     .filter(([from, to]) => from < to && to < inputs.sequence)
     .slice(-(state.segments.size + state.kept.size + 1))
@@ -76,7 +81,7 @@ export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInp
   return state.leap
 }
 
-/** Returns the sequence number that precedes `sequence`, skipping over a sequence jump. */
+/** Returns the sequence number that precedes `sequence`, skipping any gap that an open left between them. */
 export const sequenceBefore = (jump: SequenceJump | undefined, sequence: number): number =>
   jumpsOf(jump).findLast(([, to]) => to === sequence - 1)?.[0] ?? sequence - 1
 

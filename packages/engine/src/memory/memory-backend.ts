@@ -100,7 +100,10 @@ export class MemoryBackend implements Store {
   readonly clock: StoreClock
   #marks: PutMarks | undefined
   readonly catalog: StoreFeatures
-  /** The hook through which writes update history and indexes. Set only while the store manages its own catalog. */
+  /**
+   * The hook through which writes update history and indexes. Set only while the store maintains those itself, rather
+   * than a cluster.
+   */
   #commits: CommitHook | undefined
 
   constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {

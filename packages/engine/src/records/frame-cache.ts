@@ -4,7 +4,10 @@ import { frameHeaderBytes } from '../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../log/segment-record.js'
 import type { RecordFile } from './record-file.js'
 
-/** A sparse copy of a file that holds each cached frame at its file offset. Untouched pages use no physical memory. */
+/**
+ * A sparse copy of a segment file that holds each cached frame (checksummed commit) at its file offset. Untouched
+ * memory pages use no physical memory.
+ */
 interface CachedFile extends SegmentBytes {
   /** Bitmap with one bit per 32 bytes of the file. A set bit means that the record starting there is cached. */
   readonly cachedBits: Uint8Array
@@ -14,9 +17,9 @@ interface CachedFile extends SegmentBytes {
 const filesMax = 4
 
 /**
- * Caches verified frames of unmapped segment files while they are being read. A frame holds records of many partitions,
- * but a node that is catching up receives one partition at a time. Without the cache, a frame would be read and
- * decrypted once for each of its records.
+ * Caches verified frames (checksummed commits) of unmapped segment files while they are being read. A frame holds
+ * records of many partitions, but a node that is catching up receives one partition at a time. Without the cache, a
+ * frame would be read and decrypted once for each of its records.
  */
 export class FrameCache {
   readonly #storage: Storage
@@ -37,7 +40,8 @@ export class FrameCache {
     const { bytes, view, cachedBits } = cached
     cached.wasRead = true
     if ((cachedBits[offset >>> 8]! & (1 << ((offset >>> 5) & 7))) !== 0) return cached
-    // `file.load` puts the frame at the start of the file's read window, and returns the record's offset within it.
+    // `file.load` puts the checksummed frame at the start of the file's read buffer, and returns the record's offset
+    // within the frame.
     const start = offset - file.load(offset)
     const length = frameHeaderBytes + file.view.getUint32(4, true)
     bytes.set(file.bytes.subarray(0, length), start)

@@ -5,8 +5,9 @@ import type { RecordSegment } from './record-segment.js'
 /** The record log's active segment, and the sealed segments that the manifest does not yet list as synced. */
 export class RecordChain extends SegmentChain<RecordSegment> {
   /**
-   * Ensures free space for `bytes` more bytes. A frame must lie in one segment for its commit to be atomic, so an open
-   * frame that outgrows its segment is moved to a new one. The moved records keep their positions.
+   * Ensures free space for `bytes` more bytes. A commit is one checksummed frame, which must lie in one segment to be
+   * atomic. Uncommitted records that outgrow their segment are therefore moved to a new one, and keep their log
+   * positions.
    */
   override makeRoom(bytes: number): void {
     const old = this.active
@@ -22,7 +23,8 @@ export class RecordChain extends SegmentChain<RecordSegment> {
     const records = old.openRecords()
     old.abortFrame()
     try {
-      // Sealing overwrites only the aborted frame's header, so its records can still be copied below.
+      // The segment's end marker overwrites only the header of the uncommitted frame, so that frame's records can still
+      // be copied below.
       old.seal()
     } catch (error) {
       old.openFrame()

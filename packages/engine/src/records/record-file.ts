@@ -12,11 +12,12 @@ export const segmentNumberEnd = 2 ** 24
 /**
  * A record log segment that is open for reading. It maps between file offsets and log positions (the public "places").
  *
- * Positions normally derive from the segment number. If the first frame was moved here from the previous segment, they
- * continue from that frame's original position instead, and so still exceed all positions left in the previous segment.
+ * Positions normally derive from the segment number. The exception is a segment that begins with a commit that did not
+ * fit into the previous segment. Its positions continue from that commit's original position, and so still exceed all
+ * positions left in the previous segment.
  */
 export class RecordFile extends SegmentReader {
-  /** Offsets of the records that have been verified in the current event loop turn. */
+  /** Offsets of the records that have just been verified. A microtask clears the set. */
   readonly verifiedInTurn = new Set<number>()
   /** Log position that corresponds to file offset 0. */
   #base = firstPosition(this.number)
@@ -34,7 +35,10 @@ export class RecordFile extends SegmentReader {
     return this.positionOf(framesStart)
   }
 
-  /** Renumbers the segment so that its first frame, moved from the previous segment, keeps its `position`. */
+  /**
+   * Renumbers the segment so that its first commit, moved here because it outgrew the previous segment, keeps its log
+   * `position`.
+   */
   startAt(position: number): void {
     this.#base = position - framesStart / 4
   }

@@ -20,9 +20,7 @@ export class RecordSegment extends SegmentWriter {
     this.reader.enableVerification(file.capacity)
   }
 
-  /**
-   * Appends a record to the open frame, and returns its log position. The caller must have ensured enough free space.
-   */
+  /** Appends an uncommitted record, and returns its log position. The caller must have ensured enough free space. */
   add(source: Uint8Array, start: number, end: number): number {
     if (this.openFrameStart === 0) this.openFrame()
     const position = this.reader.positionOf(this.end)
@@ -31,7 +29,9 @@ export class RecordSegment extends SegmentWriter {
     return position
   }
 
-  /** See `RecordLog.extend`. */
+  /**
+   * Appends bytes to the last record if it is still uncommitted, and returns whether it did. See `RecordLog.extend`.
+   */
   extend(source: Uint8Array, start: number, end: number): boolean {
     const length = end - start
     const offset = this.#lastOffset

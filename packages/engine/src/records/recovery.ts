@@ -38,7 +38,7 @@ export async function recover(
   const files: RecordFile[] = []
   const addFile = (number: number, end: number) => {
     const first = framesStart + frameHeaderBytes
-    // Skip a segment without records. It holds only a seal, because its first record did not fit.
+    // Skip a segment without records. It holds only an end marker, because its first record did not fit.
     if (end < first + recordHeaderBytes) return
     const path = segmentPath(directory, number)
     const { source, salt } = openSynced(storage, path, { ...state.segments.get(number)!, end })
@@ -80,12 +80,12 @@ export async function recover(
     const end = last?.positionOf(last.end) ?? 0
     const lostUnsynced = unsyncedIn !== undefined && end < (storage.witnesses.read(unsyncedIn) ?? Infinity)
     const isLossStateStored = lostUnsynced || unsyncedIn === undefined
-    // Keep a loss recorded in the manifest until the next commit. If nothing was lost, clear the unsynced marker, since
-    // all records have just been fsynced.
+    // If commits may have been lost, keep `unsyncedIn` in the manifest, so that later opens report the loss until the
+    // next commit. Otherwise clear it, since all records have just been fsynced.
     if (!lostUnsynced) state.recordLog = {}
     const manifest = beginManifest(storage, directory, state, isLossStateStored && isUnchanged ? read : undefined)
-    // Remove the witness (the end position in shared memory), because it does not cover the records appended from now
-    // on.
+    // Remove the previous process's end position from shared memory, because it does not cover the records appended
+    // from now on.
     if (unsyncedIn !== undefined) storage.witnesses.remove(unsyncedIn)
     const details = { segments: files.length, lostUnsynced: lostUnsynced ? 1 : 0 }
     if (!isNew) onEvent({ level: 'info', name: 'recovered', details })

@@ -34,7 +34,10 @@ import { firstPosition, type RecordFile, segmentNumberEnd } from './record-file.
 import { RecordSegment } from './record-segment.js'
 import { type RecoveredLog, recover } from './recovery.js'
 
-/** A record within this distance of the log's end counts as recent, and partial reads of it share one verification. */
+/**
+ * A record within this distance of the log's end is checksummed once for several partial reads, instead of once per
+ * part.
+ */
 const recentBytes = 1 << 20
 
 export interface StoredRecordLogOptions {
@@ -60,12 +63,12 @@ const prepareEveryBytes = 64 << 10
 
 /**
  * The implementation of `RecordLog`, created by `openRecordLog`. It owns the directory lock, the manifest and the
- * segments, which use the stores' format: a record is a put without a key, and a commit ends a frame. It needs no
- * index, because a log position determines the segment and offset.
+ * segments. Segments use the format of a store's write-ahead log: a record is a put without a key, and each commit is
+ * one checksummed frame. It needs no index, because a log position determines the segment and offset.
  *
- * Before the first record is written, the manifest names a witness: a shared memory cell that holds the end of the last
- * commit, from which the next open detects lost commits. After a storage failure, the log rejects writes until it is
- * reopened. See docs/engine/record-log.md.
+ * Before the first record is written, the manifest names a *witness*: a shared memory cell that holds the end of the
+ * last commit, from which the next open detects lost commits. After a storage failure, the log rejects writes until it
+ * is reopened. See docs/engine/record-log.md.
  */
 export class StoredRecordLog implements RecordLog {
   readonly directory: string
@@ -150,7 +153,7 @@ export class StoredRecordLog implements RecordLog {
     })
   }
 
-  // Writing
+  // Appending and committing records
 
   append(source: Uint8Array, start: number, end: number): number {
     if (this.#refusal !== undefined) throw this.#refusal
@@ -170,7 +173,8 @@ export class StoredRecordLog implements RecordLog {
     const { manifest } = this.#live
     if (!this.#isUnsyncedRecorded && !this.lostUnsynced) {
       this.#recordUnsynced(0)
-      // Fsync the unsynced marker before writing any record that a power loss could drop.
+      // Fsync the manifest's note that unsynced commits may exist before writing any record. Otherwise a power loss
+      // could drop records undetected.
       this.#orFail(() => manifest.sync())
     }
     const make = (number: number, file: RecordSegment['file'], salt: number) => {
@@ -199,8 +203,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Sets the witness to `end`, the position up to which this process has committed, and records the witness in the
-   * manifest.
+   * Stores `end`, the position up to which this process has committed, in a shared memory cell, and names that cell in
+   * the manifest. The next open uses it to detect lost commits.
    */
   #recordUnsynced(end: number): void {
     this.#witness ??= this.#storage.witnesses.create()
@@ -231,8 +235,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Clears a recorded loss from the manifest, at the first commit after that loss. If the disk is full, the next commit
-   * retries.
+   * Makes later opens stop reporting `lostUnsynced`, at the first commit after an open that reported it. If the disk is
+   * full, the next commit retries.
    */
   #clearLoss(): void {
     try {
@@ -242,7 +246,7 @@ export class StoredRecordLog implements RecordLog {
     }
   }
 
-  // Reading
+  // Reading and verifying records
 
   #fileWith(position: number): RecordFile | undefined {
     const files = this.#files
@@ -272,14 +276,14 @@ export class StoredRecordLog implements RecordLog {
   }
 
   verifyPart(position: number, from: number, to: number): void {
-    // Only a resident file needs the check. For any other file, `read` has already copied and verified the entire
-    // frame.
+    // Only a file that is read in place from memory needs the check. For any other file, `read` has already copied and
+    // verified the entire commit.
     if (this.#fileWith(position)?.isResident === true) this.read(position, from, to)
   }
 
   /**
-   * Verifies part of a record. The parts of a recent record are all read at about the same time, so it is verified
-   * entirely, once per event loop turn.
+   * Verifies part of a record. The parts of a recently written record are all read at about the same time, so such a
+   * record is verified entirely, and not again until pending microtasks have run.
    */
   #loadPart(file: RecordFile, offset: number, from: number, to: number | undefined): number {
     if (file !== this.#chain.active.reader || file.end - offset > recentBytes)
@@ -385,7 +389,7 @@ export class StoredRecordLog implements RecordLog {
     return bytes
   }
 
-  // Durability
+  // Fsyncing the log, and handling storage failures
 
   get syncedEnd(): number {
     return this.#groupSync.durableSequence
@@ -412,15 +416,15 @@ export class StoredRecordLog implements RecordLog {
     try {
       this.#recordSyncedSegments()
     } catch (error) {
-      // The segments stay in the chain, so the next sync retries, or the next open replays them.
+      // The segments stay in `#chain`, so the next sync retries the manifest update, or the next open replays them.
       this.#warn('segments-not-listed', error)
     }
     return end
   }
 
   /**
-   * Records the end offsets of sealed, fsynced segments in the manifest, and removes them from the chain. The next open
-   * need not replay them.
+   * Records the end offsets of finished, fsynced segments in the manifest, so that the next open need not replay them.
+   * Also removes them from `#chain`, which holds the segments still to be synced.
    */
   #recordSyncedSegments(): void {
     const synced = this.#chain.sealed.filter(({ syncedEnd, end }) => syncedEnd === end)
@@ -440,8 +444,8 @@ export class StoredRecordLog implements RecordLog {
    */
   #fail(error: unknown): void {
     this.#live.halt()
-    // Remove the witness so that the next open assumes a loss: the page cache may keep showing records that never
-    // reached the disk.
+    // Remove the end position from shared memory, so that the next open assumes lost commits. Comparing it with the
+    // files would prove nothing: the page cache may keep showing records that never reached the disk.
     this.#removeWitness()
     if (this.#refusal !== undefined) return
     const reason = error instanceof Error ? error.message : String(error)
@@ -474,7 +478,7 @@ export class StoredRecordLog implements RecordLog {
     this.#live.raiseFormat(version)
   }
 
-  // Dropping
+  // Truncating the front of the log
 
   rotate(): void {
     if (this.#refusal !== undefined) throw this.#refusal
@@ -507,7 +511,7 @@ export class StoredRecordLog implements RecordLog {
     return next?.start ?? (this.#chain.active.number === 0 ? this.#openedEnd : Infinity)
   }
 
-  /** Applies a manifest edit. On a full disk, it frees the reserve file and retries. */
+  /** Applies a manifest edit. On a full disk, it deletes the file that reserves emergency space, and retries. */
   #apply(edit: ManifestEdit, obsolete: readonly RecordFile[] = []): void {
     const paths = obsolete.map(({ path }) => path)
     try {
@@ -533,7 +537,7 @@ export class StoredRecordLog implements RecordLog {
     if (this.#dropped.length > 0) this.#options.later(() => this.#closeDropped())
   }
 
-  // Closing
+  // Sealing the last segment and releasing the directory
 
   close(): Promise<void> {
     this.#closing ??= this.#close()

@@ -14,7 +14,8 @@ import {
 } from '../../hidden-key-format.js'
 
 /*
- * Binary format of a collection's head record and B-tree pages. See docs/engine/collections.md#collection-format.
+ * Binary format of a collection (hash, list, set, sorted set or stream): its head record, which is stored under the
+ * user's key, and its B-tree pages. See docs/engine/collections.md#collection-format.
  *
  *   head   format u8 | length, attributes | next page | id (8 bytes, if next page is not 0) | trees
  *   tree   count | root | if root is 0: length, leaf | else: height, pending count of first and last leaf (i32 each)
@@ -31,13 +32,16 @@ export const noPage: Buffer = Buffer.alloc(0)
 
 export interface TreeRoot {
   count: number
-  /** Number of the root page. 0 or negative if the tree's only leaf is stored inline in the head record. */
+  /**
+   * Page number of the B-tree's root. 0 or negative if the tree is a single leaf, stored inline in the record under the
+   * collection's key.
+   */
   root: number
   /** Number of levels of inner pages. 0 if the root is a leaf. */
   height: number
   /**
-   * Pending changes to the member counts on the paths to the first and the last leaf. The head record buffers these
-   * changes, so that pushes and pops write no inner pages.
+   * Member count changes not yet applied to the inner B-tree pages above the first and the last leaf. They are buffered
+   * in the record under the collection's key, so that pushes and pops write no inner pages.
    */
   lackingFirst: number
   lackingLast: number
@@ -50,7 +54,10 @@ interface TreeHead extends TreeRoot {
 export interface Head {
   /** Type-specific metadata, such as a stream's last id. */
   attributes: Buffer
-  /** The collection's 8-byte id, which is part of its page keys. `undefined` if the collection has never had a page. */
+  /**
+   * The collection's 8-byte id, which is part of the keys of its B-tree pages. `undefined` if the collection has always
+   * been small enough to need no page.
+   */
   id: Buffer | undefined
   nextPage: number
   readonly trees: TreeHead[]
@@ -91,13 +98,13 @@ function readVarint(bytes: Uint8Array, at: number): number {
   return value >>> 0
 }
 
-// Copies of keys and values
+// Pooled memory for the keys and values that are copied out of collections
 
 const poolBytes = 256 << 10
 let pool: ArrayBufferLike = noPage.buffer
 let poolOffset = poolBytes
 
-/** Allocates like `Buffer.allocUnsafe`, but from a larger pool, because Node's pool holds only a few pages. */
+/** Allocates like `Buffer.allocUnsafe`, but from a larger pool, because Node's pool holds only a few B-tree pages. */
 export function allocatePooled(length: number): Buffer {
   if (length > poolBytes / 16) return Buffer.allocUnsafeSlow(length)
   if (poolOffset + length > poolBytes) {
@@ -130,7 +137,7 @@ export function withShortLivedPages<Argument>(run: (argument: Argument) => void,
   }
 }
 
-// Pages
+// Encoding and parsing of the entries in a B-tree page
 
 /** Key offsets of the entry that `readEntry` parsed last. The value extends from `keyEnd` to the end of the entry. */
 export const entryParts = { keyStart: 0, keyEnd: 0 }
@@ -179,7 +186,7 @@ export const setCountBefore = (page: Uint8Array, end: number, count: number): vo
 export const setLinkBefore = (page: Uint8Array, end: number, child: number, count: number): void =>
   void writeU32(page, writeU32(page, end - linkBytes, child), count)
 
-// Members
+// Encoding of member hashes and sorted set scores
 
 export const hashBytes = 4
 export const scoreBytes = 8
@@ -201,12 +208,19 @@ export function scoreAt(view: DataView, at: number): number {
   return double.getFloat64(0, true)
 }
 
-// Head records. The functions that read or write a section of a head return the offset just after that section.
+// Encoding of the head record, which is stored under the collection's key. Each function that reads or writes a section
+// of it returns the offset just after that section.
 
-/** Maximum size of a head record, in bytes, excluding its attributes and inline leaves. */
+/**
+ * Maximum size of a collection's root (head) record, in bytes, excluding its type-specific attributes and inline B-tree
+ * leaves.
+ */
 export const headBytesMax = 80
 
-/** Writes the fields of a head record that precede the trees. The collection's id begins at `id[idStart]`. */
+/**
+ * Writes the fields of a collection's root (head) record that precede its B-trees. The collection's id begins at
+ * `id[idStart]`.
+ */
 export function writeHeadStart(
   bytes: Uint8Array,
   attributes: Uint8Array,
@@ -222,7 +236,8 @@ export function writeHeadStart(
 }
 
 /**
- * Writes a tree's section of a head record. If the tree has an inline leaf, the caller must append the leaf's bytes.
+ * Writes one B-tree's section of a collection's root (head) record. If the tree is a single inline leaf, the caller
+ * must append the leaf's bytes.
  */
 export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leafLength: number): number {
   const { count, root, height, lackingFirst, lackingLast } = tree
@@ -247,7 +262,9 @@ export function readHeadStart(bytes: Uint8Array, start: number, end: number): nu
   return varintEnd
 }
 
-/** Returns the offset of the collection's id in a head record, or -1 if the head has no id or is corrupt. */
+/**
+ * Returns the offset of the collection's id in its root (head) record, or -1 if that record has no id or is corrupt.
+ */
 export function idInHead(head: Uint8Array): number {
   try {
     readHeadStart(head, 0, head.length)
@@ -257,7 +274,10 @@ export function idInHead(head: Uint8Array): number {
   return headParts.nextPage === 0 ? -1 : headParts.idStart
 }
 
-/** Parses a tree's section of a head record into `tree`, which must be an empty root. */
+/**
+ * Parses one B-tree's section of a collection's root (head) record into `tree`, which must be as `emptyRoot` returns
+ * it.
+ */
 export function readTree(bytes: Uint8Array, start: number, end: number, tree: TreeRoot): number {
   tree.count = readVarint(bytes, start)
   tree.root = readVarint(bytes, varintEnd)
@@ -290,24 +310,31 @@ export function decodeHead(bytes: Uint8Array, start = 0, end = bytes.length): He
   return { attributes: copyOf(bytes, attributesStart, attributesEnd), id, nextPage, trees }
 }
 
-/** Advances `varintEnd` past `length` bytes of a head record, and returns the offset at which those bytes begin. */
+/**
+ * Advances `varintEnd` past `length` bytes of the record being parsed, and returns the offset at which those bytes
+ * begin.
+ */
 function skipBytes(length: number, end: number): number {
   varintEnd += length
   if (varintEnd > end) throw damagedCollection('its head is too short')
   return varintEnd - length
 }
 
-// Keys of hidden records
+// Keys of a collection's internal records: its B-tree pages, and the owner record, which maps its id back to its key
 
-/** Length of an owner record's key, in bytes. The prefix that a collection's page keys share has the same length. */
+/**
+ * Key length of an owner record (which maps a collection's id back to its key), in bytes. The prefix shared by the keys
+ * of a collection's B-tree pages has the same length.
+ */
 export const ownerKeyBytes: number = hiddenPrefixBytes + slotMarkBytes + idBytes
 const pagePrefix = hiddenPrefix(hiddenSpace.page)
 
-/** Offset of the collection's id in a page key or an owner record's key. */
+/** Offset of the collection's id in the keys of its internal records (B-tree pages and owner record). */
 export const idAt: number = ownerKeyBytes - idBytes
 
 /**
- * Writes the part of a page key that precedes the id: the hidden prefix, and the slot mark of the collection's `key`.
+ * Writes the part of a B-tree page's key that precedes the collection's id: the prefix of all page keys, and a hash tag
+ * (`slotMark`) that puts the page in the same hash slot as the collection's `key`.
  */
 export function writePagesSlot(prefix: Uint8Array, key: Uint8Array): void {
   writeSlotMark(prefix, copyBytes(pagePrefix, 0, hiddenPrefixBytes, prefix, 0), slotMark(slotOfKey(key, 0, key.length)))
@@ -340,8 +367,9 @@ export function pageKey(prefix: Uint8Array, page: number): Buffer {
 export const pageNumberOf = (key: Uint8Array): number => readVarint(key, ownerKeyBytes)
 
 /**
- * Copies the collection's prefix from a page key or an owner record's key, and replaces its hidden key space. With
- * `hiddenSpace.owner` the result is the owner record's key, and with `hiddenSpace.page` the prefix of the page keys.
+ * Converts between the keys of a collection's internal records, which differ in their key space byte. With
+ * `hiddenSpace.owner`, returns the key of the record that maps the collection's id to its key. With `hiddenSpace.page`,
+ * returns the key prefix of its B-tree pages.
  */
 export function inSpace(key: Uint8Array, space: number): Buffer {
   const other = Buffer.from(key.subarray(0, ownerKeyBytes))

@@ -9,8 +9,8 @@ import { storedCollection } from './stored-collections.js'
 import { Stream, streamIdMax, streamIdText } from './stream.js'
 
 /*
- * JSON summaries that ordinary reads return in place of a collection's binary head record. See
- * docs/engine/collections.md#what-other-readers-see.
+ * JSON summaries that ordinary reads return for a collection's key, in place of the binary root (head) record stored
+ * there. See docs/engine/collections.md#what-other-readers-see.
  */
 
 /**
@@ -23,8 +23,8 @@ const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
 const text = (bytes: Buffer) => (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') })
 
 /**
- * Replaces the value of a collection's head record with the JSON `{ type, size }`, for listings. `size` is omitted if
- * the record's value is empty. Other records are returned unchanged.
+ * Replaces the binary value stored under a collection's key with the JSON `{ type, size }`, for range scan results.
+ * `size` is omitted if the record's value is empty. Other records are returned unchanged.
  */
 export function withoutHead<T extends { readonly tag: number; readonly value: Uint8Array }>(record: T): T {
   const type = collectionTypeOf(record.tag)
@@ -34,9 +34,9 @@ export function withoutHead<T extends { readonly tag: number; readonly value: Ui
 }
 
 /**
- * Replaces the value of a collection's head record with the JSON `{ type, size, members }`, for a read of one key.
- * `members` is omitted above 1 MiB of JSON. Other records are returned unchanged. `key` is the head's key as stored in
- * `records`.
+ * Replaces the binary value stored under a collection's key with the JSON `{ type, size, members }`, for a read of one
+ * key. `members` is omitted above 1 MiB of JSON. Other records are returned unchanged. `key` is the collection's key as
+ * stored in `records`.
  */
 export function withMembers(
   records: Pick<CollectionRecords, 'borrow'>,

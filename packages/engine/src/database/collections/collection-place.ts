@@ -2,7 +2,10 @@ import type { Batches } from '../../batches.js'
 import type { Store } from '../../store.js'
 import type { PageCache } from './page-cache.js'
 
-/** The record operations that collections need. Implemented by a store, or by a command's view of a store. */
+/**
+ * The record operations that collections need. Implemented by a store, or by a wrapper through which a command accesses
+ * a store.
+ */
 export type CollectionRecords = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
 
 /**
@@ -10,18 +13,21 @@ export type CollectionRecords = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
  * command's work on collections must run inside one `atomic` batch.
  */
 export interface CollectionPlace {
-  /** Holds the head records, which are stored under the users' keys. It may add a prefix to those keys. */
+  /**
+   * Holds each collection's root (head) record, which is stored under the user's key. It may add a prefix to those
+   * keys.
+   */
   readonly heads: CollectionRecords
   /**
-   * Holds the pages, and the owner records that point from a collection's id back to its key. It must use their keys
-   * unchanged.
+   * Holds the collections' internal records: B-tree pages, and the owner records that map a collection's id back to its
+   * key. It must use their keys unchanged.
    */
   readonly hidden: CollectionRecords
-  /** Returns a head's full key in the store, including any prefix that `heads` adds. */
+  /** Returns a collection's full key in the store, including any prefix that `heads` adds. */
   storedKey(key: Uint8Array): Uint8Array
   /** Returns 8 random bytes, to be used as a collection's id. */
   newId(): Buffer
-  /** Size above which a page is split, in bytes. Usually `defaultPageBytes`. */
+  /** Size above which a B-tree page is split, in bytes. Usually `defaultPageBytes`. */
   readonly pageBytes: number
   /**
    * Called as pages are read, changed or written, so that the caller can meter the work. `count` is the work in pages:
@@ -34,7 +40,7 @@ export interface CollectionPlace {
    */
   readonly cache?: PageCache
   /**
-   * The store's batch counter, through which the cache detects rolled-back writes.
+   * Numbers the store's atomic batches, so that the page cache can detect rolled-back writes.
    * @default undefined (pages cached by earlier commands are not reused)
    */
   readonly batches?: Batches | undefined

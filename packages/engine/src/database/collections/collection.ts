@@ -37,17 +37,23 @@ export type CollectionType = keyof typeof countedTreesByType
 
 const types = Object.keys(countedTreesByType) as CollectionType[]
 
-/** Returns the collection type that a record's tag denotes, or `undefined` if the record is not a collection's head. */
+/**
+ * Returns the collection type that a record's tag denotes, or `undefined` if the record is not a collection's root
+ * (head) record.
+ */
 export const collectionTypeOf = (tag: number): CollectionType | undefined => types[tag - valueTag.hash]
 
 /** Default size above which a collection's page is split, in bytes. */
 export const defaultPageBytes = 1024
 
-/** Up to this many removed pages are always deleted by `save`, rather than left to the collector. */
+/**
+ * `save` always deletes up to this many removed B-tree pages itself. More than that may be left to the background
+ * `Collector`.
+ */
 const deletedPagesMax = 256
 /**
- * Budget for rewriting a collection under a new id: bytes per page deletion that the rewrite avoids, capped at
- * `movedBytesMax`.
+ * After a mass removal, copying a collection's remaining pages to a new id can be cheaper than deleting the removed
+ * pages. The copy may write this many bytes per deletion that it avoids, up to `movedBytesMax` in total.
  */
 const movedBytesPerPage = 512
 const movedBytesMax = 4 << 20
@@ -55,9 +61,9 @@ const movedBytesMax = 4 << 20
 const scratch = new Scratch()
 
 /**
- * A hash, list, set, sorted set or stream, stored as one or two B-trees. The user's key holds the *head* record. Small
- * trees are inline in the head. Larger ones add pages and an *owner record*, which points back to the key, as hidden
- * records in the head's slot.
+ * A hash, list, set, sorted set or stream, stored as one or two B-trees. The user's key holds the root (*head*) record,
+ * in which small trees are inline. Larger trees add internal records in the same hash slot: one per B-tree page, and an
+ * *owner record*, which points back to the user's key.
  *
  * Redis commands open a collection, and use its trees directly or through `Members`, `Fields`, `SortedMembers` or
  * `Stream`. Changes stay in memory until `save`, which must run in an atomic batch. See docs/engine/collections.md.
@@ -79,8 +85,8 @@ export class Collection {
   #deletedPagesMax = deletedPagesMax
 
   /**
-   * Opens a collection. `record` is its head, which must be of the given type, or `undefined` for a new, empty
-   * collection. `key` is not copied, so do not modify it.
+   * Opens a collection. `record` is the record stored under `key`, which must be of the given type, or `undefined` for
+   * a new, empty collection. `key` is not copied, so do not modify it.
    */
   constructor(place: CollectionPlace, key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined) {
     this.type = type
@@ -144,7 +150,10 @@ export class Collection {
     return this.#roots[0]!.count
   }
 
-  /** Type-specific metadata stored in the head record, such as a stream's last id. Empty in a new collection. */
+  /**
+   * Type-specific metadata, such as a stream's last id, stored in the record under the collection's key. Empty in a new
+   * collection.
+   */
   get attributes(): Buffer {
     return copyOf(this.attributeBytes, 0, this.attributesLength)
   }
@@ -159,8 +168,8 @@ export class Collection {
   }
 
   /**
-   * Prefix shared by the keys of all the collection's pages. `undefined` if the collection is inline in its head and
-   * has no hidden records.
+   * Prefix shared by the keys of all the collection's B-tree pages. `undefined` if the collection is stored entirely in
+   * the record under its own key.
    */
   get pagesPrefix(): Buffer | undefined {
     return this.#pages.nextPage === 0 ? undefined : this.#pages.prefix
@@ -212,7 +221,7 @@ export class Collection {
     return Math.round(bytes)
   }
 
-  // Storing
+  // Writing changes to the store, and deleting or copying the collection
 
   /** Number of pages that `save` would delete. */
   get removedPages(): number {
@@ -220,13 +229,15 @@ export class Collection {
   }
 
   /**
-   * Writes the head record, and each changed page once. An empty collection is deleted instead, unless it is a stream.
+   * Writes the collection's root (head) record, and each changed B-tree page once. An empty collection is deleted
+   * instead, unless it is a stream.
    */
   save(): void {
     const pages = this.#pages
     const isDeleted = this.size === 0 && this.type !== 'stream'
     if (pages.nextPage !== 0) {
-      // Move inline leaves into pages, to keep the head small: every change rewrites the head.
+      // Move inline leaves into pages of their own, to keep the collection's root record small: every change rewrites
+      // that record.
       for (let i = 0; i < this.trees.length; i++)
         if (this.trees[i]!.headBytes > 0) this.trees[i]!.cursor.moveLeafOutOfHead()
       pages.write(!isDeleted)
@@ -256,12 +267,12 @@ export class Collection {
   }
 
   /**
-   * If a change has removed most pages, prepares `save` to rewrite the remaining pages under a new id, which is cheaper
-   * than deleting the removed ones. Returns whether it did so, in which case the old id's records are left to the
-   * background collector.
+   * If a change has removed most B-tree pages, prepares `save` to rewrite the remaining pages under a new collection
+   * id, which is cheaper than deleting the removed ones. Returns whether it did so, in which case the background
+   * `Collector` deletes the old id's records.
    *
-   * Always returns `false` without `place.batches`, because a cross-partition transaction would have to fetch the
-   * remaining pages.
+   * Always returns `false` without `place.batches`, as in a cross-partition transaction, which would have to fetch the
+   * remaining pages from their partition.
    */
   leaveRemovedPages(): boolean {
     const pages = this.#pages
@@ -281,9 +292,9 @@ export class Collection {
   }
 
   /**
-   * Deletes the collection's pages and owner record if there are few pages. Returns `false` if they are left to the
-   * background collector instead. The caller must delete or replace the head record, and must not use this object
-   * again.
+   * Deletes the collection's internal records (B-tree pages and owner record) if there are few pages. Returns `false`
+   * if they are left to the background `Collector` instead. The caller must delete or replace the record under the
+   * collection's key, and must not use this object again.
    */
   deletePages(): boolean {
     if (this.#pages.nextPage === 0) return true
@@ -294,10 +305,11 @@ export class Collection {
   }
 
   /**
-   * Writes the collection under another key, overwriting any record there. The original head record remains.
+   * Writes the collection under another key, overwriting any record there. The record under the old key remains.
    *
-   * If `transfersPages` is set and the new key is in the same slot, the new head takes over the existing pages and the
-   * result is `true`. The caller must then delete only the old head. Otherwise all pages are copied.
+   * If `transfersPages` is set and both keys are in the same hash slot, the new key takes over the existing B-tree
+   * pages and the result is `true`. The caller must then delete only the record under the old key. Otherwise all pages
+   * are copied.
    */
   writeTo(place: CollectionPlace, key: Uint8Array, transfersPages: boolean): boolean {
     const pages = this.#pages
@@ -324,8 +336,8 @@ export class Collection {
   }
 
   #copyPage(number: number, target: Pages): void {
-    // Count each page as a search, so that the request soon reads the disk synchronously instead of restarting for
-    // every page that was not preloaded.
+    // A request restarts after each asynchronous page read, until it has done too many searches. Count each copied page
+    // as a search, so that a large copy soon switches to synchronous reads.
     this.#pages.cache.loads.searches++
     const { bytes, valueStart, valueEnd } = this.#pages.peek(number)
     if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)

@@ -13,18 +13,21 @@ import { isHeadOf } from './stored-collections.js'
 /** Key that holds the plan of a restore into a running database. It exists until the restore is complete. */
 export const restoreKey = 'caskade-restore:unfinished'
 
-/** A collection whose owner record still exists, although its head has been deleted or replaced. */
+/** A collection whose internal records still exist, although its key has been deleted or overwritten. */
 type OrphanedCollection = Omit<GarbageStep, 'deleted'>
 
 const name = 'collector'
 const ownerPrefix = hiddenPrefix(hiddenSpace.owner)
 const pagePrefix = hiddenPrefix(hiddenSpace.page)
 const recordsPerStep = 256
-/** Interval between collector rounds, in milliseconds, unless a command has reported garbage. */
+/**
+ * Interval between scans for orphaned collection pages, in milliseconds, unless a command has reported that it left
+ * some.
+ */
 const idleMs = 60_000
 /**
- * Delay from a report of garbage to the next round, in milliseconds. The reporting command may not have committed by
- * then, so later delays grow only gradually to `idleMs`.
+ * Delay from a command's report of orphaned pages to the next scan for them, in milliseconds. The command may not have
+ * committed by then, so further scans follow at intervals that grow gradually to `idleMs`.
  */
 const wakeMs = 100
 
@@ -32,8 +35,9 @@ const isPage = (tag: number): boolean => kindOf(tag) === 'page'
 const mapKeyOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
 
 /**
- * Background task that deletes the pages and owner records of collections whose head is gone, for example after `SET`,
- * expiry or `FLUSHDB`. The server's router and each embedded database own one.
+ * Background task that deletes the internal records (B-tree pages and owner record) of collections whose key was
+ * deleted or overwritten, for example by `SET`, expiry or `FLUSHDB`. The server's router and each embedded database own
+ * one.
  *
  * It finds candidates in the local store, then confirms and deletes each through `DatabaseEnv.collect`, which runs
  * atomically at the leader. It deletes no pages during a restore. See docs/engine/collections.md#the-collector.
@@ -53,7 +57,8 @@ export class Collector {
     this.#task = env.tasks.add({
       name,
       endsWithProcess: isEmbedded,
-      // A store whose format has never been raised has never held a collection.
+      // Writing a collection upgrades the store's on-disk format, so a store in the original format has nothing to
+      // collect.
       isWanted: () => env.store.isFormatRaised !== false,
       everyMs: () => (this.#waitMs = Math.min(4 * this.#waitMs, idleMs)),
       run: async (round) => {
@@ -66,7 +71,7 @@ export class Collector {
     })
   }
 
-  /** Schedules a round soon, because a command may have orphaned pages. */
+  /** Schedules a scan for orphaned collection pages soon, because a command may have left some. */
   wake(): void {
     this.#waitMs = wakeMs
     if (this.#round !== undefined) this.#round.pace = 'shared'
@@ -85,8 +90,8 @@ export class Collector {
   }
 
   /**
-   * Scans the local owner records for orphaned collections. The local store may be stale, so the scan yields only
-   * candidates, which `collect` confirms at the leader.
+   * Finds orphaned collections by scanning the local owner records, which map collection ids back to keys. The local
+   * store may be stale, so the scan yields only candidates, which `collect` confirms at the leader.
    */
   async #collectLocal(round: TaskRound): Promise<void> {
     const env = this.#env
@@ -107,8 +112,8 @@ export class Collector {
   }
 
   /**
-   * Checks the collections with these owner record keys, and deletes the hidden records of each collection whose head
-   * is gone.
+   * Checks the given collections, and deletes the internal records of each whose key was deleted or overwritten.
+   * `ownerKeys` are the keys of their owner records, which map collection ids back to user keys.
    */
   async collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void> {
     const env = this.#env
@@ -116,17 +121,18 @@ export class Collector {
       ownerKeys.map(async (ownerKey) => ({ ownerKey, version: await this.#step({ ownerKey, version: 0 }, []) })),
     )
     const garbage = checked.filter(({ version }) => version !== 0)
-    // Delete no pages during a restore, which may write pages before their heads.
+    // Delete nothing during a restore: it may write a collection's pages before its root record, so they only look
+    // orphaned.
     if (garbage.length === 0 || (await env.has(Buffer.from(restoreKey)))) return
     if (round.pace === 'slow') round.pace = 'shared'
-    // An unordered store scans all keys to list a prefix, so all orphaned collections share one pass.
+    // An unordered store scans all keys to list a prefix, so use a single scan for all orphaned collections.
     if (!env.store.capabilities.ordered) await this.#removePages(pagePrefix, garbage, round)
     else for (const each of garbage) await this.#removePages(inSpace(each.ownerKey, hiddenSpace.page), [each], round)
   }
 
   /**
-   * Deletes the pages of orphaned collections. The owner records are deleted last, so that an interrupted run can be
-   * resumed.
+   * Deletes the B-tree pages of orphaned collections. Each owner record, through which an orphan is found, is deleted
+   * last, so that an interrupted run can be resumed.
    */
   async #removePages(prefix: Uint8Array, garbage: readonly OrphanedCollection[], round: TaskRound): Promise<void> {
     const byOwner = new Map(garbage.map((each) => [mapKeyOf(each.ownerKey), each]))
@@ -158,8 +164,9 @@ export class Collector {
 }
 
 /**
- * Atomically checks that a collection is orphaned, and deletes the keys in `deleted`. Returns the owner record's
- * version. Returns 0, and does nothing, if the head exists or the owner record has changed or is gone.
+ * Atomically checks that a collection is orphaned, and deletes the keys in `deleted`. Returns the version of its owner
+ * record, which maps its id back to its key. Returns 0, and does nothing, if that key still holds the collection, or if
+ * the owner record has changed or is gone.
  */
 export function runGarbageStep(
   store: Pick<Store, 'borrow' | 'atomic' | 'deleteSync'>,
@@ -173,7 +180,8 @@ export function runGarbageStep(
   const head = store.borrow(key, 0, key.length)
   if (isHeadOf(ownerKey, key, head)) return 0
   store.atomic(() => {
-    // Delete a missing head explicitly: it may merely have expired, and a lagging clock must not resurrect it.
+    // Delete the collection's key even though it reads as missing: it may merely have expired, and a lagging clock
+    // would resurrect it without its pages.
     if (version === 0 && head === undefined) store.deleteSync(key)
     for (const each of deleted) store.deleteSync(each)
   })

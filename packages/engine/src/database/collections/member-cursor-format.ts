@@ -13,11 +13,13 @@ export interface MemberCursor {
   readonly tag: number
   readonly isReverse: boolean
   /**
-   * A key of the tree, truncated to `anchorBytesMax`. Empty for lists and small hashes, which are not ordered by key.
+   * The B-tree key from which the position is counted, truncated to `anchorBytesMax`. Empty for lists and small hashes,
+   * which are not ordered by key.
    */
   readonly anchor: Buffer
   /**
-   * Number of members with this anchor that precede the position. If the anchor is empty, this is the position's rank.
+   * Number of members before the position whose truncated key equals `anchor`. If `anchor` is empty, this is the
+   * position's rank.
    */
   readonly skip: number
 }

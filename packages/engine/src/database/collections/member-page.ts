@@ -23,7 +23,10 @@ export interface MemberPage {
   type: CollectionType
   /** The number of members in the whole collection. */
   size: number
-  /** The rank of the first member. Absent for sets and large hashes, whose trees are not counted. */
+  /**
+   * Zero-based position of this page's first member. Absent for sets and large hashes, whose B-trees store no subtree
+   * counts.
+   */
   offset?: number
   members: MemberPreview[]
   previous?: string
@@ -47,7 +50,8 @@ function positionOf(tree: Tree, { anchor, skip }: AnchoredPosition): TreePositio
     const end = anchor.length < anchorBytesMax ? justAfter(anchor) : prefixSuccessor(anchor)
     return Math.min(tree.rankOf(anchor) + skip, end === undefined ? tree.count : tree.rankOf(end))
   }
-  // The keys of an uncounted tree start with a hash, so only members whose hashes collide share an anchor.
+  // Keys of sets and large hashes start with a hash of the member, so only members whose hashes collide share a
+  // truncated key (`anchor`).
   let position = anchor
   const entry = tree.cursorAt(anchor)
   for (let i = 0; i < skip && entry.next() && anchorOf(keyOf(entry)).equals(anchor); i++)
@@ -55,7 +59,7 @@ function positionOf(tree: Tree, { anchor, skip }: AnchoredPosition): TreePositio
   return position
 }
 
-/** Returns the anchored position just before the member with this key. */
+/** Returns the position just before the member with this key, as a truncated key and a number of members to skip. */
 function anchoredBefore(tree: Tree, key: Buffer): AnchoredPosition {
   const anchor = anchorOf(key)
   if (anchor.length === key.length) return { anchor, skip: 0 }

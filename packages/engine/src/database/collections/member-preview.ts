@@ -19,7 +19,7 @@ export interface MemberPreview {
   field?: BytesPreview
   /** The member, or a hash field's value. Present for all types except streams. */
   value?: BytesPreview
-  /** Present only for sorted sets. */
+  /** The member's score. Present only for sorted sets. */
   score?: number | 'inf' | '-inf'
   /** The entry's id. Present only for streams, as are `fields` and `hasMoreFields`. */
   id?: string
@@ -58,8 +58,8 @@ function previewStreamEntry({ bytes, keyStart, keyEnd, end }: TreeCursor): Membe
 }
 
 /**
- * Builds a preview of the entry under a cursor of the collection's first tree. `nameAt` applies only to hashes and
- * sets: see `Members.nameAt`.
+ * Builds a size-limited JSON preview of the member that the cursor `entry` is on. `nameAt`, the offset of the name
+ * within a B-tree key, applies only to hashes and sets.
  */
 export function previewMember(type: CollectionType, entry: TreeCursor, nameAt: number): MemberPreview {
   const { bytes, view, keyStart, keyEnd, end } = entry

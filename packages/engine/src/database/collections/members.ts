@@ -119,8 +119,8 @@ const orderedFieldBytesMax = 64
 const hashedAttributes = Buffer.of(1)
 
 /**
- * The fields of a hash. A small hash keeps its fields unhashed and in insertion order, inline in the head record. When
- * the hash outgrows that layout, its fields are reordered by hash.
+ * The fields of a Redis hash. A small one keeps its fields in insertion order, inline in the record under its key. When
+ * it outgrows that layout, the fields are reordered by the hash code of their names.
  */
 export class Fields extends Members {
   readonly #collection: Collection

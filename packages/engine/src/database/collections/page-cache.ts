@@ -5,9 +5,10 @@ import { PageLoads } from './page-loads.js'
 import { PageMemory } from './page-memory.js'
 
 /*
- * Cached pages are keyed by a *generation* number and their page number. For each collection id, a *marker* records
- * which generation holds the pages of which version of the head. Invalidating a collection only clears its marker: the
- * clock hand of `PageMemory` evicts the unreachable pages later. See docs/engine/collections.md#the-cache.
+ * Cached B-tree pages are keyed by page number and by a *generation*, a number that identifies one cached copy of a
+ * collection. For each collection id, a *marker* entry records the current generation, and the collection version for
+ * which it is valid. Invalidating a collection only clears its marker: `PageMemory` evicts the unreachable pages later.
+ * See docs/engine/collections.md#the-cache.
  */
 
 const versionAt = 0
@@ -15,8 +16,8 @@ const batchAt = 8
 const generationAt = 16
 const markerBytes = 20
 /**
- * Markers are stored in `PageMemory` like pages. This bit makes their generation negative, so that they cannot collide
- * with pages.
+ * Each cached collection has a marker, an entry that records its cached version, stored in `PageMemory` like a page.
+ * This bit makes a marker's lookup key negative, so that it cannot collide with a page's.
  */
 const markerBit = 1 << 31
 const generationsMax = 2 ** 30
@@ -31,9 +32,9 @@ export interface PageCacheStats {
 }
 
 /**
- * Buffer pool that keeps collection pages in memory between commands. A server's collections share one, and access it
- * through `Pages`. Cached pages are reused only if the head's version is unchanged and the batch that wrote or first
- * read that version has not been rolled back.
+ * Buffer pool that keeps the B-tree pages of collections in memory between commands. A server's collections share one,
+ * and access it through `Pages`. Cached pages are reused only if the version of the record under the collection's key
+ * is unchanged, and the atomic batch that wrote or first read that version has not been rolled back.
  *
  * Methods take a collection's id as the 8 bytes at `source[at]`.
  */
@@ -47,17 +48,18 @@ export class PageCache {
   changes = 0
   /**
    * Approximate size of the changed pages, in bytes: each page's length at its first change, plus the bytes inserted
-   * since. Write groups reset it.
+   * since. Callers that coalesce the page writes of several commands reset it.
    */
   changedBytes = 0
   readonly #bytesMax: number
   #memory: PageMemory | undefined
   #generations = 0
   #earlierEvictions = 0
-  /** Identifies the store that the markers belong to. It changes when a standalone node joins a cluster. */
+  /** Identifies the store that the cached pages came from. It changes when a standalone node joins a cluster. */
   #batches: Batches | undefined
   /**
-   * First generation of the current store. Markers with a lower generation belong to an earlier store, and are invalid.
+   * First generation number (see `newGeneration`) used for the current store. Pages cached under a lower number came
+   * from an earlier store, and are invalid.
    */
   #firstGeneration = 0
 
@@ -82,8 +84,8 @@ export class PageCache {
   }
 
   /**
-   * Drops the entire cache if it has grown for a large command or has run out of generation numbers, and returns
-   * whether it did. Call it only while no collection is open.
+   * Drops the entire cache if one command has made it grow beyond its limit, or if `newGeneration` has run out of
+   * numbers. Returns whether it did. Call it only while no collection is open.
    */
   shrink(): boolean {
     if (this.#memory?.hasGrown !== true && this.#generations < generationsMax) return false
@@ -93,12 +95,15 @@ export class PageCache {
     return true
   }
 
-  /** Allocates a generation number that has no cached pages. */
+  /** Allocates an unused generation: the number under which one collection's pages are cached. */
   newGeneration(): number {
     return ++this.#generations
   }
 
-  /** Returns the generation that holds a collection's pages for this version of its head, or 0 if there is none. */
+  /**
+   * Returns the number (generation) under which a collection's pages are cached for this version of the collection, or
+   * 0 if there is none.
+   */
   generationOf(source: Uint8Array, at: number, version: number, batches: Batches): number {
     const marker = this.#find(source, at)
     if (marker === 0 || batches !== this.#batches) return 0
@@ -109,7 +114,7 @@ export class PageCache {
     return isSame && isBatchValid && generation >= this.#firstGeneration ? generation : 0
   }
 
-  /** Records that `generation` holds a collection's pages for this version of its head. */
+  /** Records that the pages cached under the number `generation` are valid for this version of the collection. */
   mark(source: Uint8Array, at: number, version: number, batches: Batches, generation: number): void {
     if (batches !== this.#batches) {
       this.#batches = batches
@@ -124,8 +129,8 @@ export class PageCache {
   }
 
   /**
-   * Keeps a collection's cached pages valid when its head is rewritten with the same value but a new version, as by
-   * `EXPIRE`. `before` is the old version.
+   * Keeps a collection's cached pages valid when its root record (`head`) is rewritten with the same value but a new
+   * version, as by `EXPIRE`. `before` is the old version.
    */
   carryOverPages(head: Uint8Array, before: number, version: number, batches: Batches | undefined): void {
     const at = idInHead(head)

@@ -11,7 +11,10 @@ export const pageNotLoaded: unique symbol = Symbol('a page is being loaded')
  * wait restarts the request.
  */
 const searchesMax = 64
-/** Maximum number of waiting commands whose random numbers are saved for their retry. */
+/**
+ * Maximum number of commands awaiting page reads whose random numbers are saved, so that their retry picks the same
+ * members.
+ */
 const savedDrawsMax = 1024
 
 /**
@@ -70,7 +73,7 @@ export class PageLoads {
 
   /**
    * Records that a script has done substantial work of its own, which every retry would repeat. The work counts as half
-   * of `searchesMax`.
+   * of `searchesMax`, so that the request switches sooner to synchronous page reads, which need no retry.
    */
   recordWork(): void {
     this.searches += searchesMax / 2

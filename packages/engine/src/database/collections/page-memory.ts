@@ -12,12 +12,18 @@ const headerBytes = 32
 // Offsets of the block header's fields, in words relative to the page's address.
 const sizeAt = -8
 const lengthAt = -7
-/** Header field: the page's generation, or 0 if the page is not in the hash table. */
+/**
+ * Header field: the number (generation) that identifies the cached collection of the page, or 0 if the page is not in
+ * the hash table.
+ */
 const generationAt = -6
 const numberAt = -5
 /** Header field: address of the next page in the same hash table chain. */
 const nextAt = -4
-/** Header field: the last round that used the page, or 0 if the clock hand has passed the page since. */
+/**
+ * Header field: the `#round` (command number) that last used the page, or 0 if the eviction clock hand has passed the
+ * page since.
+ */
 const usedAt = -3
 const pinnedAt = -2
 /** Header field: number of entries in the page's search index, or 0 if the page has no index. */
@@ -55,7 +61,7 @@ export class PageMemory {
   #chains: Int32Array
   #clockHand = headerBytes
   #round = 1
-  /** Total size of the blocks used in the current round, in bytes. */
+  /** Total size of the memory blocks that the running command has used, in bytes. */
   #roundBytes = 0
   /**
    * Recently freed blocks of the default size. They are reused first, because they are probably still in the CPU cache.
@@ -70,13 +76,16 @@ export class PageMemory {
     this.#clear(headerBytes, this.bytes.length)
   }
 
-  /** Ends the current round. Unpinned pages become evictable, so their addresses must not be used afterwards. */
+  /**
+   * Ends a round, which spans one command. Unpinned pages become evictable, so their addresses must not be used
+   * afterwards.
+   */
   endRound(): void {
     this.#round = (this.#round & 0xfff_ffff) + 1
     this.#roundBytes = 0
   }
 
-  /** Whether the current round has used over a quarter of the arena. A scan should then stop caching its pages. */
+  /** Whether the running command has used over a quarter of the arena. A scan should then stop caching its pages. */
   get isUnderPressure(): boolean {
     return this.#roundBytes > this.bytes.length >> 2
   }
@@ -99,7 +108,10 @@ export class PageMemory {
     this.words[(page >> 2) + pinnedAt] = isPinned ? 1 : 0
   }
 
-  /** Returns a page's address and marks the page as used in this round. Returns 0 if the page is not cached. */
+  /**
+   * Returns a page's address, and protects the page from eviction until the running command ends. Returns 0 if the page
+   * is not cached.
+   */
   find(generation: number, number: number): number {
     const { words } = this
     const page = this.peek(generation, number)
@@ -212,7 +224,7 @@ export class PageMemory {
     return this.words[(page >> 2) + indexedAt]!
   }
 
-  // Blocks
+  // Block allocation, eviction and hash table maintenance
 
   #clear(page: number, size: number): void {
     const { words } = this

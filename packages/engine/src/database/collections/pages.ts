@@ -22,16 +22,19 @@ import { defaultPageCapacity, type PageMemory } from './page-memory.js'
 
 const fewPages = 32
 
-/** Converts a page's size to the count that `onPage` receives: 1, plus 1 for each 4 KiB. */
+/** Converts a page's size to the units of work reported to `CollectionPlace.onPage`: 1, plus 1 for each 4 KiB. */
 const pagesFor = (bytes: number): number => 1 + (bytes >> 12)
 
-/** Returns the negative pseudo page number of a tree's inline leaf: -1 for the first tree, and -2 for the second. */
+/**
+ * Returns the pseudo page number of a leaf stored inline in the collection's root record: -1 for the first B-tree, and
+ * -2 for the second.
+ */
 export const leafInHead = (tree: number): number => ~tree
 
 /**
- * The pages of one open collection, owned by its `Collection` and shared by its trees. Pages are loaded into the cache
- * on demand and modified in place. Dirty pages stay pinned until `write`, and the first change invalidates the
- * collection's cache marker until `mark` renews it.
+ * The B-tree pages of one open collection, owned by its `Collection` and shared by its trees. Pages are loaded into the
+ * cache on demand and modified in place. Dirty pages stay pinned until `write`. From the first change until `mark` is
+ * called, other commands cannot reuse the collection's cached pages.
  *
  * Unless stated otherwise, methods take a page number and return the page's address in `memory`.
  */
@@ -47,20 +50,20 @@ export class Pages {
   readonly key: Uint8Array = new Uint8Array(ownerKeyBytes + pageNumberBytesMax)
   /** Numbers of removed pages that are still in the store. `write` deletes them. */
   removed: number[] = []
-  /** The `PageCache` generation under which the collection's pages are cached. */
+  /** The number that, together with a page number, identifies this collection's pages in the `PageCache`. */
   generation = 0
   readonly #storedKey: () => Uint8Array
   #hasSlot = false
   /**
-   * Page numbers from this one on have not been written to the store. 0 if the owner record has not been written
-   * either.
+   * Lowest page number that has not been written to the store. 0 if no internal record of the collection has been
+   * written yet.
    */
   #firstNew = 0
   #isMarked = false
   readonly #leaves = [0, 0]
   readonly #dirty: number[] = []
 
-  /** `storedKey` returns the full key of the collection's head in the store. */
+  /** `storedKey` returns the collection's full key in the store. */
   constructor(place: CollectionPlace, storedKey: () => Uint8Array) {
     this.place = place
     this.cache = place.cache ?? new PageCache(0)
@@ -71,7 +74,7 @@ export class Pages {
 
   /**
    * Opens the pages of an existing collection, whose id begins at `source[at]`. Cached pages are reused if they belong
-   * to this `version` of the head.
+   * to this `version` of the collection's root record.
    */
   open(nextPage: number, source: Uint8Array, at: number, version: number): void {
     const { batches } = this.place
@@ -84,7 +87,7 @@ export class Pages {
     this.mark(version)
   }
 
-  /** Records in the cache that the pages in memory belong to this version of the head. */
+  /** Records in the cache that the pages in memory belong to this version of the collection's root record. */
   mark(version: number): void {
     const { batches } = this.place
     this.#isMarked = true
@@ -101,7 +104,7 @@ export class Pages {
     this.#hasSlot = this.#isMarked = false
   }
 
-  // Reading
+  // Finding pages in the cache, and loading them from the store
 
   /** Returns a page's address, or 0 if the page is not in memory. */
   find(number: number): number {
@@ -136,7 +139,10 @@ export class Pages {
     return page
   }
 
-  /** Copies an inline leaf from the head record into memory, while the collection is being opened. */
+  /**
+   * Copies a leaf that is stored inline in the collection's root record into memory, while the collection is being
+   * opened.
+   */
   openLeaf(number: number, source: Uint8Array, start: number, end: number): void {
     if (end > start) this.#fill(this.#addLeaf(number, end - start), source, start, end)
   }
@@ -161,7 +167,8 @@ export class Pages {
   #borrow(number: number): BorrowedRecord {
     if (this.cache.loads.mayWait && this.startLoading(number)) throw pageNotLoaded
     this.cache.misses++
-    // Always verify the checksum (no plain read): the page stays cached, and a later command may modify and store it.
+    // Always verify the checksum: the page stays cached, and a later command could write a corrupt page back with a
+    // valid checksum.
     const record = borrowPlain(this.place.hidden, this.key, 0, this.#keyEnd(number), false)
     if (record === undefined || kindOf(record.tag) !== 'page') throw damagedCollection(`page ${number} is missing`)
     this.place.onPage?.(pagesFor(record.valueEnd - record.valueStart))
@@ -192,7 +199,7 @@ export class Pages {
     return inSpace(this.key, hiddenSpace.page)
   }
 
-  // Changing
+  // Modifying, adding and removing pages in memory
 
   #markChanged(): void {
     this.cache.changes++
@@ -294,8 +301,8 @@ export class Pages {
   }
 
   /**
-   * Switches the collection to a new id, under which `write` stores the given pages and the dirty ones. All records of
-   * the old id are left to the collector.
+   * Switches the collection to a new id, under which `write` stores the given pages and the dirty ones. The background
+   * `Collector` deletes all records of the old id.
    */
   moveToNewId(numbers: readonly number[]): void {
     for (const number of numbers) this.change(number)
@@ -304,11 +311,11 @@ export class Pages {
     this.removed = []
   }
 
-  // Storing
+  // Writing pages to the store
 
   /**
-   * Writes each dirty page once, deletes the removed pages, and creates or deletes the owner record as needed.
-   * `hasHead` says whether the collection still exists afterwards.
+   * Writes each dirty page once, and deletes the removed pages. As needed, it also creates or deletes the owner record,
+   * which maps the collection's id back to its key. `hasHead` says whether the collection still exists afterwards.
    */
   write(hasHead: boolean): void {
     const { memory, place, key, removed } = this

@@ -11,7 +11,7 @@ interface SortKeys {
   readonly indexes: Int32Array
 }
 
-/** Number of merged members that count as one page of work for `onPage`. */
+/** While sorting, one unit of work is reported to `CollectionPlace.onPage` for each this many members merged. */
 const mergedPerPage = 256
 
 const hashedKey = new Scratch()

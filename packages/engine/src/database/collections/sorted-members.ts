@@ -7,11 +7,14 @@ import { Scratch } from './scratch.js'
 import type { Tree } from './tree.js'
 import type { TreeCursor } from './tree-cursor.js'
 
-/** If more than one in this many members are removed, the tree by name is rebuilt instead of edited. */
+/**
+ * If a deletion removes more than `1 / rebuildRatio` of the members, the member-to-score B-tree is rebuilt instead of
+ * edited.
+ */
 const rebuildRatio = 8
 const rebuildCountMin = 32
 
-/** Scratch buffer for a key of the tree by score: the encoded score, then the member. */
+/** Scratch buffer for a key of the score-ordered B-tree: the encoded score, then the member. */
 const scoreKey = new Scratch()
 
 /** Encodes a score and a member into `scoreKey`, and returns the key's length. */
@@ -32,7 +35,9 @@ export interface ScoredMember {
   readonly score: number
 }
 
-/** Compares an entry of the tree by name with a key of the tree by score, in sorted set order. */
+/**
+ * Compares an entry of the member-to-score B-tree with a key of the score-ordered B-tree, by score and then by member.
+ */
 const compareNamed = ({ bytes, keyStart, keyEnd, end }: TreeCursor, key: Uint8Array): number =>
   compareSlices(bytes, keyEnd, end, key, 0, scoreBytes) ||
   compareSlices(bytes, keyStart + hashBytes, keyEnd, key, scoreBytes, key.length)
@@ -91,8 +96,8 @@ export class SortedMembers {
   }
 
   /**
-   * Preloads the pages that `putFound` needs in order to insert this score. Waiting for the disk in the middle of a
-   * change would invalidate the collection's cached pages.
+   * Preloads the B-tree pages that `putFound` needs in order to insert this score. A cache miss in the middle of the
+   * change would restart the command, and discard the collection's cached pages.
    */
   lookAt(member: Uint8Array, start: number, end: number, score: number): void {
     const keyEnd = writeScored(score, member, start, end)

@@ -16,8 +16,8 @@ const refuse = (): never => {
 }
 
 /**
- * Opens a collection read-only from its head record. `key` is the head's key as stored in `records`. Returns
- * `undefined` if the record is not a collection's head.
+ * Opens a collection read-only from `record`, which is stored under `key` in `records`. Returns `undefined` if the
+ * record does not hold a collection.
  */
 export function storedCollection(
   records: Pick<CollectionRecords, 'borrow'>,
@@ -32,8 +32,8 @@ export function storedCollection(
 }
 
 /**
- * Returns whether `record`, stored under `key`, is the head of the collection whose owner record has the key
- * `ownerKey`. If not, that collection's pages are orphaned.
+ * Returns whether `record`, stored under `key`, still holds the collection whose id is in `ownerKey`, the key of its
+ * id-to-key back pointer. If not, that collection's B-tree pages are orphaned.
  */
 export function isHeadOf(ownerKey: Uint8Array, key: Uint8Array, record: BorrowedRecord | undefined): boolean {
   if (record === undefined || collectionTypeOf(record.tag) === undefined) return false
@@ -42,8 +42,8 @@ export function isHeadOf(ownerKey: Uint8Array, key: Uint8Array, record: Borrowed
 }
 
 /**
- * Verifies the pages, counts and owner record of every collection in the store. Yields the key and the error message of
- * each corrupt collection.
+ * Verifies the B-tree pages, member counts and id-to-key back pointer (owner record) of every collection in the store.
+ * Yields the key and the error message of each corrupt collection.
  */
 export function* damagedCollections(store: Store): Generator<{ key: Uint8Array; message: string }, undefined> {
   for (const { key, tag } of store.scan({ keysOnly: true })) {
@@ -64,8 +64,9 @@ export function* damagedCollections(store: Store): Generator<{ key: Uint8Array; 
 }
 
 /**
- * Splits a range that is about to be deleted into ranges that exclude collection pages. Pages may belong to heads
- * outside the range, so they are left to the background collector. A range that covers all keys is returned unchanged.
+ * Splits a range that is about to be deleted into ranges that exclude the B-tree pages of collections. Such pages may
+ * belong to keys outside the range, so they are left to the background `Collector`. A range that covers all keys is
+ * returned unchanged.
  */
 export function rangesSparingPages(store: Store, range: KeyRange): KeyRange[] {
   const { lower, upper } = scanRange(range)

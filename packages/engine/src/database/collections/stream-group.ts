@@ -4,7 +4,7 @@ import type { Tree, TreeEntry } from './tree.js'
 
 /* Consumer groups, which are stored in a stream's second tree. See docs/engine/collections.md#streams. */
 
-/** The first byte of a key in the second tree of a stream. */
+/** Entry types in the B-tree that holds a stream's consumer groups. The type is the first byte of each key. */
 const kind = { group: 0, consumer: 1, pending: 2, pendingOfConsumer: 3 } as const
 
 /** A consumer in a stream's consumer group. */
@@ -141,7 +141,7 @@ export class StreamGroup {
     return read === undefined ? undefined : stream.added - read
   }
 
-  // Consumers
+  // Reading, updating and deleting the group's consumers
 
   consumer(name: Buffer): Consumer | undefined {
     const value = this.#tree.get(keyOf(kind.consumer, this.#prefix, name))
@@ -171,7 +171,7 @@ export class StreamGroup {
     this.#tree.delete(keyOf(kind.consumer, this.#prefix, name))
   }
 
-  // Pending entries
+  // Pending entries, which have been delivered but not yet acknowledged
 
   pending(id: StreamId): PendingEntry | undefined {
     const value = this.#tree.get(keyOf(kind.pending, this.#prefix, encodeStreamId(id)))

@@ -7,7 +7,8 @@ import type { Pages } from './pages.js'
  */
 
 /**
- * Maximum number of pages that a request loads at a time. They must all still be in memory when the request is retried.
+ * Maximum number of B-tree pages that a request preloads at a time. It is limited because all of them must still be in
+ * memory when the request is retried.
  */
 export const loadedPagesMax = 4096
 /** Assumed number of children of an inner page that is still being loaded. */

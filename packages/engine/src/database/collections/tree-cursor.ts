@@ -50,7 +50,7 @@ export class TreeCursor {
   /** Whether the last search ended in the tree's first leaf and, for `isLast`, in its last leaf. */
   protected isFirst = true
   protected isLast = true
-  /** Rank of the current position, or -1 if unknown. */
+  /** Number of entries before the cursor's position, or -1 if unknown. */
   protected knownRank = -1
   /** Number of leaves passed since the last search. */
   #leavesVisited = 0
@@ -100,7 +100,10 @@ export class TreeCursor {
     this.knownRank = -1
   }
 
-  /** Records the link that ends at address `end` in the cursor's path, and returns the link's child page number. */
+  /**
+   * Records in the cursor's path the inner page entry (child link) that ends at address `end`, and returns its child
+   * page number.
+   */
   #followLink(level: number, number: number, page: number, end: number, isFirst: boolean): number {
     const { memory } = this.pages
     this.pathPages[level] = number
@@ -110,7 +113,7 @@ export class TreeCursor {
     return childBefore(memory.bytes, end)
   }
 
-  // Searching
+  // Positioning the cursor by key, by rank or at random
 
   /**
    * Moves to the first entry whose key is at least `key[start, end)`, or to the end of the preceding leaf. Returns
@@ -167,8 +170,8 @@ export class TreeCursor {
   }
 
   /**
-   * Like `seek`, but searches an inline leaf linearly, so the entries may be in any order. If the key is missing, moves
-   * to the end of the leaf.
+   * Like `seek`, but for a tree that is a single leaf inside the collection's root record. The search is linear, so the
+   * entries may be in any order. If the key is missing, moves to the end of the leaf.
    */
   seekInHead(key: Uint8Array, start: number, end: number): boolean {
     this.#resetPath()
@@ -181,8 +184,8 @@ export class TreeCursor {
   }
 
   /**
-   * Moves to the position with this rank, which may equal the tree's count. An uncounted tree supports only the ranks
-   * at its ends.
+   * Moves to the zero-based position `rank`, which may equal the number of entries. A tree without subtree counts
+   * supports only the ranks at its ends.
    */
   seekRank(rank: number): void {
     const { count } = this.root
@@ -283,7 +286,9 @@ export class TreeCursor {
     return rank - this.#descendToRank(rank)
   }
 
-  /** Returns the number of entries before the position. Valid only after a search in a counted tree. */
+  /**
+   * Returns the number of entries before the position. Valid only after a search in a tree that stores subtree counts.
+   */
   rank(): number {
     const { pages, root } = this
     let rank = countMembers(this.bytes, this.start, this.at, true) + (this.isFirst ? 0 : root.lackingFirst)
@@ -296,7 +301,7 @@ export class TreeCursor {
     return rank
   }
 
-  // Reading
+  // Reading entries and stepping between them
 
   /** Reads the entry at the position, without advancing. */
   read(): void {
@@ -364,8 +369,8 @@ export class TreeCursor {
       const page = pages.at(number)
       linkEnds[level - 1] = isReverse ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
-    // In a very long scan, count each leaf as a search, so that the request stops waiting for pages. A retry would have
-    // to read the earlier pages from disk again.
+    // In a very long scan, count each leaf as a search, so that the request soon switches to synchronous reads. An
+    // asynchronous read restarts the request, which would have to read the earlier pages from disk again.
     if (++this.#leavesVisited > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
     this.#enterInScan(pathPages[0]!)
     if (isReverse) this.at = this.stop

@@ -34,20 +34,23 @@ const copier = new SliceCopier()
  * made in memory through `Pages`, and invalidate the tree's other cursors. See docs/engine/collections.md#the-tree.
  */
 export class TreeEditor extends TreeCursor {
-  /** If set, the inline leaf in the head record is never split, however large it grows. */
+  /** If set, the tree stays a single leaf inside the collection's root (head) record, however large it grows. */
   staysInHead = false
   /** Whether inner pages store the member count of each child, which allows lookups by rank. */
   readonly isCounted: boolean
   readonly #leafInHead: number
 
-  /** `root` must describe an empty tree. Its negative root number is remembered as the number of the inline leaf. */
+  /**
+   * `root` must describe an empty tree. Its negative page number stands for the leaf stored inline in the collection's
+   * root record, and is kept for when the tree becomes empty again.
+   */
   constructor(root: TreeRoot, pages: Pages, isCounted: boolean) {
     super(root, pages)
     this.isCounted = isCounted
     this.#leafInHead = root.root
   }
 
-  // Entries
+  // Inserting and removing entries
 
   /**
    * Inserts an entry at the position or, with `replaces`, overwrites the entry there. The key and value must not point
@@ -179,7 +182,7 @@ export class TreeEditor extends TreeCursor {
     this.reset()
   }
 
-  /** Moves the inline leaf from the head record to a page of its own. */
+  /** Moves the leaf stored inline in the collection's root (head) record to a page of its own. */
   moveLeafOutOfHead(): void {
     const { pages, root } = this
     const leaf = pages.at(root.root)
@@ -187,7 +190,7 @@ export class TreeEditor extends TreeCursor {
     pages.remove(this.#leafInHead)
   }
 
-  // Counts
+  // Maintaining the subtree counts in inner pages
 
   #countAt(level: number): number {
     const page = this.pages.at(this.pathPages[level]!)
@@ -195,8 +198,9 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Adds `change` to the tree's count, and to the link counts on the path from level `lowest` upwards. Changes to the
-   * first or last leaf are buffered in the head instead, because the ends of a queue change constantly.
+   * Adds `change` to the tree's count, and to the subtree counts on the cursor's path from level `lowest` upwards.
+   * Changes to the first or last leaf are buffered in the collection's root record instead, so that pushes and pops
+   * write no inner pages.
    */
   #addToCounts(lowest: number, change: number): void {
     const { root, pages } = this
@@ -210,14 +214,20 @@ export class TreeEditor extends TreeCursor {
         this.#addToLink(pages.change(this.pathPages[level]!) + this.linkEnds[level]!, change)
   }
 
-  /** Adds `change` to the count of the link that ends at address `end`. Returns the link's child page number. */
+  /**
+   * Adds `change` to the subtree count in the inner page entry that ends at address `end`. Returns the entry's child
+   * page number.
+   */
   #addToLink(end: number, change: number): number {
     const { bytes } = this.pages.memory
     setCountBefore(bytes, end, countBefore(bytes, end) + change)
     return childBefore(bytes, end)
   }
 
-  /** Applies the count changes buffered in the head to the inner pages. Call it before splitting or merging pages. */
+  /**
+   * Applies the buffered count changes of the first and last leaf to the inner pages above them. Call it before
+   * splitting or merging pages.
+   */
   #flushPendingCounts(): void {
     const { root, pages } = this
     const { lackingFirst, lackingLast } = root
@@ -232,7 +242,7 @@ export class TreeEditor extends TreeCursor {
     root.lackingFirst = root.lackingLast = 0
   }
 
-  // Growing. A `level` argument denotes the page at that level of the cursor's path.
+  // Splitting pages. A `level` argument denotes the page at that level of the cursor's path, where 0 is the leaf.
 
   #lengthOf(number: number): number {
     return this.pages.memory.lengthOf(this.pages.at(number))
@@ -297,7 +307,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * In the parent of the page at this level, points the path's link to `left`, and inserts a link to `right` after it.
+   * Updates the parent after the page at `level` was split: its existing child pointer becomes `left`, and a pointer to
+   * `right` is inserted after it.
    */
   #link(level: number, left: number, right: number): void {
     const { pages, isCounted } = this
@@ -317,7 +328,7 @@ export class TreeEditor extends TreeCursor {
     setLinkBefore(memory.bytes, end, right, rightCount)
   }
 
-  // Shrinking
+  // Merging and removing underfull pages
 
   #rebalance(level: number): void {
     const { pages, pathPages } = this
@@ -356,8 +367,8 @@ export class TreeEditor extends TreeCursor {
     if (leftLength + this.#lengthOf(right) > pages.pageBytes) return false
     this.#flushPendingCounts()
     if (level > 0) {
-      // Give the right page's first link the parent's separator key. A first link's key is ignored, but after the merge
-      // this link is not first.
+      // Give the right page's first child pointer the parent's separator key. Searches ignore a first pointer's key,
+      // but after the merge this pointer is not first.
       const page = pages.at(right)
       const linkEnd = readEntry(memory.bytes, page)
       const [child, count] = [childBefore(memory.bytes, linkEnd), countBefore(memory.bytes, linkEnd)]

@@ -58,7 +58,7 @@ export class Tree {
     return this.#root.count
   }
 
-  /** If set, the inline leaf in the head record is never split, however large it grows. */
+  /** If set, the tree stays a single leaf inside the collection's root (head) record, however large it grows. */
   get staysInHead(): boolean {
     return this.cursor.staysInHead
   }
@@ -67,27 +67,30 @@ export class Tree {
     this.cursor.staysInHead = stays
   }
 
-  /** Size of the tree's inline leaf in the head record, in bytes. 0 if the tree is empty or stored in pages. */
+  /**
+   * Size of the tree if it is a single leaf inside the collection's root (head) record, in bytes. 0 if the tree is
+   * empty or stored in pages.
+   */
   get headBytes(): number {
     const { root, count } = this.#root
     return root > 0 || count === 0 ? 0 : this.#pages.memory.lengthOf(this.#pages.at(root))
   }
 
-  // Searching
+  // Lookups by key, by rank or at random
 
   get(key: Uint8Array): Buffer | undefined {
     return this.cursor.seek(key, 0, key.length) ? valueAt(this.cursor) : undefined
   }
 
   /**
-   * Returns the rank of a key in the inline leaf, whose entries may be in any order. Returns -1 if the key is missing
-   * or the tree is not inline.
+   * Returns the position of a key in a tree that is a single leaf inside the collection's root record, in any order.
+   * Returns -1 if the key is missing or the tree is stored in pages.
    */
   findInHead(key: Uint8Array): number {
     return this.#root.root < 0 && this.cursor.seekInHead(key, 0, key.length) ? this.cursor.rank() : -1
   }
 
-  /** Returns the number of entries with a lower key. The tree must be counted. */
+  /** Returns the number of entries with a lower key. The tree must store subtree counts (`isCounted`). */
   rankOf(key: Uint8Array): number {
     this.cursor.seek(key, 0, key.length)
     return this.cursor.rank()
@@ -113,8 +116,8 @@ export class Tree {
   }
 
   /**
-   * Returns a random entry. The tree must not be empty. The choice is uniform in a counted tree, and otherwise favours
-   * the entries of small leaves.
+   * Returns a random entry. The tree must not be empty. The choice is uniform if the tree stores subtree counts, and
+   * otherwise favours the entries of small leaves.
    */
   random(random: () => number): TreeEntry {
     if (this.cursor.isCounted) return this.at(Math.floor(random() * this.count))
@@ -122,7 +125,7 @@ export class Tree {
     return entryAt(this.cursor)
   }
 
-  // Iterating
+  // Iterating over entries and page numbers
 
   /**
    * Creates an independent cursor, positioned at a rank, or before the first entry whose key is at least the given key.
@@ -173,7 +176,7 @@ export class Tree {
     return [...found]
   }
 
-  // Changing
+  // Inserting, replacing and deleting entries
 
   /** Inserts or replaces an entry. Returns whether the key is new. */
   put(key: Uint8Array, value: Uint8Array): boolean {
@@ -239,8 +242,6 @@ export class Tree {
   #removePages({ root, height }: TreeRoot): void {
     removeSubtrees(this.#pages, [root], height)
   }
-
-  // Checking
 
   /**
    * Verifies the tree by reading all its pages.

@@ -22,8 +22,9 @@ export function rankingOf({ policy }: EvictionSettings, random: () => number): R
 }
 
 /**
- * Returns the ranking for the next walk. A walk evicts by its request's ranking, but samples by this one. Random
- * rankings get a new seed, because a constant seed would evict the same keys each time they are written.
+ * Returns the eviction order for the next scan of the store. Each scan evicts by the current order, but samples keys by
+ * the next, to find the next cutoff. Random orders get a new seed, because a constant seed would evict the same keys
+ * each time they are written.
  */
 export const nextRanking = (ranking: Ranking | undefined): Ranking | undefined =>
   ranking?.by === 'random' ? { by: 'random', seed: (ranking.seed + 0x9e3779b9) >>> 0 } : ranking
@@ -34,21 +35,23 @@ export function rankBy(ranking: Ranking, hash: number, expiresAt: number): numbe
   return 1 + (Math.imul(mixed ^ (mixed >>> 15), 0xc2b2ae35) >>> 0)
 }
 
-/** A sampled key, which represents `bytes` bytes of data. */
+/** A key sampled to estimate the eviction cutoff. It represents `bytes` bytes of data. */
 type Sample = readonly [rank: number, hash: number, bytes: number]
 
 /**
- * The result of one walk over a store: the size of the remaining data, and a sample of its ranks. Nodes exchange it as
- * JSON.
+ * The result of one eviction scan of a store: the size of the remaining data, and a sample of the keys' eviction ranks.
+ * Nodes exchange it as JSON.
  */
 export interface Census {
   /** Total size of the live keys and values. */
   readonly bytes: number
   /** The portion of `bytes` that is exempt from eviction under the policy. */
   readonly sparedBytes: number
-  /** Size of the records that the walk chose to evict. It is not included in `bytes`. */
+  /** Size of the records that the scan chose to evict. It is not included in `bytes`. */
   readonly chosenBytes: number
-  /** Samples of the evictable keys: the highest-ranked ones that fit within the limit, plus one more. */
+  /**
+   * Samples of the evictable keys: those that would be evicted last and together fit within `maxmemory`, plus one more.
+   */
   readonly samples: readonly Sample[]
 }
 
@@ -71,7 +74,10 @@ function firstOverLimit(samples: Sample[], bytesMax: number): number {
   })
 }
 
-/** Accumulates a `Census` during a walk, in memory that does not grow with the number of keys. */
+/**
+ * Accumulates sizes and key samples (a `Census`) during an eviction scan, in memory that does not grow with the number
+ * of keys.
+ */
 export class CensusBuilder {
   readonly #limit: number
   readonly #random: () => number
@@ -128,7 +134,7 @@ export interface EvictionPlan {
   readonly cutoff: Cutoff | undefined
 }
 
-/** Combines the censuses of all of a database's stores into one plan with a global cutoff. */
+/** Combines the eviction scan results of all of a database's stores into one plan with a global cutoff. */
 export function planEviction(censuses: readonly Census[], limit: number): EvictionPlan {
   const sum = (field: 'bytes' | 'sparedBytes' | 'chosenBytes') =>
     censuses.reduce((total, census) => total + census[field], 0)
@@ -151,21 +157,21 @@ export const toleratedExcess = 0.2
 export const urgentExcess = 0.5
 
 /**
- * Returns the fraction by which the data exceeds its target size, assuming that all `writtenBytes` since the plan are
- * new data.
+ * Returns the fraction by which the data exceeds its target size, assuming that all `writtenBytes`, written since the
+ * size was measured, are new data.
  */
 export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0): number =>
   (bytes + writtenBytes) / targetBytes - 1
 
-/** The parameters of one walk. Nodes exchange them as JSON. */
+/** The parameters of one eviction scan (walk) over all records. Nodes exchange them as JSON. */
 export interface WalkRequest {
   readonly settings: EvictionSettings
   /**
-   * The eviction order. If absent, the walk uses LRU regardless of the policy, as the evictor of an older release
-   * expects.
+   * The eviction order. If absent, keys are evicted by LRU regardless of the policy, because that is what a request
+   * from an older release means.
    */
   readonly ranking?: Ranking | undefined
-  /** Keys at or below this threshold are evicted. If absent, the walk only measures. */
+  /** Keys ranked at or below this threshold are evicted. If absent, the scan only measures the data. */
   readonly cutoff?: Cutoff | undefined
   /** If set, LRU ranks consider only writes, not reads. */
   readonly ignoresReads?: boolean | undefined
@@ -173,8 +179,8 @@ export interface WalkRequest {
 }
 
 /**
- * Returns the next walk of an eviction round, or `undefined` if the round is finished. `before` and `plan` are the
- * plans from before and after the walk that ran `request`.
+ * Returns the parameters of the next eviction scan (walk), or `undefined` if this round of eviction is finished.
+ * `before` and `plan` are the plans from before and after the scan that ran `request`.
  */
 export function nextWalk(
   request: WalkRequest,
@@ -186,8 +192,8 @@ export function nextWalk(
   const hasEvicted = request.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
   if (hasEvicted && ignoresReads) return undefined
-  // If the walk evicted very little, clients may be rereading all keys between walks, so rank by writes only. Do this
-  // only after a large excess: after a small one, the low yield may be chance.
+  // If the scan evicted very little, clients may be rereading all keys between scans, so rank by writes only. Do this
+  // only if the data was far above its target: otherwise the low yield may be chance.
   const wasFarAbove = hasEvicted && excessOf(before!) > toleratedExcess
   if (wasFarAbove && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10)
     return { settings, ranking, ignoresReads: true }
@@ -195,8 +201,8 @@ export function nextWalk(
 }
 
 /**
- * Returns how long to wait after a walk that took `walkMs`, in milliseconds. Walks continue even without writes,
- * because keys also expire.
+ * Returns how long to wait after an eviction scan that took `walkMs`, in milliseconds. Scans continue even without
+ * writes, because keys also expire.
  */
 export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
   // The last round ended without reaching the target, so back off.

@@ -32,7 +32,7 @@ export interface Victim {
 
 type TimeOf = (record: Pick<BorrowedRecord, 'sequence' | 'stamp'>) => number
 
-/** The set of keys in the local store that one walk covers, and the means to evict them. */
+/** The set of keys in the local store that one eviction scan covers, and the means to evict them. */
 export interface WalkScope {
   readonly reads: RecentReads
   /**
@@ -44,20 +44,26 @@ export interface WalkScope {
   has(key: Uint8Array): boolean
   /** Runs `deleteVictims` at the leader of the keys. */
   evict(victims: readonly Victim[]): Promise<void> | void
-  /** Called after collections have been evicted, which may leave orphaned pages for the collector. */
+  /**
+   * Called after collections have been evicted, which may leave orphaned B-tree pages for the background `Collector` to
+   * delete.
+   */
   onGarbage(): void
 }
 
 const stepMs = 2
-/** An urgent step runs this many times as long as the other work that preceded it. */
+/**
+ * When eviction is falling behind, each time slice is extended by this multiple of the time that other work has just
+ * taken.
+ */
 const urgentWeight = 4
 const urgentStepMsMax = 40
 const keyBytesPerStep = 1 << 20
 const restoreKeyBytes = Buffer.from(restoreKey)
 
 /**
- * Makes one pass over the local store: evicts the keys at or below the cutoff, and measures and samples the rest. A
- * collection's pages share the rank of its head.
+ * Scans the local store once: evicts the keys ranked at or below the cutoff, and measures and samples the rest. A
+ * collection's B-tree pages share the eviction rank of its key.
  */
 export async function walk(
   { store, runtime }: Pick<DatabaseEnv, 'store' | 'runtime'>,
@@ -122,8 +128,8 @@ export async function walk(
 }
 
 /**
- * Returns the head record of the collection that a page or owner record belongs to, or `undefined` if the record is
- * orphaned.
+ * Given the key of a collection's internal record, such as a B-tree page, returns the record under the collection's own
+ * key. Returns `undefined` if the internal record is orphaned.
  */
 function headOf(store: Store, pageKey: Uint8Array): Entry | undefined {
   const ownerKey = inSpace(pageKey, hiddenSpace.owner)
@@ -131,7 +137,10 @@ function headOf(store: Store, pageKey: Uint8Array): Entry | undefined {
   return key && isHeadOf(ownerKey, key, store.borrow(key, 0, key.length)) ? store.getEntry(key) : undefined
 }
 
-/** Deletes the victims, except those written since the walk chose them. Changing the expiry counts as a write. */
+/**
+ * Deletes the keys chosen for eviction, except those written since they were chosen. Changing the expiry counts as a
+ * write.
+ */
 export function deleteVictims(
   store: Pick<Store, 'borrow' | 'deleteSync'>,
   victims: readonly Victim[],

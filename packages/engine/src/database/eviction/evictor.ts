@@ -23,7 +23,10 @@ export interface EvictionTarget {
   readonly hasOnlyLru?: boolean
   /** Approximate number of bytes written so far, counting one replica. It never decreases. */
   writtenBytes(): number | Promise<number>
-  /** Walks all of the database's data, split into disjoint parts. Resolves to one census or error for each part. */
+  /**
+   * Runs one eviction scan over all of the database's data, split into disjoint parts. Resolves to one result or error
+   * for each part.
+   */
   walk(request: WalkRequest, round: TaskRound): Promise<(Census | Error)[]>
 }
 
@@ -31,8 +34,8 @@ const checkIntervalMs = 200
 const retryMs = 1000
 
 /**
- * Background task that keeps a database within its `maxmemory` limit. It decides when a round is due, and drives the
- * round's walks through an `EvictionTarget`: the first walk measures, and later ones evict.
+ * Background task that keeps a database within its `maxmemory` limit. It decides when a round of eviction is due, and
+ * runs the round's full scans (walks) through an `EvictionTarget`: the first scan measures, and later ones evict.
  *
  * Servers and embedded caches create one. Its settings are fixed, so a change of settings requires a new evictor. See
  * docs/engine/tasks.md#the-evictor.
@@ -43,7 +46,10 @@ export class Evictor {
   readonly #database: EvictionTarget
   readonly #task: TaskHandle
   readonly #onCounted: ((bytes: number) => void) | undefined
-  /** Result and timing of the last walk. `writtenBytes` is the target's write counter at the start of that walk. */
+  /**
+   * Result and timing of the last eviction scan. `writtenBytes` is the database's write counter at the start of that
+   * scan.
+   */
   #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
   /** Duration of the last round in milliseconds (capped) if that round failed, otherwise `undefined`. */
   #failedMs: number | undefined
@@ -95,8 +101,8 @@ export class Evictor {
   }
 
   /**
-   * Runs one eviction round. The first walk only measures, because keys may have expired or been deleted since the last
-   * round.
+   * Runs one eviction round, which is a series of full scans. The first scan only measures, because keys may have
+   * expired or been deleted since the last round.
    */
   async #evict(round: TaskRound, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks
@@ -109,7 +115,7 @@ export class Evictor {
         const beganMs = runtime.nowMs()
         const results = await this.#database.walk(request, round)
         const endedAtMs = runtime.nowMs()
-        // Data whose walk failed goes uncounted. That is safe, because the plan then evicts fewer keys.
+        // Data whose scan failed goes uncounted. That is safe, because underestimating the size only evicts fewer keys.
         const failure = results.find((result) => result instanceof Error)
         const censuses = results.filter((result): result is Census => !(result instanceof Error))
         const plan = planEviction(censuses, settings.maxmemory)

@@ -35,16 +35,16 @@ export class ChangeSelection {
   }
 
   /**
-   * Whether the page may end here. `result` defers a change whose `last` flag is unknown to the next page, so the page
-   * needs another change for the reader to make progress.
+   * Whether the page of changes may end here. While it is unknown whether the newest change ends its commit, `result`
+   * defers that change to the next page. This page must then hold another change, or the reader would make no progress.
    */
   get canEnd(): boolean {
     return !this.#isOpen || this.changes.length > 1
   }
 
   /**
-   * Selects the matching changes of a span, starting at index `first`. Returns `false` if the page filled up before all
-   * matches were added.
+   * Selects the matching changes of `span`, a contiguous part of the history, starting at index `first`. Returns
+   * `false` if the page of results filled up before all matches were added.
    */
   add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number): boolean {
     const { changes } = this

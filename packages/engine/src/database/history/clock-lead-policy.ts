@@ -9,7 +9,9 @@ import type { CatalogHistory, TimeSpan } from '../../catalog.js'
 
 /** Tolerated lead of a timestamp over the clock. Correctly working clocks differ by less. */
 const clockToleranceMs = 250
-/** Maximum number of recorded spans. Beyond it, the two oldest are merged. */
+/**
+ * Maximum number of recorded periods in which timestamps ran ahead of the clock. Beyond it, the two oldest are merged.
+ */
 const spansMax = 100
 
 export const isAheadOfClock = (time: number, clockMs: number): boolean => wallMsOf(time) - clockMs > clockToleranceMs
@@ -18,8 +20,8 @@ export const coversAheadSpan = ({ ahead = [] }: CatalogHistory, span: TimeSpan):
   ahead.some(({ from, to }) => from <= span.from && span.to <= to)
 
 /**
- * Adds a span to `history.ahead`, extended to the end of its last millisecond. Drops the spans that ended before the
- * retained history begins.
+ * Adds a period in which timestamps ran ahead of the clock to `history.ahead`, extended to the end of its last
+ * millisecond. Drops the periods that ended before the retained history begins.
  */
 export function withAheadSpan(history: CatalogHistory, span: TimeSpan): CatalogHistory {
   const added = { from: span.from, to: hybridTimeOf(wallMsOf(span.to) + 1) - 1 }
@@ -61,7 +63,7 @@ export class ClockJumps {
     this.latest = Math.max(this.latest, time)
   }
 
-  /** Returns the time at which the jump that skipped `time` began, or 0 if no known jump skipped it. */
+  /** If the clock once jumped forward over `time`, returns the time at which that jump began. Otherwise returns 0. */
   jumpStartBefore(time: number): number {
     return this.#jumps.find(({ from, to }) => from <= time && time < to)?.from ?? 0
   }

@@ -11,9 +11,12 @@ const reservationLead = 3000 * 4096
  * and when the wall clock is set back. `ManifestCatalog` owns it, and persists its reservations.
  */
 export class CommitTimes {
-  /** Timestamp of the latest commit, or the latest closed time if that is higher. */
+  /**
+   * Timestamp of the latest commit, or the latest time returned by `close` if that is higher. Future commits get higher
+   * timestamps.
+   */
   latest: number
-  /** Timestamps up to this one are reserved in the manifest. */
+  /** Upper bound on timestamps that is persisted in the manifest. After a power loss, timestamps resume from it. */
   reserved: number
   readonly #clock: () => number
 
@@ -28,15 +31,15 @@ export class CommitTimes {
     return this.latest
   }
 
-  /** Closes time up to the present, and returns the closed time: every future commit will have a higher timestamp. */
+  /** Returns a closed timestamp close to the present: every future commit will have a higher timestamp. */
   close(): number {
     this.latest = Math.max(this.latest, hybridTimeOf(this.#clock()) - 1)
     return this.latest
   }
 
   /**
-   * Returns the timestamp that should be reserved now, or 0 if the current reservation suffices. The lead is measured
-   * from the clock rather than from `latest`, or each crash would push timestamps further ahead.
+   * Returns a new upper bound on timestamps to persist for crash recovery, or 0 if `reserved` still suffices. The bound
+   * is a fixed lead ahead of the clock rather than of `latest`, or each crash would push timestamps further ahead.
    */
   reservationDue(nowMs: number): number {
     const now = hybridTimeOf(nowMs)

@@ -12,8 +12,8 @@ import type { CommitTimes } from './commit-times.js'
 import { DerivedWrites } from './derived-writes.js'
 
 /**
- * Derives the slot mark of a standalone store's history record from its timestamp. This spreads the history over all
- * slots, so that partitions are evenly sized if the store becomes a cluster.
+ * Derives the hash tag (`slotMark`) in the key of a standalone store's history record from its timestamp. This spreads
+ * the history over all hash slots, so that partitions are evenly sized if the store becomes a cluster.
  */
 export const slotMarkOfTime = (time: number): number => slotMark(Math.floor(time / 4096) % slotCount)
 
@@ -57,7 +57,7 @@ export class Commits implements CommitHook {
     return this.#derived.indexes.covers(source, start, end)
   }
 
-  /** Writes a record with its derived records, and returns the record's version. */
+  /** Writes a record together with its history and index entries, and returns the record's version. */
   put(
     keySource: Uint8Array,
     keyStart: number,
@@ -105,8 +105,8 @@ export class Commits implements CommitHook {
   }
 
   /**
-   * Deletes a key range, together with the index entries of the deleted records. The reserved range `derivedKeys` is
-   * skipped.
+   * Deletes a key range, together with the index entries of the deleted records. The range `derivedKeys`, which is
+   * reserved for history and indexes, is skipped.
    */
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number {
     const { gte, lt } = derivedKeys

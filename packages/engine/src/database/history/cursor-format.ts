@@ -8,7 +8,7 @@ import type { HistoryPosition } from '../../store-history.js'
  *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + index in the commit) × 1000 + check digits of the database
  */
 
-/** Number of `order` values that each commit spans. */
+/** Number of `HistoryPosition.order` values reserved for each commit, which number the commit's writes. */
 export const ordersPerCommit: number = 2 ** 25
 const orderCount = 2 ** 16 * ordersPerCommit
 const counterCount = 4096

@@ -25,15 +25,15 @@ import { commitWritesMax } from './timeline-format.js'
 export type DerivedTarget = Pick<PlainWrites, 'borrow' | 'putFrom' | 'deleteFrom'>
 
 /**
- * Size limit of one history record, in bytes. A larger commit is split across records, so that no reader needs all of
- * it in memory.
+ * Size limit of one history record, in bytes. A larger commit is split across records, so that no reader needs the
+ * entire commit in memory.
  */
 const recordBytesMax = 256 << 10
 const initialBufferBytes = 64 << 10
 
 /**
- * Derives a commit's hidden records, which are its history records and index entries, from its writes and the catalog.
- * Its only side effects are calls to its target, so a standalone store and a partition's leader produce the same
+ * Derives a commit's history records and index entries from its writes and the database's metadata (`Catalog`). Its
+ * only side effects are calls to its `DerivedTarget`, so a standalone store and a partition's leader produce the same
  * records.
  *
  * Report each write just before applying it, and call `end` when the commit is complete. After a failure, call
@@ -65,7 +65,8 @@ export class DerivedWrites {
 
   /**
    * Reports a put: updates the index entries, and buffers the write for the history. A `version` of 0 stands for the
-   * commit's timestamp. If an index covers the key, the value must not be borrowed from the target.
+   * commit's timestamp. If an index covers the key, the value must not be bytes borrowed from the store, because the
+   * index update reads the store and may overwrite them.
    */
   put(
     keySource: Uint8Array,
@@ -144,7 +145,7 @@ export class DerivedWrites {
 
   /**
    * Discards the buffered history after a savepoint taken from `mark`, or all of it if no savepoint is given. Index
-   * entries already written to the target are not undone.
+   * entries already written are not undone.
    */
   takeBack(mark: number = historyHeaderBytes): void {
     this.#length = mark
@@ -154,7 +155,7 @@ export class DerivedWrites {
 
   /**
    * Writes the commit's history records under the hybrid timestamp `time`, and starts the next commit. `mark` is the
-   * `slotMark` that determines their partition. Returns the number of records written.
+   * hash tag (`slotMark`) that determines their partition. Returns the number of records written.
    */
   end(time: number, mark: number): number {
     if (this.#length === historyHeaderBytes) return 0
@@ -209,6 +210,9 @@ export class DerivedWrites {
   }
 }
 
-/** Returns whether writes to this key belong in the history. Locks, idempotency tokens and derived records do not. */
+/**
+ * Returns whether writes to this key belong in the history. Locks, idempotency tokens, index entries and history
+ * records themselves do not.
+ */
 const isRecorded = (source: Uint8Array, start: number, end: number): boolean =>
   !isTransactionKey(source, start, end) && !isDerivedKey(source, start, end)

@@ -3,7 +3,7 @@ import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
 import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
 
-/** A record in the initial listing of a change stream that starts with a snapshot. */
+/** An existing record, as sent at the beginning of a change stream that starts with a snapshot. */
 export type ListedRecord = Pick<HistoryChange, 'key' | 'value' | 'tag' | 'expiresAt' | 'version'>
 
 /**
@@ -68,8 +68,8 @@ export async function* followHistory(
       let { latest } = await read(undefined, 0)
       for (let isComplete = false; !isComplete; ) {
         const page = await read(from, 0)
-        // Extend the snapshot to include a leading reset. The reset for a cursor from a diverged timeline is delivered
-        // only once.
+        // If the page starts with a `reset` event (an order to reread everything), extend the snapshot to include it. A
+        // reset that was caused by lost writes is delivered only once.
         if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
         const later = page.changes[changes.length]

@@ -65,13 +65,15 @@ const scannedMax = 100_000
  */
 const aheadMax = 60_000 * 4096
 /**
- * How long a read without `waitMs` still waits for the changes that were committed before the request, in milliseconds.
+ * Maximum time for which a read without `waitMs` waits to catch up with the changes committed before it, in
+ * milliseconds.
  */
 const catchUpMs = 1000
 
 /**
- * Serves history reads for all readers of a standalone store or a cluster node, from one `HistorySource`. It also
- * translates between cursors and stored positions, and returns a `reset` for a cursor from a diverged timeline.
+ * Serves history (change log) reads for all readers of a standalone store or a cluster node, from one `HistorySource`.
+ * It also translates between cursors and stored positions. If a cursor lies in history that was lost at a restart, it
+ * returns a `reset`, which makes the reader reread all records.
  *
  * Readers that are caught up share one poll of the source and an in-memory cache of the newest changes. Readers that
  * lag take turns to read the source. No state is kept for a reader between calls.
@@ -115,7 +117,10 @@ export class HistoryFeed {
     return { id, ...page, changes, end: tagged(history, page.end) }
   }
 
-  /** Reads a page whose positions are in their stored form, without timeline tags. */
+  /**
+   * Reads a page of changes with their positions as stored, that is, before `tagged` adds the id of their timeline
+   * (period between restarts).
+   */
   async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
     const { since } = request
     if (since === undefined) return this.#newest()
@@ -128,7 +133,10 @@ export class HistoryFeed {
     return span ? this.#readAfter(id, stored.position, request, span) : this.#resetAfter(requested.time)
   }
 
-  /** Returns the span that contains a change at exactly this position, or `undefined` if there is no such change. */
+  /**
+   * Returns a contiguous part of the history that contains a change at exactly this position, or `undefined` if there
+   * is no such change.
+   */
   async #spanWith(
     id: string,
     position: HistoryPosition,
@@ -148,8 +156,9 @@ export class HistoryFeed {
   }
 
   /**
-   * Builds the `reset` page for a cursor from a diverged timeline. The reset carries a cursor that is valid in this
-   * database, and that is later than `time` if the history already reaches that far.
+   * Builds the response to a cursor into history that this database does not have, as after lost writes: a `reset`,
+   * which makes the reader reread all records. The reset carries a valid cursor, which is later than `time` if the
+   * history already reaches that far.
    */
   async #resetAfter(time: number): Promise<SourcePage> {
     const newest = await this.#newest()
@@ -159,8 +168,8 @@ export class HistoryFeed {
   }
 
   /**
-   * Collects a page of matching changes after a position. `fetched` is the span that contains the position, if the
-   * caller has already read it.
+   * Collects a page of matching changes after a position. `fetched` is the part of the history that contains the
+   * position, if the caller has already read it.
    */
   async #readAfter(
     id: string,
@@ -184,8 +193,8 @@ export class HistoryFeed {
         await this.#waitForTail(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
         if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
-        // Check the source again before rejecting the cursor. The tail may predate a clock step, and the cursor may
-        // come from another node.
+        // Read the latest timestamp again before rejecting the cursor as too far ahead. The cached changes may predate
+        // a clock step, and the cursor may come from another node.
         latest = Math.max(latest, (await this.#newest()).latest)
         if (selection.end.time > latest + aheadMax) throw foreignCursorError(since)
         continue
@@ -229,8 +238,8 @@ export class HistoryFeed {
   }
 
   /**
-   * Returns the span that follows a position, from the tail if possible and otherwise from the source. Returns
-   * `undefined` if nothing follows yet.
+   * Returns the contiguous changes that follow a position, from the cache (`#tail`) if possible and otherwise from the
+   * source. Returns `undefined` if nothing follows yet.
    */
   async #spanAfter(id: string, after: HistoryPosition): Promise<ChangeSpan | undefined> {
     if (this.#catalog.id !== id) throw foreignCursorError(cursorOf(id, after))
@@ -261,8 +270,8 @@ export class HistoryFeed {
   #append(span: ChangeSpan): void {
     const tail = this.#tail
     const before = tail.at(-1)
-    // Merge an empty span into the previous one, so that an idle database neither fills the tail nor makes readers step
-    // through many spans.
+    // Merge a span without changes into the previous one, so that an idle database neither fills the cache nor makes
+    // readers step through many empty spans.
     if (before !== undefined && span.changes.length === 0) {
       tail[tail.length - 1] = { ...span, from: before.from, changes: before.changes, bytes: before.bytes }
       return
@@ -286,7 +295,7 @@ export class HistoryFeed {
     this.#tailBytes = 0
   }
 
-  /** Resolves after the next read of the source, or at the deadline. */
+  /** Resolves after the next poll for new changes, or at the deadline. */
   #waitForTail(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (error?: unknown) => {
@@ -315,7 +324,7 @@ export class HistoryFeed {
       if (page !== undefined && this.#tail.at(-1)?.end === from)
         this.#append(spanOf(from!, comparePositions(page.end, from!) > 0 ? page : { ...page, end: from! }))
     } catch (error) {
-      // The history was trimmed past the tail. Drop the tail, and let each reader check its own position.
+      // The history was trimmed past the cached changes. Drop the cache, and let each reader check its own position.
       if (error instanceof CursorTooOldError) this.#dropTail()
       else failure = error
     }

@@ -8,12 +8,13 @@ import { ordersPerCommit } from './cursor-format.js'
 /*
  * Binary format of history records. See docs/engine/history.md#history-format.
  *
- *   key:   prefix of space 40 | time, 9 digits of 6 bits | slot mark | 0xff, or the index of its last write as u32 BE
+ *   key:   prefix of space 40 | time, 9 digits of 6 bits | hash tag | 0xff, or the index of its last write as u32 BE
  *   value: index of its first write u32 | writes
- *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53] | key |
- * value
+ *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53]
+ *          | key | value
  *
- * Only the last record of a commit has 0xff. A record without writes is a reset.
+ * Only the last record of a commit has 0xff. A record without writes is a reset, which makes readers reread all
+ * records.
  */
 const flag = { delete: 1, expires: 2, version: 4, range: 8 } as const
 
@@ -85,8 +86,8 @@ export function timeOfHistoryKey(bytes: Uint8Array, start: number): number {
 }
 
 /**
- * Returns the slot mark, which determines the record's partition, from the history record key that begins at
- * `bytes[start]`.
+ * Returns the hash tag (`slotMark`), which determines the record's partition, from the history record key that begins
+ * at `bytes[start]`.
  */
 export const markOfHistoryKey = (bytes: Uint8Array, start: number): number =>
   (bytes[start + markAt + 1]! << 8) | bytes[start + markAt + 2]!

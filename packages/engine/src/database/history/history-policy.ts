@@ -85,7 +85,8 @@ export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: 
   bytes > bytesMax || nowMs - wallMsOf(since) > keepMs + Math.min(keepMs / 10, slackMsMax)
 
 /**
- * Minimum excess for which an open waits for a trim. A smaller excess is within the estimation error of `bytesAfter`.
+ * Opening a store waits for a history trim only if the history exceeds its limits by more than this many bytes. A
+ * smaller excess is within the estimation error of `bytesAfter`.
  */
 const overdueBytesMin = 64 << 10
 

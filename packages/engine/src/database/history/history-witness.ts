@@ -2,7 +2,10 @@ import type { Witness, Witnesses } from '../../io/storage.js'
 
 /** The two hybrid timestamps that the previous process left in shared memory, through `HistoryWitness`. */
 export interface WitnessedTimes {
-  /** The closed time: no issued cursor is later. `undefined` if the process ran a release that does not record it. */
+  /**
+   * Upper bound on the timestamps of all cursors that the process issued. `undefined` if it ran a release that does not
+   * record the bound.
+   */
   readonly closed: number | undefined
   /**
    * Timestamp of the latest commit that a reader may have received. If the files lack that commit, writes have been
@@ -49,8 +52,8 @@ export class HistoryWitness {
   }
 
   /**
-   * Reads the times that a previous process left. Returns `undefined` if its witness is gone, in which case a power
-   * loss may have dropped writes.
+   * Reads the timestamps that a previous process left in shared memory. Returns `undefined` if that memory is gone, in
+   * which case a power loss may have dropped writes.
    */
   static read(witnesses: Witnesses | undefined, id: string): WitnessedTimes | undefined {
     const [commitId, closedId] = id.split(separator)

@@ -20,7 +20,10 @@ export class RecentCommits {
     this.#times[at] = time
   }
 
-  /** Excludes a commit that spans several history records, so that readers from before it must scan. */
+  /**
+   * Notes a commit that is split across several history records, and so cannot be fetched by one point lookup. `from`
+   * then returns `undefined` up to this time, which makes readers scan the history instead.
+   */
   skip(time: number): void {
     this.#since = time
   }

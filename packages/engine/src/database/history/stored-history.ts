@@ -26,22 +26,22 @@ import { Trimmer } from './trimmer.js'
 
 /** The services that `ManifestCatalog` provides to `StoredHistory`. All times are hybrid timestamps. */
 export interface CatalogHooks {
-  /** Whether the store writes its own history: it is standalone, writable and open, and has an active catalog. */
+  /** Whether the store writes its own history: it is standalone, writable and open, and assigns commit timestamps. */
   isActive(): boolean
   /**
    * Throws if a cluster has taken the store over. Set `isReading` during a read: the error is then the retryable
    * `CASKADE_UNAVAILABLE`, and a closed store throws too.
    */
   admit(isReading?: boolean): void
-  /** Prepares the catalog for readers. Call it before issuing a cursor. */
+  /** Prepares the stored history metadata for readers. Call it before issuing a cursor. */
   beginReading(): void
   recordClockLead(): void
   /**
-   * Closes time, and returns the closed time: every future commit has a higher timestamp. With `forReaders`, that holds
-   * even after a crash, once `whenDurable` has resolved.
+   * Returns a closed timestamp: every future commit will have a higher one. With `forReaders`, that holds even after a
+   * crash, once `whenDurable` has resolved.
    */
   closeTime(forReaders?: boolean): number
-  /** Resolves when the catalog is on disk. */
+  /** Resolves when the store's metadata (catalog) is on disk. */
   whenDurable(): Promise<void>
   /**
    * Records that a reader is about to receive the commit with timestamp `commit`, and a cursor up to the time `closed`.
@@ -56,11 +56,11 @@ const recordBytes = historyKeyBytes + 8
 const changesPerPageMax = 2000
 
 /**
- * The history of a standalone store, as returned by `historyOf`. `ManifestCatalog` owns it and reports each commit to
- * it. It supplies the pages for a `HistoryFeed`, and runs the `Trimmer`.
+ * The history (change log) of a standalone store, as returned by `historyOf`. `ManifestCatalog` owns it and reports
+ * each commit to it. It supplies pages of changes to a `HistoryFeed`, and runs the `Trimmer`.
  *
- * A page is returned only after the store's writes and the catalog have reached their durability level, and never
- * extends past the closed time. See docs/engine/history.md.
+ * A page is returned only after the store's writes and metadata have reached their durability level. It never extends
+ * past the closed timestamp, below which no commit can still appear. See docs/engine/history.md.
  */
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost
@@ -76,7 +76,7 @@ export class StoredHistory implements StoreHistory {
   #lastCommit = 0
   /** Timestamps that readers must not reach yet. See `hold`. */
   readonly #holds = new Set<number>()
-  /** Ends the feed's current wait in `#pause`. */
+  /** Wakes the poll for new changes that is waiting in `#pause`. */
   #wake: (() => void) | undefined
   #hasUpdates = false
   #readAtMs = 0
@@ -229,7 +229,7 @@ export class StoredHistory implements StoreHistory {
     return trimmed
   }
 
-  // Reading
+  // Waiting for changes and reading them, on behalf of `HistoryFeed`
 
   async #pause(): Promise<void> {
     const { runtime } = this.#env
@@ -251,7 +251,8 @@ export class StoredHistory implements StoreHistory {
   async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
     const { store, isReadOnly } = this.#host
     const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
-    // Await even if no scan is needed, because the caller may be inside an atomic batch.
+    // Await even if no scan is needed: the caller may be inside an atomic batch, whose uncommitted writes must not be
+    // read.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
     this.#hooks.admit(true)
     const catalog = this.#env.catalog!
@@ -270,14 +271,15 @@ export class StoredHistory implements StoreHistory {
     const lastCommit = this.#lastCommit
     await Promise.all([this.#hooks.whenDurable(), isReadOnly ? undefined : store.durable()])
     this.#hooks.recordRead(lastCommit, latest)
-    // Wake the feed, because the caller may next wait for the feed to reach this time.
+    // Wake the poll for new changes, because the caller may next wait for `HistoryFeed` to catch up to the returned
+    // time.
     if (after === undefined) this.wakeReaders()
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
   }
 
   /**
-   * Reads commits by point lookup. Like `#scan`, returns the position at which the page filled up, or `undefined` if it
-   * reached `closed`.
+   * Reads commits by point lookup into `list`. Like `#scan`, returns the position at which the list filled up, or
+   * `undefined` if the read reached `closed`.
    */
   #fetch(
     times: Iterable<number>,

@@ -36,17 +36,17 @@ export function recoveredTimes(
   }
   const witnessed = HistoryWitness.read(witnesses, openIn)
   const mayHaveLost = past === 'repaired' || witnessed === undefined || witnessed.commit > lastCommit
-  // Resume from the closed time that the previous process left in shared memory, if possible. The manifest's
-  // reservation is seconds ahead of the clock, so it is only the fallback.
+  // If possible, resume from the highest timestamp that the previous process gave to readers, which it left in shared
+  // memory. The upper bound in the manifest (`reserved`) is seconds ahead of the clock, so it is only the fallback.
   const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
-  // A read-only store ignores the reservation, because it must not issue a cursor later than the time at which the next
-  // writer resumes.
+  // A read-only store ignores `reserved`. The next writer may resume from a lower timestamp, and a reader with a later
+  // cursor would miss its commits.
   return { latest: Math.max(closed ?? (isReadOnly ? 0 : reserved), lastCommit), lastCommit, mayHaveLost }
 }
 
 /**
- * If the next commit's timestamp would be ahead of the clock, returns the span to add to `history.ahead`. Returns
- * `undefined` if no span is needed, or if it is already recorded.
+ * If the next commit's timestamp would be ahead of the clock, returns the period to record in `history.ahead`. Returns
+ * `undefined` if timestamps are not ahead, or if the period is already recorded.
  */
 export function unrecordedAheadSpan(
   store: TimedStore,
@@ -63,8 +63,8 @@ export function unrecordedAheadSpan(
 }
 
 /**
- * Returns the start of a span in which timestamps ran ahead of the clock: the latest time, up to `now`, that the store
- * is known to have reached. All writes with timestamps after `now` were made later than that.
+ * Returns the start of a period in which timestamps ran ahead of the clock. That is the latest time, up to `now`, known
+ * to precede all writes whose timestamps are later than `now`.
  */
 export function aheadSpanStart(
   store: Pick<Store, 'borrowRange'>,
@@ -84,7 +84,7 @@ function lastCommitUpTo(store: Pick<Store, 'borrowRange'>, time: number): number
   return 0
 }
 
-/** Returns whether the history holds any write after `time`. Resets do not count. */
+/** Returns whether the history holds any write after `time`. Reset records, which hold no writes, do not count. */
 function hasWritesAfter(store: Pick<Store, 'borrowRange'>, time: number): boolean {
   for (const { valueStart, valueEnd } of store.borrowRange({
     gt: historyKeyAfter(endOfTime(time)),

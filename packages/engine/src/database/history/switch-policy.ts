@@ -2,7 +2,8 @@ import type { Catalog, HistorySettings } from '../../catalog.js'
 import { withHistory } from './history-policy.js'
 
 /**
- * The `keepMs` with which nodes that do not write `lastSwitch` mark a temporary history: one day plus one millisecond.
+ * Special `keepMs` value (one day plus one millisecond) that marks a history as enabled only for backups. It is used by
+ * nodes that do not write `Catalog.lastSwitch`.
  */
 export const temporaryKeepMs = 86_400_001
 
@@ -13,8 +14,8 @@ export function hasTemporaryHistory({ history, switched, lastSwitch }: Partial<C
 }
 
 /**
- * Applies the first of the two catalog changes that switch a cluster's history on or off. A backup never disables a
- * history that a user has enabled.
+ * Applies the first of the two metadata changes that switch a cluster's history on or off. The second fills in the
+ * timestamp of the switch. A backup never disables a history that a user has enabled.
  */
 export function withSwitch(
   catalog: Catalog,

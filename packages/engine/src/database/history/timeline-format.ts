@@ -4,12 +4,12 @@ import { cursorOf, endOfTime, isBetweenCommits, ordersPerCommit, positionBefore 
 import { isDowntime, timelineAt } from './timeline-policy.js'
 
 /*
- * Positions given to readers are tagged with their timeline. The tag uses values of `order` that no write has, so
- * tagged positions sort like stored ones, and clients need not know about timelines. See
- * docs/engine/history.md#timeline-format.
+ * Positions given to readers are tagged with their timeline: the period between two restarts that they belong to. The
+ * tag uses values of `order` that no write has, so tagged positions sort like stored ones, and clients need not know
+ * about timelines. See docs/engine/history.md#timeline-format.
  *
  *   a change:                its index in the commit + an offset derived from the timeline's id
- *   the end of a timestamp:  a slot mark derived from the timeline's id, higher than the marks of all real slots
+ *   the end of a timestamp:  a `slotMark` value derived from the timeline's id, higher than those of all real slots
  */
 
 const offsets = { from: 2 ** 20, to: 2 ** 22 }
@@ -17,12 +17,15 @@ const downtimeMarks = { from: 0xb200, to: 0xc000 }
 const uptimeMarks = { from: 0xc000, to: 0xffff }
 const untaggedMark = 0xffff
 /**
- * Untagged write indexes below this are trusted. A cursor from another timeline yields such an index only once in
- * 180,000 cases. Higher indexes are verified against the history.
+ * A cursor is accepted without reading the history if it decodes to a write index (within its commit) below this. A
+ * cursor into lost history decodes to such an index only once in 180,000 cases.
  */
 const trustedWriteIndexes = 16
 
-/** A commit must have fewer writes than this, so that the timeline's offset can be added to each write index. */
+/**
+ * A commit must have fewer writes than this, because a cursor stores a write's index plus an offset that identifies the
+ * timeline (period between restarts).
+ */
 export const commitWritesMax: number = ordersPerCommit - offsets.to
 
 type Timelines = Pick<CatalogHistory, 'timelines'>
@@ -37,10 +40,13 @@ function tagOf({ id }: Timeline, { from, to }: typeof offsets): number {
 const endMarkOf = (timeline: Timeline, time: number): number =>
   tagOf(timeline, isDowntime(timeline, time) ? downtimeMarks : uptimeMarks)
 
-/** Returns whether a position, tagged or not, lies after all commits with its timestamp. */
+/** Returns whether a history position, stored or from a cursor, lies after all commits with its timestamp. */
 export const isEndOfTime = ({ order }: HistoryPosition): boolean => order >= downtimeMarks.from * ordersPerCommit
 
-/** Tags a stored position or change with its timeline, which gives the form that readers receive. */
+/**
+ * Converts a stored position or change to the form that readers receive, which also identifies its timeline (period
+ * between restarts).
+ */
 export function tagged<T extends HistoryPosition>(history: Timelines, position: T): T {
   const timeline = timelineAt(history, position.time)
   if (!timeline?.id) return position
@@ -56,15 +62,15 @@ export const cursorAfter = ({ id, history }: Catalog, time: number): string =>
 export interface UntaggedPosition {
   readonly position: HistoryPosition
   /**
-   * If `false`, the cursor may come from a diverged timeline, and is valid only if the history has a change at this
-   * position.
+   * If `false`, the cursor may point into history that this database has lost or never had. It is then valid only if
+   * the history has a change at exactly this position.
    */
   readonly isCertain: boolean
 }
 
 /**
- * Converts a reader's position back to its stored form. Returns `undefined` if the position belongs to a diverged
- * timeline.
+ * Converts a reader's position back to its stored form. Returns `undefined` if the position points into history that
+ * this database has lost or never had, as after a restore.
  */
 export function untagged(history: Timelines, cursorPosition: HistoryPosition): UntaggedPosition | undefined {
   const { time, order } = cursorPosition
@@ -73,8 +79,8 @@ export function untagged(history: Timelines, cursorPosition: HistoryPosition): U
   const hasTag = isEndOfTime(cursorPosition)
     ? mark !== untaggedMark
     : writeIndex >= offsets.from - 1 && !isBetweenCommits(cursorPosition)
-  // Cursors from earlier releases have no tag. Accept them unless they fall into downtime, because this database cannot
-  // have issued a cursor then.
+  // Cursors from earlier releases do not identify their timeline. Accept them unless the database was not running at
+  // their timestamp, in which case it cannot have issued them.
   if (!hasTag) return timeline && isDowntime(timeline, time) ? undefined : { position: cursorPosition, isCertain: true }
   if (isEndOfTime(cursorPosition))
     return timeline?.id && mark === endMarkOf(timeline, time)

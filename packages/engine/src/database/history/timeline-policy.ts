@@ -6,29 +6,32 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
  * docs/engine/history.md#timelines.
  */
 
-/** Maximum number of timelines in the catalog. A cursor from a dropped timeline gets a reset. */
+/**
+ * Maximum number of timelines (periods between restarts) to remember. A reader whose cursor is from a forgotten one
+ * gets a `reset`, and must reread all records.
+ */
 const timelinesMax = 1000
 /**
- * Beyond this many timelines, consecutive opens without a history reader share one timeline. Otherwise a short-lived
- * program would soon reach `timelinesMax`.
+ * Normally each open starts a new timeline, a separately identified part of the history. Beyond this many, consecutive
+ * opens without a history reader share one. Otherwise a frequently started program would soon reach `timelinesMax`.
  */
 const sharingThreshold = 100
 
 /**
- * Returns the timeline that contains this hybrid timestamp, or `undefined` if the timestamp precedes the first
- * timeline.
+ * Returns the timeline (period between restarts) that contains this hybrid timestamp, or `undefined` if the timestamp
+ * precedes all of them.
  */
 export const timelineAt = ({ timelines }: Pick<CatalogHistory, 'timelines'>, time: number): Timeline | undefined =>
   timelines?.findLast(({ from }) => from < time)
 
 /**
- * Returns whether a timestamp falls between the previous shutdown and the start of this timeline, when the database was
- * not running.
+ * Returns whether the database was down at this timestamp: after the previous shutdown, and before the start that the
+ * given `Timeline` describes.
  */
 export const isDowntime = ({ from, stopped = from, began }: Timeline, time: number): boolean =>
   stopped < time && time < began
 
-/** Appends a timeline, and drops the timelines that ended before the retained history begins. */
+/** Appends a timeline (period between restarts), and drops those that ended before the retained history begins. */
 export function withTimeline(history: CatalogHistory, added: Timeline): CatalogHistory {
   const { timelines = [], since } = history
   const all = [...timelines, { ...added, from: Math.max(added.from, timelines.at(-1)?.from ?? 0) }]
@@ -37,8 +40,8 @@ export function withTimeline(history: CatalogHistory, added: Timeline): CatalogH
 }
 
 /**
- * Starts a timeline for the open of a standalone store. Beyond `sharingThreshold`, it starts or continues a shared
- * timeline instead, whose id is empty.
+ * Records an open of a standalone store as a new timeline (period between restarts). Beyond `sharingThreshold`
+ * timelines, consecutive opens share one instead, whose id is empty.
  */
 export function withOpen(history: CatalogHistory, start: Omit<Timeline, 'id'>, newId: () => string): CatalogHistory {
   const timeline = { id: newId(), ...start }
@@ -54,7 +57,8 @@ export const withLastId = ({ timelines = [], ...history }: CatalogHistory, id: s
 })
 
 /**
- * Returns an empty history with these retention settings. It begins after `since`, in a new timeline with this `id`.
+ * Returns an empty history with these retention settings. It begins after `since`, and `id` identifies its first
+ * `Timeline`.
  */
 export const emptyHistoryAt = ({ keepMs, bytesMax }: CatalogHistory, since: number, id: string): CatalogHistory =>
   withTimeline({ keepMs, bytesMax, since }, { id, from: since - 1, began: since })

@@ -14,7 +14,8 @@ const put = (store: Store, key: string) => store.putSync(Buffer.from(key), Buffe
 
 async function start() {
   const time = { nowMs: Date.UTC(2030, 0) }
-  // Use deterministic ids, because the short tags of random timeline ids could collide.
+  // Use deterministic ids for the periods between restarts. Cursors hold only a short digest of the id, so random ids
+  // could collide.
   let names = 0
   const runtime = { ...realRuntime, uniqueName: () => `${++names}` }
   const open = async (disk: PowerCutStorage, options = {}) => {
@@ -172,8 +173,8 @@ test.each([false, true])(
     put(store, 'right')
     time.nowMs += 1000
     await read(store, undefined)
-    // Without a restart, the span starts at the observed clock jump. After a restart, only the last commit's time is
-    // known.
+    // Without a restart, the recorded period of too-high timestamps starts at the observed clock jump. After a restart,
+    // only the last commit's time is known.
     const before = hybridTimeOf(time.nowMs - (restarts ? 1000 : 0))
     time.nowMs += 3_600_000
     const ahead = put(store, 'ahead')

@@ -14,8 +14,8 @@ export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
    */
   canOthersWrite?(): Promise<boolean>
   /**
-   * Resolves to the closed time in milliseconds, against which the history's age is measured: no future commit is
-   * earlier. `undefined` if the history must not be trimmed yet.
+   * Resolves to a time in milliseconds that no future commit will precede. The history's age is measured against it.
+   * Resolves to `undefined` if the history must not be trimmed yet.
    */
   closedMs(isUrgent: boolean): Promise<number | undefined>
   /** Resolves when the current catalog is durable. */
@@ -72,8 +72,8 @@ export class Trimmer implements Task {
     const { catalog, space } = host
     const end = catalog && (catalog.history?.since ?? host.leftoversUpTo(catalog))
     if (!end) return
-    // The catalog must be durable before the records are deleted. Otherwise, after a crash, a reader could skip them
-    // without an error.
+    // The new `history.since` must be durable before the records are deleted. Otherwise, after a crash, a reader would
+    // silently miss those records instead of getting `CASKADE_TOO_OLD`.
     await host.whenDurable()
     await space.remove(catalog, end, host.isDiskFull(), catalog.history === undefined)
   }

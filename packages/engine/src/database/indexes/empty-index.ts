@@ -58,8 +58,8 @@ async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape):
     limit: 1,
   })
   if (entries.length > 0) return []
-  // Skip keys that begin with a zero byte. They belong to other Redis databases, hidden records and tokens, and would
-  // fill the sample.
+  // Skip keys that begin with a zero byte. They belong to other Redis databases or to internal records, and would fill
+  // the sample.
   const gte = keys.gte.length === 0 ? Uint8Array.of(1) : keys.gte
   const records = await firstOf({ gte, lt: keys.lt, limit: sampledMax, withValues: true })
   return records.filter(({ key }) => shape.covers(key, 0, key.length))

@@ -49,7 +49,10 @@ export class IndexBuilder {
   readonly #saveProgressEveryMs: number
   readonly #tasks: Tasks
   readonly #task: TaskHandle
-  /** Fingerprint of the catalog's index numbers at the last sweep for dropped indexes. */
+  /**
+   * Fingerprint of the existing indexes when the entries of dropped indexes were last deleted. While it is unchanged,
+   * there is nothing to delete.
+   */
   #swept = ''
 
   constructor(source: IndexSource | DatabaseEnv, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
@@ -147,8 +150,8 @@ export class IndexBuilder {
   }
 
   /**
-   * Deletes the entries of all indexes except those in `numbers`. It sweeps only numbers that this catalog has
-   * assigned, because a newer catalog may have added indexes.
+   * Deletes the entries of all indexes except those in `numbers`. It covers only the index numbers assigned so far
+   * (`indexCount`), so that it cannot delete an index that is created concurrently.
    */
   async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: TaskRound): Promise<void> {
     await this.#source.announce()

@@ -22,7 +22,10 @@ import type { IndexValue } from '../../store-indexes.js'
 
 /** Strings are truncated to this many UTF-8 bytes in an index key. */
 export const stringBytesMax = 256
-/** Maximum length of an indexed record's key, in bytes. A record with a longer key gets only a skip marker. */
+/**
+ * Maximum length of an indexed record's key, in bytes. A record with a longer key gets only a `skipMarker` entry, which
+ * records that it was not indexed.
+ */
 export const indexedKeyBytesMax = 4096
 
 /**

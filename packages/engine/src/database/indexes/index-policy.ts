@@ -11,8 +11,8 @@ const pathLengthMax = 256
 const prefixBytesMax = 1024
 const loneSurrogate = /\p{Surrogate}/u
 /**
- * An index number is a counter times this constant, plus a random part. The random part keeps numbers unique if a power
- * loss rolls the counter back but keeps the entries.
+ * An index's id (`CatalogIndex.number`) is a counter times this constant, plus a random part. The random part keeps ids
+ * unique if a power loss rolls the counter back but keeps an old index's entries.
  */
 export const numbersPerCount = 2 ** 24
 
@@ -107,7 +107,7 @@ export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
 
 /**
  * Schedules a rebuild of the indexes that cover any key from `first` to `last`, or of all indexes if no keys are given.
- * They get new numbers, and therefore start without entries.
+ * Each gets a new `number`, which prefixes the keys of its entries, and therefore starts empty.
  */
 export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
   const isStale = (index: CatalogIndex) => {
@@ -135,6 +135,9 @@ export const withProgress = (catalog: Catalog, number: number, building: Catalog
   }),
 })
 
-/** Returns whether a catalog change drops or renumbers an index, so that writes stop maintaining its entries. */
+/**
+ * Returns whether a metadata change drops an index or restarts its build, so that writes stop maintaining its existing
+ * entries.
+ */
 export const dropsIndex = (before: Catalog | undefined, after: Catalog): boolean =>
   before?.indexes?.some(({ number }) => after.indexes?.some((index) => index.number === number) !== true) === true

@@ -28,7 +28,8 @@ type RangeTarget = Pick<PlainWrites, 'borrowRange' | 'deleteRange'>
 const entryKey = newIndexKey()
 const none: readonly string[] = []
 /**
- * Estimated size of an index entry besides its values and record key, in bytes: the prefix, slot mark and write header.
+ * Estimated size of an index entry besides its values and record key, in bytes: the key prefix, hash tag and write
+ * header.
  */
 const entryOverheadBytes = 40
 
@@ -51,8 +52,8 @@ function putEntry(target: IndexTarget, shape: IndexShape, values: string, key: U
 }
 
 /**
- * Keeps the entries of all indexes consistent with the records, by writing to the target within the same commit.
- * `DerivedWrites` owns one. Report each write just before applying it, while the old record can still be read.
+ * Keeps the entries of all indexes consistent with the records, by updating them in the same commit. `DerivedWrites`
+ * owns one. Report each write just before applying it, while the old record can still be read.
  */
 export class IndexWrites {
   readonly #target: IndexTarget
@@ -77,8 +78,8 @@ export class IndexWrites {
   }
 
   /**
-   * Updates the index entries for a write of `key`. `next` is the new record, or `undefined` for a deletion. It must
-   * not be borrowed from the target.
+   * Updates the index entries for a write of `key`. `next` is the new record, or `undefined` for a deletion. `next`
+   * must not be borrowed from the store, because reading the old record would invalidate it.
    */
   write(key: Uint8Array, next: BorrowedRecord | undefined): void {
     const target = this.#target
@@ -145,7 +146,7 @@ function hasRecords(ranges: RangeTarget, shape: IndexShape, gte: Uint8Array, lt:
   if (lt !== undefined && compareBytes(gte, lt) >= 0) return false
   for (const { keyBytes, keyStart, keyEnd } of ranges.borrowRange({ gte, lt })) {
     if (shape.covers(keyBytes, keyStart, keyEnd)) return true
-    // Seek past the other Redis databases and the hidden records, which may be numerous.
+    // Seek past the other Redis databases and the internal records, which may be numerous.
     if (compareBytes(keyBytes.subarray(keyStart, keyEnd), databaseKeys.lt) < 0)
       return hasRecords(ranges, shape, databaseKeys.lt, lt)
   }
@@ -210,8 +211,8 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
 }
 
 /**
- * Returns whether an index entry exists although its record does not produce it. Markers for long keys never count,
- * because they do not contain the record's key.
+ * Returns whether an index entry exists although its record does not produce it. Entries that only mark an overlong key
+ * never count, because they do not contain that key and so cannot be checked.
  */
 function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
   const values = valuesOf(entry)
