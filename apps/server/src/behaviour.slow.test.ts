@@ -8,7 +8,8 @@ import { bucketClient } from './testing/bucket-client.js'
 import { redisClient } from './testing/redis-client.js'
 import { temporaryDirectory } from './testing/test-node.js'
 
-// Tests that every port behaves the same on every route. `refusal` lists the exceptions, each of which is documented.
+// Tests that every client interface behaves the same wherever a request runs: standalone, at or via a leader, across
+// partitions, or in a multi-master bucket. `refusal` lists the exceptions, each of which is documented.
 
 type Outcome = 'done' | 'condition failed' | 'wrong bucket' | 'invalid key' | 'disk full' | 'forbidden'
 
@@ -152,7 +153,7 @@ async function fillDisks(): Promise<void> {
   const slice = (bytes: Uint8Array, start: number, end: number) => bytes.subarray(start, end)
   refuse(standalone.nodes[0]!.server.store, 'putFrom', (...all) => slice(all[3]!, all[4]!, all[5]!))
   for (const { server } of cluster.nodes) refuse(server.partitions!.node.replicaStore!, 'put', (...all) => all[2]!)
-  // Open a record log only to get its prototype, which the journals of all nodes share.
+  // Open a record log only to get its prototype, which the replicated logs of all nodes share.
   const log = await openRecordLog(await temporaryDirectory())
   await log.close()
   for (const method of ['append', 'extend']) refuse(Object.getPrototypeOf(log), method, slice)
@@ -164,7 +165,7 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
   return {
     keys,
     records,
-    /** Performs the write and expects `outcome`, or the route's rejection if there is one. */
+    /** Performs the write and expects `outcome`, unless `refusal` says that the keys' bucket must reject it. */
     async write(write: Write, outcome: Outcome = 'done') {
       expect(await ports[port]!(node(), keys, write)).toBe(refusal(port, prefix, write) ?? outcome)
     },
@@ -189,7 +190,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
       await setBefore('old')
       await write({ value: 'new' })
       await expectValue(isRefused ? 'old' : 'new')
-      // HTTP does not read before writing, so a put without a context adds a sibling.
+      // HTTP does not read before writing, so a put without a causal context adds a sibling.
       const siblings = port === 'HTTP' && prefix === 'siblings:' ? 2 : undefined
       expect((await records()).map(({ body }) => body.siblings?.length)).toEqual(keys.map(() => siblings))
     })

@@ -87,7 +87,7 @@ export interface Node {
   /** Resolves when this node has been removed from its cluster. Call `close` afterwards. */
   readonly removed: Promise<void>
   /**
-   * Immediately garbage-collects the pages of all deleted collections (hashes, lists, sets, sorted sets and streams).
+   * Immediately frees the storage that deleted collections (hashes, lists, sets, sorted sets and streams) still occupy.
    * This also happens automatically in the background.
    */
   collectPages(): Promise<void>

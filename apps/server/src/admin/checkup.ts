@@ -27,8 +27,8 @@ export interface Checkup {
   /** Warnings about unsafe connection settings. Earlier releases omit this field. */
   transit?: TransitWarning[]
   /**
-   * Recorded usage patterns that need a single partition. Absent if the node can never have several partitions, and in
-   * earlier releases.
+   * The client usage patterns that this node has seen and that a cluster with several partitions would reject or run
+   * slowly. Absent if the node can never have several partitions, and in earlier releases.
    */
   partitionNotes?: NodeNotes | undefined
   directory: string

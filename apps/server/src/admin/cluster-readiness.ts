@@ -20,14 +20,15 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
     const { leader, owners, settled } = configs.at(-1)!
     const replication = settled ? members.get(leader)?.copies(partition, 0) : undefined
     if (replication === undefined) return `partition ${partition} has no leader`
-    // In a two-node cluster, the second node stays a learner, so `owners` does not list it.
+    // In a two-node cluster, the second node stays a non-voting learner, so `owners` (the voting replicas) does not
+    // list it.
     const desired = target[partition]!
     const isCaughtUp = (node: number) =>
       replication.followers.includes(node) && (desired.length === 2 || owners.includes(node))
     const behind = desired.find((replica) => replica !== leader && members.has(replica) && !isCaughtUp(replica))
     if (behind !== undefined) return `node ${behind} does not have all of partition ${partition}`
-    // A killed node may have lost entries. Until the leader confirms that its log is intact, its vote cannot replace
-    // that of a failed node.
+    // A killed node may have lost log entries that it had acknowledged. Until the leader confirms that it has them all,
+    // its vote cannot replace that of a failed node.
     const notIntact = owners.find((replica) => members.get(replica)?.status(partition)?.whole === false)
     if (notIntact !== undefined) return `node ${notIntact} may have lost entries of partition ${partition}`
   }

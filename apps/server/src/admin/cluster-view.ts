@@ -12,12 +12,12 @@ import { clusterSummary, readSummary } from './cluster-summary.js'
 import type { NodeSample } from './live/node-sampler.js'
 import { effectiveRedundancy } from './scrub/damage-summary.js'
 
-/** The JSON requests that `ClusterView` sends to peers. */
+/** The JSON requests that `ClusterView` sends to peers to build its status reports. */
 type ViewRequest = { about: 'node' } | { about: 'behind' } | { about: 'sample' } | { about: 'record'; key: string }
 
 export interface ClusterViewOptions {
   store: Store
-  /** `undefined` if the node cannot be part of a cluster. */
+  /** The node's interface to its cluster, or `undefined` if the node cannot be part of one. */
   partitions: Partitions | undefined
   machine: string
   zone: string
@@ -100,7 +100,7 @@ export class ClusterView {
         const isDead = deadForMs !== undefined
         const call = <Result>(request: ViewRequest) =>
           isDead ? undefined : this.#callNode<Result>(number, self, request)
-        // A node that is still starting responds only to the `behind` request.
+        // A node that is still starting gives no self-report, but does report how many of its partitions are lagging.
         const [selfReport, partitionsBehind] = await Promise.all([
           call<NodeSelfReport>({ about: 'node' }),
           call<number>({ about: 'behind' }),

@@ -16,7 +16,7 @@ export const partitionNotesPath = (directory: string): string => join(directory,
 export interface PartitionNotesFile {
   readonly notes: PartitionNotes
   report(): NodeNotes
-  /** Resolves when all pending writes of the notes file have finished. */
+  /** Resolves when all pending writes to `partition-notes.json` have finished. */
   written(): Promise<void>
 }
 
@@ -24,8 +24,8 @@ export const readPartitionNotes = async (directory: string): Promise<PartitionNo
   decodePartitionNotes(await readFile(partitionNotesPath(directory), 'utf8').catch(() => ''))
 
 /**
- * Sets up the logging and saving of usage patterns that need a single partition. Returns `undefined` if the node can
- * never have several partitions.
+ * Sets up the logging and saving of client usage patterns that a cluster with several partitions would reject or run
+ * slowly. Returns `undefined` if the node can never have several partitions.
  */
 export function openPartitionNotes(
   config: NodeConfig,
@@ -53,7 +53,8 @@ export function openPartitionNotes(
     clock: config.clock,
     onChange(note, isNew) {
       if (isNew) logWarnings([note])
-      // Ignore write errors. The notes remain in memory, and the store already reports a full or broken disk.
+      // Ignore write errors. The recorded usage patterns remain in memory, and the store already reports a full or
+      // broken disk.
       writing = writing.then(save).catch(() => {})
     },
   })

@@ -2,8 +2,8 @@ import type { ClusterOverview } from '@caskade/cluster'
 import type { Partitions } from '../routing/partitions.js'
 
 /**
- * The scope of a readiness check. `cluster` checks that this node can serve all keys. `node` only checks that it serves
- * no worse than other nodes could.
+ * The scope of a readiness check. `cluster` checks that this node can serve all keys. `node` ignores cluster-wide
+ * problems, and fails only if another node could serve clients better.
  */
 export type ReadinessScope = 'cluster' | 'node'
 
@@ -30,11 +30,11 @@ export interface MemberStatus {
   /** The members that vote on topology changes, such as new leaders. Empty if the topology is in etcd. */
   voters: readonly number[]
   partitionsBehind: number
-  /** How many of the `partitionsBehind` have a leader from which this node can catch up. */
+  /** How many of this node's lagging partitions (`partitionsBehind`) have a leader from which it can catch up. */
   partitionsCatchingUp: number
   /**
-   * Whether the node has not yet caught up since it started or last led no partition. Only this lag fails the `node`
-   * scope, because under overload other lag can affect all nodes simultaneously.
+   * Whether the node is still catching up after its start, or after a period in which it led no partition. Only such
+   * lag fails the readiness scope `node`, because other lag can affect all nodes simultaneously under overload.
    */
   isReturning: boolean
   unfitReasons: readonly string[]
@@ -67,8 +67,8 @@ export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope):
   const { phase, stranger, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
-  // In the `node` scope, faults count only once the node leads nothing. A full or unfit node remains a leader only if
-  // no other replica is healthier.
+  // In the `node` scope, refused writes and failed health checks count only once the node leads no partition. Such a
+  // node remains a leader only if no other replica is healthier.
   if (scope === 'cluster' || selfEntry(member?.overview)?.leads === 0) reasons.push(...faults(inputs))
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))

@@ -26,7 +26,7 @@ const hasDomains = (nodes: readonly Member[]): boolean =>
   countDomains(nodes, 'zone') > 1 || ![1, nodes.length].includes(countDomains(nodes, 'machine'))
 
 /**
- * Describes which failures the cluster tolerates. `unavailableCount` is the number of nodes that are dead, unfit or
+ * Describes which failures the cluster tolerates. `unavailableCount` is the number of nodes that are dead, unhealthy or
  * missing data.
  */
 export function toleranceMessages(report: Report, unavailableCount: number): string[] {
@@ -46,7 +46,10 @@ export function toleranceMessages(report: Report, unavailableCount: number): str
 export const noRedundancyMessages = ({ replicas }: Report): string[] =>
   replicas === 1 ? ['There is no redundancy: with one replica, the records on a lost disk are lost.'] : []
 
-/** Returns one sentence per broken link, whether one or both of its nodes report it. */
+/**
+ * Returns one sentence for each pair of nodes that communicate only through a relay, whether one or both of them report
+ * it.
+ */
 export function linkMessages(nodes: readonly Member[]): string[] {
   const relays = new Map<string, Set<number>>()
   for (const { node, state, brokenLinks = [] } of nodes)
@@ -61,8 +64,8 @@ export function linkMessages(nodes: readonly Member[]): string[] {
 }
 
 /**
- * Describes the replication factor, the voters, and the machine failure tolerance if the summary omits it. Returns an
- * empty list for a report from an earlier release.
+ * Describes the replication factor and the nodes that vote on topology changes. Adds how many machines may fail, unless
+ * `toleranceMessages` covers that. Returns an empty list for a report from an earlier release.
  */
 export function layoutMessages({ replicas, voters = [], nodes, spareMachines = 0 }: Report): string[] {
   if (replicas === undefined) return []

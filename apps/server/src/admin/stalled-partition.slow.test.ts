@@ -7,7 +7,7 @@ import { redisClient } from '../testing/redis-client.js'
 import type { ClusterReport } from './cluster-schema.js'
 import { HealthTracker } from './live/health-tracker.js'
 
-// Multi-master buckets have no leader and no log whose commits could stall.
+// This test covers only strong partitions. Multi-master buckets have no leader and no log whose commits could stall.
 test('a partition that commits nothing, although all nodes are alive, shows in the status, the page and a metric', async () => {
   const cluster = await createTestCluster({ nodes: 3, partitions: 1, config: { requestTimeoutMs: 120_000 } })
   onTestFinished(() => cluster.close())

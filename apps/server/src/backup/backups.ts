@@ -46,7 +46,7 @@ export interface BackupsOptions {
   directory?: string | undefined
   /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   clock: () => number
-  /** Returns the bucket settings and records to back up, or `undefined` if there are no buckets. */
+  /** Returns the bucket settings and multi-master records to back up, or `undefined` if there are no buckets. */
   listBuckets?: (options: AbortOptions) => BucketBlocks | undefined
   onMade?: (backup: Backup) => void
 }

@@ -15,8 +15,9 @@ import { bucketPage, bucketSettingsOf } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
 /*
- * Backs up and restores buckets. A checkpoint of the record store contains neither bucket settings nor multi-master
- * records, so a backup lists them into a separate file, which the restored node loads at startup.
+ * Backs up and restores buckets (key prefixes with their own settings). A checkpoint of the main store contains neither
+ * bucket settings nor multi-master records, so a backup writes them to a separate file, which the restored node loads
+ * at startup.
  */
 
 /**

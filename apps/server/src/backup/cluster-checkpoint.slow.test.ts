@@ -15,8 +15,8 @@ type Founder = Parameters<typeof foundTogether>[0][number]
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
 
 /**
- * Starts a cluster that by default has not finished its upgrade, and so has no history. test/backup has more tests with
- * history.
+ * Starts a cluster that by default uses an old protocol version, and so has no change history. test/backup has more
+ * tests with the history.
  */
 async function clusterOf(count: number, isUpgraded = false): Promise<TestNode[]> {
   const backups = await temporaryDirectory()

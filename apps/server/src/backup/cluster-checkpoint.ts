@@ -27,7 +27,7 @@ import { spaceProblem } from './copy-space-policy.js'
 import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
 
-/** Approximate number of listed bytes that are ingested as tables in one batch. */
+/** Approximate number of bytes that are fetched from the cluster and then ingested as SSTables in one batch. */
 const ingestBytes = 16 << 20
 /**
  * Maximum time by which commit timestamps may be ahead of the clock, as they are after a power loss. A backup waits for
@@ -42,8 +42,9 @@ const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
  * Writes a point-in-time checkpoint of all strong partitions of a cluster. `Backups` uses it in place of the local
  * store, which may hold only some partitions.
  *
- * It lists the cluster's records into a temporary store and replays the change history on top, switching history on for
- * the duration if necessary. A cluster whose protocol has no history is backed up from the local replicas instead.
+ * It copies the cluster's records into a temporary store and replays the change history on top, switching the history
+ * on for the duration if necessary. If the cluster's protocol version predates the history, the local replicas are
+ * backed up instead.
  */
 export class ClusterCheckpoint {
   readonly #router: Router
@@ -86,8 +87,8 @@ export class ClusterCheckpoint {
   }
 
   /**
-   * Runs `copy` with history switched on. A temporary history is switched off afterwards, unless another node's backup
-   * still needs it.
+   * Runs `copy` with the change history switched on. If the history is on only for backups, it is switched off
+   * afterwards, unless another node's backup still needs it.
    */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
     const { env } = this.#router
@@ -131,15 +132,15 @@ export class ClusterCheckpoint {
   /**
    * Fills `store` with a consistent copy of the cluster's records.
    *
-   * A listing is not a snapshot, so it is interleaved with history replay: each page reflects all changes read before
-   * the page, and all later changes are applied after it. The copy is therefore consistent as of any time at or after
-   * the newest listed version.
+   * A paged scan of the cluster is not a snapshot, so it is interleaved with replaying the change history. Each page of
+   * records reflects all changes read before that page, and all later changes are applied after it. The copy is
+   * therefore consistent as of any time at or after the newest scanned version.
    */
   async #fill(store: Store, { signal }: AbortOptions): Promise<void> {
     const { history } = this.#router
     const endOf = ({ id, end }: HistoryPage) => cursorOf(id, end)
     let since = endOf(await history.read({ signal }))
-    /** The last listed key, or `undefined` once the listing is complete. */
+    /** The last key copied, or `undefined` once the scan of the cluster is complete. */
     let after: Uint8Array | undefined = new Uint8Array()
     while (after !== undefined) {
       const records: Entry[] = []
@@ -165,7 +166,8 @@ export class ClusterCheckpoint {
       const { latest } = await history.read({ signal })
       for (let isCaughtUp = false; !isCaughtUp; ) {
         const page = await history.read({ since, limit: 10_000, signal })
-        // Changes after `latest` are harmless during the listing, but the final replay must stop at `latest`.
+        // Changes after the commit time `latest` are harmless while the scan is still running, but the final replay
+        // must stop at `latest`.
         for (const change of page.changes)
           if (after !== undefined || change.time <= latest) applyChange(store, change, after)
         await store.backpressure()
@@ -177,8 +179,8 @@ export class ClusterCheckpoint {
   }
 
   /**
-   * Fails early if the copy is not expected to fit. A large cluster can hold more than one disk does, and a full disk
-   * would make this node reject writes.
+   * Fails early if the backup is not expected to fit on this node's disk. A large cluster can hold more than one disk
+   * does, and a full disk would make this node reject writes.
    */
   async #checkSpace(copy: Store, listedUpTo: Uint8Array): Promise<void> {
     const fraction = await listedFraction(this.#router.store, this.#router.runtime, listedUpTo)
@@ -188,8 +190,8 @@ export class ClusterCheckpoint {
   }
 
   /**
-   * Throws if `latest` is too far ahead of the clocks to wait for. The history shows a commit only once the clocks have
-   * reached its timestamp.
+   * Throws if the commit time `latest` is so far in the future that the backup cannot wait for it. The change history
+   * shows a commit only once the nodes' clocks have reached its timestamp.
    */
   #checkClock(latest: number, { end, isNewest }: HistoryPage): void {
     const clockMs = Math.min(this.#partitions.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
@@ -203,8 +205,8 @@ export class ClusterCheckpoint {
 }
 
 /**
- * Applies a history change to the copy. Puts and deletions of keys after `listedUpTo` are skipped, because the listing
- * will reflect them.
+ * Applies one change from the history to the backup's store. Puts and deletions of keys after `listedUpTo` are skipped,
+ * because the scan of the cluster has yet to copy those keys.
  */
 function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array | undefined): void {
   const { type, key, value, tag, expiresAt, version } = change

@@ -12,8 +12,8 @@ const tolerance = 1.5
  */
 export function spaceProblem(copiedBytes: number, fraction: number, freeBytes: number): string | undefined {
   const neededBytes = copiedBytes / fraction - copiedBytes
-  // Keys may be distributed unevenly over the nodes, so trust the estimate only once the copy has used half of the
-  // space.
+  // Keys may be distributed unevenly over the nodes, so trust the size estimate only once the backup has used half of
+  // the disk space available to it.
   if (copiedBytes < Math.max(copiedBytesMin, freeBytes) || fraction < 0.02 || neededBytes <= tolerance * freeBytes)
     return undefined
   const [needed, free] = [neededBytes, freeBytes].map((bytes) => `${((bytes + copiedBytes) / 1e9).toFixed(1)} GB`)

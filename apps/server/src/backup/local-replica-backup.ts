@@ -5,8 +5,8 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
 
 /*
- * Backup fallback for protocol 5 clusters, which have no history. The backup is a checkpoint of one member's store, so
- * that member must hold every partition.
+ * Backup fallback for clusters on protocol version 5, which have no change history. The backup is a checkpoint of one
+ * member's store, so that member must hold every partition.
  */
 
 const pollMs = 10

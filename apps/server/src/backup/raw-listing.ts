@@ -13,8 +13,8 @@ import { rangeUnder } from '../routing/ranges/key-selection.js'
 import type { Router } from '../routing/router.js'
 
 /**
- * Returns the next page of records of all databases, under their stored keys and including collection pages. Records of
- * strong buckets are in ascending key order.
+ * Returns the next batch of records to back up from all databases, including the B-tree pages of collections. Keys keep
+ * their database prefixes. Records of strong buckets are in ascending key order.
  */
 export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
   const range = {
@@ -38,7 +38,7 @@ export const encodeEntries = (entries: EntryPage['entries']): Uint8Array =>
     ),
   )
 
-/** A page whose records are encoded in the backup record format. */
+/** A page of scan results whose records are encoded in the backup record format. */
 export type DumpPage = Pick<ListedPage, 'records' | 'last'>
 
 const pageBytes = 512 << 10
@@ -110,7 +110,10 @@ function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
   return encodeRecords(records)
 }
 
-/** Returns the next keys of a multi-master bucket, as records without values. Used by backup runners of release 0.3. */
+/**
+ * Returns the next keys of a multi-master bucket, as records without values. Used by `caskade backup run` of release
+ * 0.3.
+ */
 export async function bucketKeysPage(
   partitions: Partitions,
   after: Uint8Array,
@@ -126,8 +129,8 @@ export async function bucketKeysPage(
 }
 
 /**
- * Given a key list from `bucketKeysPage`, reads the siblings of the keys that follow `after`, as many as fit into a
- * page.
+ * Given a key list from `bucketKeysPage`, reads the siblings of the keys that follow `after`, as many as fit into one
+ * response.
  */
 export async function siblingsPage(partitions: Partitions, after: Uint8Array, list: Uint8Array): Promise<DumpPage> {
   const all = Array.from(decodeRecords(list), ({ key }) => key)

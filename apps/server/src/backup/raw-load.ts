@@ -22,8 +22,8 @@ export const putOf = (key: Buffer, value: Buffer, tag: number, expiresAt: number
 })
 
 /**
- * Writes restored records under their stored keys. Consecutive puts of one multi-master key are its siblings, latest
- * first. They replace the key's existing siblings, so the call is idempotent.
+ * Writes restored records, whose keys already include any database prefix. Consecutive puts of one multi-master key are
+ * its siblings, latest first. They replace the key's existing siblings, so the call is idempotent.
  */
 export async function loadRecords(router: Router, puts: readonly Operation[]): Promise<void> {
   if (puts.some(({ tag }) => isOfCollection(tag))) admitCollections(router)

@@ -116,7 +116,8 @@ test('a target is proven only if its buckets were restored and compared', async 
   const { restored } = await verifyBackup(target, { restore: true })
   expect(restored).toMatchObject({ records: 1, uncheckedBuckets: Object.keys(buckets) })
 
-  // Simulate a scratch node that acknowledges all records, but loses one before the comparison.
+  // Simulate a fault in the temporary node that verifies a restore: it acknowledges all records, but loses one before
+  // they are compared with the backup.
   const startNode: typeof startScratchNode = async (...given) => {
     const node = await startScratchNode(...given)
     const client = node.database as Client

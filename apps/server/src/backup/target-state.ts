@@ -2,7 +2,8 @@ import type { BackupState } from '@caskade/backup/node-side'
 import type { Partitions } from '../routing/partitions.js'
 
 /**
- * A status report of a continuous backup. Runners and nodes of older releases send only `restorableAt` and `provenAt`.
+ * A status report of a continuous backup. In older releases, `caskade backup run` and the nodes send only
+ * `restorableAt` and `provenAt`.
  */
 export type TargetReport = Pick<BackupState, 'restorableAt' | 'provenAt'> & Partial<BackupState>
 
@@ -13,8 +14,8 @@ const reasonOf = (value: unknown): string => String(value).slice(0, reasonLength
 const isTime = (value: unknown): boolean => typeof value === 'number' && !Number.isNaN(new Date(value).getTime())
 
 /**
- * Holds the latest status that `caskade backup run` has reported to any node. The runner reports every few seconds, so
- * the status is kept only in memory.
+ * Holds the latest status that `caskade backup run` has reported to any node. That process reports every few seconds,
+ * so the status is kept only in memory.
  */
 export class TargetState {
   reported: BackupState = { restorableAt: 0, provenAt: 0, problems: [], failures: 0 }

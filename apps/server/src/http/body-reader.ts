@@ -63,7 +63,8 @@ function readBody(
     const chunks: Buffer[] = []
     let length = 0
     const stop = (error: Error) => {
-      // Free the chunks now, because the connection may linger after they have stopped counting against the budget.
+      // Free the chunks now. The connection may stay open for a while after they have stopped counting against the
+      // memory budget.
       chunks.length = 0
       request.off('data', onData)
       request.off('end', onEnd)

@@ -1,7 +1,7 @@
 /** Bytes that the node keeps in memory for one client. */
 export interface Reservation {
   bytes: number
-  /** The time at which `bytes` last rose above 0, by the budget's clock. */
+  /** The time at which `bytes` last rose above 0, by the monotonic clock of the `ByteBudget`. */
   sinceMs: number
   /**
    * Frees the bytes by aborting the request or closing the connection. `undefined` if the request must not be aborted.

@@ -22,8 +22,8 @@ export function originOf({ socket }: RequestHead): Origin {
 }
 
 /**
- * Returns the ACL check for a stored key. A key that starts with a zero byte may belong to another database, which ACL
- * patterns cannot name, so it requires access to all keys.
+ * Returns the ACL check for a key that may include a database prefix. A key that starts with a zero byte may belong to
+ * another database, which ACL patterns cannot name, so it requires access to all keys.
  */
 export const storedKeyCheck = (name: Uint8Array, permission: number): AclCheck =>
   name[0] === 0 ? allKeys(permission) : { kind: 'key', name, permission }

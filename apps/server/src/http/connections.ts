@@ -77,8 +77,8 @@ export class Connections {
       socket.destroySoon = () => {}
       socket.resume = resume
       const { failed, waiting, latest } = connection
-      // Linger if more input may arrive. A client that did not ask to close may have pipelined more requests, but a
-      // stopping node does not wait for idle clients.
+      // If more input may arrive, half-close and discard it (a lingering close). A client that did not ask to close may
+      // have pipelined more requests, but a stopping node does not wait for idle clients.
       const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
       connection.failed = true
       if (maySendMore) closeLingering(socket, this.#limits, latest?.req)
@@ -122,7 +122,7 @@ export class Connections {
     previous.once('close', () => setImmediate(next))
   }
 
-  /** Counts a response's bytes against the budget until the response has been sent. */
+  /** Counts a response's bytes against the memory budget for responses until it has been sent. */
   countResponse(response: ServerResponse, bytes: number): void {
     const connection = response.socket === null ? undefined : this.#open.get(response.socket)
     if (connection === undefined) return

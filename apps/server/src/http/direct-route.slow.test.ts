@@ -7,7 +7,10 @@ import { RawHttpClient } from '../testing/raw-http-client.js'
 import { testCertificates } from '../testing/test-certificates.js'
 import { type TestNode, testNode } from '../testing/test-node.js'
 
-/** The three request paths: Fastify behind node:http, `DirectRoute` behind node:http, and the socket path. */
+/**
+ * The three ways to serve a request: Fastify behind node:http, `DirectRoute` behind node:http, and straight from the
+ * socket.
+ */
 const paths = [{ hasDirectRoute: false }, { hasSocketPath: false }, {}]
 const authorization = `Bearer ${password}`
 const last = `GET /api/v1/kv/last HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${authorization}\r\nConnection: close\r\n\r\n`
@@ -22,8 +25,8 @@ function randomScript(random: SeededRandom): Script {
   const requests = [randomRequest(random)]
   while (requests.at(-1)!.isComplete && random.chance(0.6)) {
     const request = randomRequest(random)
-    // Allow a bad `Transfer-Encoding` only in the first request. Node detects it after the headers, so on any path the
-    // request counts for its route only if it did not wait behind another request.
+    // Allow a bad `Transfer-Encoding` only in the first request. Node detects it after the headers, so the per-route
+    // metrics, which this test compares, count the request only if it did not wait behind another one.
     if (!/Transfer-Encoding:(?! chunked)/.test(request.text)) requests.push(request)
   }
   const texts = [...requests.map(({ text }) => text), last]

@@ -71,7 +71,10 @@ const commonTypes = new Map<string | undefined, BodyType>(
   ),
 )
 
-/** A request that `DirectRoute` has accepted, together with the response being built for it. */
+/**
+ * A request that the Fastify-free fast path (`DirectRoute`) has accepted, together with the response being built for
+ * it.
+ */
 export class DirectCall implements Reply {
   readonly startMs = performance.now()
   readonly head: RequestHead
@@ -142,8 +145,8 @@ export class DirectRoute {
   }
 
   /**
-   * Routes and checks a request without executing it. Returns the call, or the reason why Fastify must handle the
-   * request.
+   * Routes and checks a request without executing it. Returns a `DirectCall` to pass to `handle`, or the reason why
+   * Fastify must handle the request.
    */
   match(head: RequestHead): DirectCall | 'route' | 'syntax' | 'checks' {
     const { method, url = '', headers } = head
@@ -192,7 +195,8 @@ export class DirectRoute {
     }
     call.body = body
     if (body !== undefined) call.header('content-length', Buffer.byteLength(body))
-    // Defer only small responses. Large ones would pile up in memory before they count against the budget.
+    // Delay only small responses to the end of the event loop turn. Large ones would pile up in memory meanwhile,
+    // because they count against the memory budget only once they are being sent.
     if (body === undefined || body.length < countedResponseBytesMin) await this.#endOfTurn()
   }
 

@@ -60,7 +60,10 @@ interface HistoryRouteOptions {
   readonly onFailure: OnFailure
 }
 
-/** Registers `/api/v1/history`, which enables and configures the history, and `/api/v1/changes`, which streams it. */
+/**
+ * Registers `/api/v1/history`, which enables and configures the change history, and `/api/v1/changes`, which streams
+ * it.
+ */
 export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: HttpPort): FastifyPluginAsyncTypebox {
   const { history, env } = router
   const status = async () => JSON.stringify(await history.status())
@@ -165,8 +168,8 @@ async function checkCanStream({ history }: Router, since: string, prefix: Uint8A
 }
 
 /**
- * Yields the records for a stream's initial snapshot. Multi-master buckets are skipped, because the history does not
- * cover them.
+ * Yields the records for a change stream's initial snapshot. Multi-master buckets are skipped, because the change
+ * history does not cover them.
  */
 async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerator<ListedRecord[]> {
   const range = {

@@ -35,8 +35,9 @@ export interface HttpPortOptions {
  * Owns a node's HTTP servers, with and without TLS, along with their connections, memory budgets and counters.
  * `createHttpServer` creates it, and the node calls `listen` and `close`.
  *
- * Each request takes the first path that accepts it: the socket path, `DirectRoute` behind node:http, or Fastify. All
- * servers share the same budgets. See docs/server/internals.md#the-http-socket-path.
+ * Each request goes to the first of three handlers that accepts it: `SocketPath` (bypasses node:http and Fastify),
+ * `DirectRoute` behind node:http (bypasses Fastify), or Fastify. All servers share the same budgets. See
+ * docs/server/internals.md#the-http-socket-path.
  */
 export class HttpPort {
   readonly counters = new HttpCounters()
@@ -94,7 +95,8 @@ export class HttpPort {
     // Without these listeners Node sends "100 Continue" before the request is checked.
     server.on('checkContinue', onRequest).on('checkExpectation', onRequest)
     const event = tls ? 'secureConnection' : 'connection'
-    // The socket path needs Node, because the HTTP servers of Bun and Deno do not read from a node:net socket.
+    // Bypassing the HTTP server with `SocketPath` works only on Node.js, because the servers of Bun and Deno do not
+    // read from a node:net socket.
     const hasSocketPath = isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false
     const socketPath = hasSocketPath ? new SocketPath(server, event, this, limits) : undefined
     if (socketPath !== undefined) this.#socketPaths.push(socketPath)

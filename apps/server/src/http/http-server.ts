@@ -97,7 +97,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   const app = fastify({
     bodyLimit: jsonBytesMax,
     routerOptions: {
-      // Allow for `encodePathKey`, which makes keys a third longer.
+      // Allow for `encodePathKey`, which rewrites the key in a URL as base64url and so makes it a third longer.
       maxParamLength: 2 * headerBytesMax,
       // Leave the parsing to `queryValidator`, because an exception thrown here would crash the process.
       querystringParser: (text) => ({ text }),

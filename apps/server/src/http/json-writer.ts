@@ -3,8 +3,8 @@ import { copyBytes } from '@caskade/engine'
 
 const chunkBytes = 256 << 10
 /**
- * Longer input is written in slices of this size. A slice fits in the chunk even if every byte becomes a six-byte
- * escape.
+ * Longer input is written in slices of this size. A slice fits in the output buffer (`chunkBytes`) even if every byte
+ * becomes a six-byte escape.
  */
 const sliceBytes = 24 << 10
 /** Responses up to this size are returned as strings, because a string is sent in a single write with the headers. */
@@ -41,7 +41,10 @@ class JsonWriter {
   readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes)
   readonly #view = new DataView(this.#chunk.buffer)
   #at = 0
-  /** Output that precedes the chunk's current contents. Only long responses have any. */
+  /**
+   * Output that has been moved out of the reused buffer `#chunk`, and precedes its current contents. Only long
+   * responses have any.
+   */
   readonly #flushed: Uint8Array[] = []
   #flushedBytes = 0
 
@@ -148,7 +151,7 @@ class JsonWriter {
     if (this.#flushedBytes > 0) this.#flushed.length = this.#flushedBytes = 0
   }
 
-  /** Ensures that the chunk has space for `bytes` more bytes, and returns the offset to write at. */
+  /** Ensures that the output buffer has space for `bytes` more bytes, and returns the offset to write at. */
   #reserve(bytes: number): number {
     if (this.#at + bytes > chunkBytes) this.#flush()
     return this.#at

@@ -13,7 +13,7 @@ export const batchKeysMax = 1000
 /** Maximum number of operations in a `batch/write` request. */
 export const batchOperationsMax = 10_000
 export const tokenBytesMax = 128
-/** Maximum number of records in a listing page. */
+/** Maximum number of records in one page of `GET /api/v1/kv` or of an index query. */
 export const listLimitMax = 1000
 export const listLimitDefault = 100
 export const Key = Type.Union(

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { RequestError } from '../keyspace/request-error.js'
 
 /**
- * Encodes a listing cursor: the format letter `a`, followed by the page's last key in base64url. The node keeps no
+ * Encodes a pagination cursor: the format letter `a`, followed by the page's last key in base64url. The node keeps no
  * state for cursors.
  */
 export function encodeCursor(lastKey: Uint8Array): string {
@@ -37,8 +37,9 @@ export function cursorAfter(key: Uint8Array): string {
 }
 
 /**
- * Returns the key that a cursor refers to. The key of a hashed cursor is looked up with `visitKeys`, which must call
- * `visit` for each key with the given prefix until `visit` returns false.
+ * Returns the key that a pagination cursor refers to. For a long key, the cursor has only a prefix and a hash, so the
+ * key is looked up with `visitKeys`. That function must call `visit` for each key with the given prefix, until `visit`
+ * returns false.
  */
 export async function keyOfCursor(
   cursor: string,

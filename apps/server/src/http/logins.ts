@@ -27,7 +27,8 @@ export class Logins {
   constructor(users: Users, password: string | undefined) {
     this.#users = users
     this.#isPassword = password === undefined ? undefined : passwordChecker(password)
-    // Clear the cache even when a user is only added, because until then that name resolved to `default`.
+    // Clear the cache even when a user is only added, because headers with the new user's name were cached as logins of
+    // `default`.
     users.listeners.add(() => this.#headerCache.clear())
   }
 

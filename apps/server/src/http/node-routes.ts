@@ -77,7 +77,7 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify(await probes.status())),
     )
 
-    // Concurrent requests share one checkup.
+    // Concurrent requests share one run of the node's disk and connectivity checks.
     let checkup: Promise<Checkup> | undefined
     app.post(
       '/api/v1/checkup',

@@ -99,8 +99,9 @@ function writeSiblings(
 }
 
 /**
- * How much of a record to write. `members` is like `values`, except that a collection's value is its description from
- * `readWithMembers` instead of its head record.
+ * How much of a record to write. For a collection, `values` writes only the type and size from its root record.
+ * `members` instead writes the JSON that `readWithMembers` has put in the value. For other records, the two are the
+ * same.
  */
 type Detail = 'keys' | 'values' | 'members'
 
@@ -116,12 +117,13 @@ function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void
     json.bytes(entry.value.subarray(1, -1))
   } else {
     json.ascii(`,"type":"${type}"`)
-    // A keys-only listing has no size, because it has not read the collection's head record.
+    // Omit the size if only keys were requested, because the value of the collection's root record, which holds the
+    // size, was not read.
     if (detail === 'values') writeNumber(json, ',"size":', decodeHead(entry.value).trees[0]!.count)
   }
   writeNumber(json, ',"version":', entry.version)
   writeTimes(json, entry)
-  // Omit the causal context from keys-only listings, because only a client that has seen the values may use it.
+  // Omit the causal context if only keys were requested, because only a client that has seen the values may use it.
   if (detail !== 'keys') writeSiblings(json, entry.context, entry.siblings)
   json.ascii('}')
 }
@@ -185,7 +187,7 @@ export const itemsJson = (
     endItems(json, rest)
   })
 
-/** Returns the response body for a listing page. `rest` has the fields that follow `items`. */
+/** Returns the response body for one page of listed records. `rest` has the fields that follow `items`. */
 export const pageJson = (entries: readonly BucketEntry[], withValues: boolean, rest: object): Buffer =>
   jsonBytes((json) => {
     json.ascii('{"items":[')
@@ -219,7 +221,8 @@ function writeLineMembers(json: JsonWriter, entry: BucketEntry): void {
     return
   }
   const { siblings } = entry
-  // Split the budget for escaped text among the siblings, so that the line stays short enough to be imported.
+  // Split the size limit for JSON-escaped text among the siblings, so that the exported line stays short enough to be
+  // imported.
   const escapeBudget = siblings && responseBytesMax / 2 / (siblings.length + 1)
   writeLineValue(json, ', "value": ', entry, escapeBudget)
   if (siblings === undefined) return

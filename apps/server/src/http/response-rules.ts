@@ -10,7 +10,7 @@ import { jsonType, type Reply } from './kv-context.js'
 import type { RequestHead } from './request-head.js'
 import { hasBody } from './request-headers.js'
 
-/** Responses smaller than this do not count against the response budget. */
+/** Responses smaller than this do not count against the memory budget for unsent responses. */
 export const countedResponseBytesMin = 64 * 1024
 
 /** Called for errors that the client did not cause. */

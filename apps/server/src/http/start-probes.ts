@@ -13,8 +13,8 @@ import { readiness } from './readiness-response.js'
 import { hasBody } from './request-headers.js'
 
 /**
- * Delay before the probe server starts listening. A faster startup needs no probes, and an open port then still means
- * that the node is serving.
+ * Delay before the temporary server for health probes starts listening. If the node starts within this time, the HTTP
+ * port opens only once the node is really serving.
  */
 const listenDelayMs = 1000
 const warnMs = 10_000
@@ -72,8 +72,8 @@ export class StartProbes {
     const body = path === '/livez' ? { status: 'alive' } : path === '/readyz' ? notReady : { error }
     const json = JSON.stringify(body)
     const isStream = isEventSource(request)
-    // Close with lingering, because node:http calls `destroySoon` after the response, when an upload may still be
-    // arriving.
+    // node:http calls `destroySoon` after the response, when an upload may still be arriving. Discard that input before
+    // closing, so that the client gets the response instead of a reset.
     if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits, request)
     response.writeHead(path === '/livez' || isStream ? 200 : 503, {
       'content-type': isStream ? eventsType : 'application/json; charset=utf-8',

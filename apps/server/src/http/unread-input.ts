@@ -10,7 +10,7 @@ import { checkDeadline, checkTrailers, isMutation, recordRoute } from './request
  * part to restrict the change. These hooks apply to every Fastify route. Headers are checked in request-headers.ts.
  */
 
-/** Routes whose handlers check the deadline themselves, after parsing the body. */
+/** Routes whose handlers check the `caskade-deadline` header themselves, after parsing the body. */
 const routesCheckingDeadline = new Set([recordRoute, '/api/v1/kv/batch/write', '/api/v1/transactions'])
 
 /** Makes a mutating route reject all query parameters if it has no query schema. */

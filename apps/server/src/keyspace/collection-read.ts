@@ -10,7 +10,10 @@ import {
   type MemberPageRead,
 } from './forwarded-command-format.js'
 
-/** Reads a record like `getEntry`, but returns a collection's description and members as its value. */
+/**
+ * Reads a record like `getEntry`. If the key holds a collection, the returned value is JSON with its type, its size
+ * and, unless they are too large, its members.
+ */
 export function readWithMembers(store: RecordView, key: Uint8Array): Entry | undefined {
   const entry = store.getEntry(key)
   if (entry === undefined || !isOfCollection(entry.tag)) return entry
@@ -21,7 +24,10 @@ export function readWithMembers(store: RecordView, key: Uint8Array): Entry | und
 export const encodeMembersRead = (key: Uint8Array): Uint8Array =>
   Buffer.concat([Uint8Array.of(commandKind.members), key])
 
-/** Runs a forwarded `members` command at the leader. The reply has the same format as the reply to `reads`. */
+/**
+ * Runs `readWithMembers` at the leader for a forwarded `members` command. The reply is encoded by `encodeEntries`, like
+ * that of an ordinary read.
+ */
 export function runMembersRead(store: RecordView, command: Uint8Array): Uint8Array {
   const key = command.subarray(1)
   return replyOrFailure(() => encodeEntries([key], [readWithMembers(store, key)]))
@@ -37,7 +43,7 @@ export function memberPageIn(
   return collection && readMemberPage(collection, cursor, limit)
 }
 
-/** Runs a forwarded `memberPage` command at the leader. */
+/** At the leader, reads one page of a collection's members for a forwarded `memberPage` command. */
 export const runMemberPageRead = (store: RecordView, command: Uint8Array): Uint8Array =>
   replyOrFailure(() => encodeMemberPage(memberPageIn(store, decodeMemberPageRead(command))))
 

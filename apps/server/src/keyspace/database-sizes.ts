@@ -29,8 +29,8 @@ export interface DatabaseSize {
 }
 
 /**
- * Counts keys without making the store sort new writes as they arrive. Clients and monitors poll sizes regularly, which
- * would otherwise keep that sorting switched on.
+ * Counts keys without switching the store to sorting new memtable writes as they arrive, which other scans do. Clients
+ * and monitors poll sizes regularly, so that sorting would otherwise stay switched on.
  */
 function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
   const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
@@ -50,15 +50,16 @@ export function* databaseSizes(store: Store, countedMax = 1000): Steps<DatabaseS
   try {
     return yield* (store.capabilities.ordered ? countedSizes : sampledSizes)(store, keysEstimate, countedMax)
   } catch (error) {
-    // Fall back to the estimate: clients send INFO when they connect, so INFO must work despite a corrupt table.
+    // Fall back to the store's own key estimate: clients send INFO when they connect, so INFO must work despite a
+    // corrupt table.
     if (!(error instanceof CorruptionError)) throw error
     return [{ keys: keysEstimate }]
   }
 }
 
 /**
- * Estimates the total number of keys in all databases. Unlike the store's own estimate, this one excludes collection
- * pages.
+ * Estimates the total number of keys in all databases. Unlike the store's own estimate, this one excludes the B-tree
+ * pages of collections.
  */
 export function* estimatedKeys(store: Store): Steps<number> {
   if (store.isFormatRaised !== true || !(yield* mayHavePrefix(store, hiddenPrefix(hiddenSpace.owner))))
@@ -92,8 +93,8 @@ function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[
 }
 
 /**
- * Whether the store may have a key with this prefix. Probing one key space does not sort memtables that have no records
- * in that space.
+ * Whether the store may have a key with this prefix. Memtables are sorted on demand, and this probe skips sorting those
+ * that have no records in the prefix's key space.
  */
 function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
@@ -104,7 +105,10 @@ function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
   }
 }
 
-/** Whether a database other than 0 may have keys. No memtable is sorted if those databases are unused. */
+/**
+ * Whether a database other than 0 may have keys. If those databases are unused, the check avoids the cost of sorting a
+ * memtable.
+ */
 export function* mayHaveDatabases(store: Store): Steps<boolean> {
   for (const prefix of databasePrefixes.slice(1)) if (yield* mayHavePrefix(store, prefix)) return true
   return false
@@ -124,8 +128,8 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
   if (!counts.includes(limit)) return sizes
   counts.push((yield* countWithoutSortingAhead(store, { ...pageKeys, limit })).keys)
   yield* sortSteps(store)
-  // Divide the uncounted keys among the large databases and the collection pages, in proportion to their sizes in
-  // bytes.
+  // Divide the uncounted keys among the databases that reached the count limit and the B-tree pages of collections, in
+  // proportion to their sizes in bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0
     return Math.max(1, store.approximateSize(range) - (index === 0 ? store.approximateSize(databaseKeys) : 0))

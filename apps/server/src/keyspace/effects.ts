@@ -1,6 +1,9 @@
 import { LimitError } from '@caskade/engine'
 
-/** Maximum total size of the effects that one command, script or transaction may defer. */
+/**
+ * Maximum total size of the side effects, such as published messages, that one command, script or transaction may
+ * defer.
+ */
 const heldBytesMax = 64 * 1024 * 1024
 /** Estimated memory overhead per effect, in addition to its payload. */
 const effectBytes = 200
@@ -35,7 +38,7 @@ export class Effects {
     this.#held.push(effect)
   }
 
-  /** Defers effects until the matching `release`. */
+  /** Defers all side effects that are added until the matching `release`. */
   hold(): void {
     this.#depth++
   }

@@ -164,7 +164,7 @@ export function readRedisCommand(bytes: Uint8Array, args: CommandArguments, at =
 const readU32 = (bytes: Uint8Array, at: number): number =>
   (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 
-// WATCH and EXEC
+// Formats for WATCH (fetching key versions) and EXEC (running queued commands)
 
 /** Encodes a request for the versions of these stored keys, which already include any database prefix. */
 export function encodeStoredVersionsRequest(keys: readonly Uint8Array[]): Uint8Array {
@@ -260,7 +260,7 @@ export function decodeReplies(reply: Uint8Array): Uint8Array[] | undefined {
   return replies
 }
 
-// Commands in a lane
+// Format of commands with an idempotency token: a reusable slot (`lane`) and a counter (`serial`)
 
 export interface LaneToken {
   readonly lane: Uint8Array
@@ -284,9 +284,12 @@ export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly com
   return { lane: reader.shortBytes(), serial: reader.varint(), command: reader.bytes(reader.remaining) }
 }
 
-// Bucket changes
+// Format of the barrier command that waits for a leader to adopt a new topology, as in bucket changes
 
-/** Encodes a fence command. The reply is one byte: 1 if the leader's topology has reached `epoch`, otherwise 0. */
+/**
+ * Encodes a barrier command, which changes no record. The reply is one byte: 1 if the leader's topology has reached
+ * `epoch`, otherwise 0.
+ */
 export function encodeFence(epoch: number): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.fence)
@@ -296,7 +299,7 @@ export function encodeFence(epoch: number): Uint8Array {
 
 export const decodeFence = (command: Uint8Array): number => readerOf(command).varint()
 
-// Deletions for a clear, and index maintenance
+// Formats for bulk deletions (as in FLUSHALL) and for index maintenance
 
 function writeKeys(writer: ByteWriter, keys: readonly Uint8Array[]): Uint8Array {
   for (const key of keys) writer.shortBytes(key)
@@ -322,7 +325,10 @@ export interface ForwardedIndexWork extends Pick<IndexWork, 'action' | 'keys'> {
   readonly index?: { readonly number: number } | undefined
 }
 
-/** Encodes index work for the leading keys, up to about 1 MiB of them. The index is identified by its number. */
+/**
+ * Encodes a command that adds, removes or checks index entries. It includes only the first keys, up to about 1 MiB of
+ * them. The index is identified by its number.
+ */
 export function encodeIndexWork({ action, index, keys }: ForwardedIndexWork): Uint8Array {
   const writer = sharedWriter()
   writer.u8(commandKind.indexWork)
@@ -352,7 +358,7 @@ export function decodeIndexWorkDone(reply: Uint8Array): IndexWorkDone {
   return { count: reader.varint(), found: readKeys(reader) }
 }
 
-// Record reads and operations
+// Formats for batch reads, and for lists of get, put, delete and check operations
 
 const operationTypes: readonly RecordOperation['type'][] = ['put', 'delete', 'get', 'check']
 const conditionKinds = ['equals', 'differs', 'exists'] as const
@@ -377,7 +383,8 @@ export function decodeReads(command: Uint8Array): { keys: Uint8Array[]; bytesMax
 }
 
 /**
- * Encodes a list of operations. Set `hasToken` for a transaction with an idempotency token, which adds a fingerprint.
+ * Encodes a list of operations. Set `hasToken` for a transaction with an idempotency token, which adds a SHA-256 hash
+ * of the operations.
  */
 export function encodeOperations(operations: readonly RecordOperation[], hasToken = false): Uint8Array {
   const writer = sharedWriter()
@@ -406,8 +413,8 @@ export function encodeOperations(operations: readonly RecordOperation[], hasToke
 }
 
 /**
- * Returns the fingerprint of an operations command or its reply: a hash of the operations, or empty without a token.
- * Comparing the two shows whether the reply stored for a token belongs to this command.
+ * Returns the hash of the operations from an `operations` command or its reply. It is empty if there is no idempotency
+ * token. Comparing the two hashes shows whether the reply stored for a token belongs to this command.
  */
 export const fingerprintOf = (bytes: Uint8Array): Uint8Array =>
   bytes[1] === 0 ? noFingerprint : bytes.subarray(2, 2 + bytes[1]!)
@@ -441,7 +448,7 @@ function readerOf(bytes: Uint8Array): ByteReader {
   return reader
 }
 
-// Replies
+// Formats of the leader's replies
 
 /** The first byte of a reply. */
 const replyKind = { done: 0, failed: 1 } as const
@@ -465,7 +472,10 @@ function throwIfFailed(reply: Uint8Array): void {
 
 const list = new WriteListBuilder()
 
-/** Encodes the reply to a `reads` command as a write list, in which a missing record appears as a deletion. */
+/**
+ * Encodes the reply to a `reads` command in the format of a write batch: a put for each record found, and a deletion
+ * for each missing one.
+ */
 export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (Entry | undefined)[]): Uint8Array {
   list.clear()
   for (let index = 0; index < entries.length; index++) {

@@ -11,7 +11,10 @@ export function encodeGarbageStep({ ownerKey, version, deleted }: GarbageStep): 
   return writer.copy()
 }
 
-/** Runs a forwarded step of the collection garbage collector at the leader. The reply is a list with one version. */
+/**
+ * At the leader, runs a forwarded step of deleting the B-tree pages that a removed collection has left behind. The
+ * reply is a list with one version.
+ */
 export function runEncodedGarbageStep(store: CommandStore, command: Uint8Array): Uint8Array {
   const reader = new ByteReader()
   reader.reset(command, 1)

@@ -25,7 +25,7 @@ export function loadEach(
   return loads && Promise.all(loads)
 }
 
-/** Prefetches stored keys, which already include any database prefix. */
+/** Prefetches the records of these keys, which must already include any database prefix. */
 export const loadKeys = (
   loader: RecordLoader | undefined,
   keys: readonly Uint8Array[],

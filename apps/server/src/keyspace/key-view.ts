@@ -11,7 +11,7 @@ import { type BucketTable, bucketChangingError } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
 export interface KeyAccess {
-  /** The stored key, as latin1. */
+  /** The key, including any database prefix, as a latin1 string. */
   readonly key: string
   /** `miss` is a read that found no record. `create` is a put of a key that is known not to have existed. */
   readonly kind: 'miss' | 'create' | 'put' | 'delete' | 'event'
@@ -38,8 +38,9 @@ export interface WriteCounter {
 const writeBytes = 16
 
 /**
- * Wraps the store for a command body, on every route. A view can add the database prefix to keys, apply a bucket's
- * default TTL, count written bytes, and record accesses for keyspace events.
+ * Wraps the store on which a command runs, whether standalone, at a leader or in a multi-master bucket. This wrapper (a
+ * view) can add the database prefix to keys, apply a bucket's default TTL, count written bytes, and record accesses for
+ * keyspace events.
  *
  * `inDatabase`, `inBuckets`, `withWriteCounter` and `withRecorder` each return a new view with one of these features
  * added. Views never nest: a view of a view copies its settings and wraps the underlying store directly.
@@ -137,7 +138,7 @@ class KeyView implements PartitionStore {
     return this.store.atomic(apply)
   }
 
-  /** The underlying store's loader. It expects stored keys, including the database prefix. */
+  /** The underlying store's prefetcher for records on disk. It expects keys that include the database prefix. */
   get loader(): RecordLoader | undefined {
     return this.store.loader
   }
@@ -186,19 +187,22 @@ class KeyView implements PartitionStore {
   }
 }
 
-/** Returns the store underneath a view, or `store` itself if it is not a view. */
+/** Returns the store underneath a `KeyView` wrapper, or `store` itself if it is not wrapped. */
 export const baseStoreOf = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)
 
 /**
- * Wraps a store in a view, unless it is one already. A view reports the empty key as missing, whereas a store would
- * throw.
+ * Wraps a store in a `KeyView`, unless it is one already. The wrapper reports the empty key as missing, whereas a store
+ * would throw.
  */
 export const asView = (store: CommandStore): CommandStore => (store instanceof KeyView ? store : new KeyView(store))
 
-/** Returns the database that a view selects, or 0 for a plain store. */
+/** Returns the Redis database that a `KeyView` wrapper selects, or 0 for an unwrapped store. */
 export const databaseOf = (store: CommandStore): number => (store instanceof KeyView ? store.database : 0)
 
-/** Returns a view that prefixes all keys for `database`, replacing any database that `store` has selected. */
+/**
+ * Returns a store wrapper that adds the prefix of `database` to all keys, replacing any database that `store` has
+ * selected.
+ */
 export function inDatabase(store: CommandStore, database: number): CommandStore {
   if (database === databaseOf(store)) return store
   const view = new KeyView(store)
@@ -207,8 +211,8 @@ export function inDatabase(store: CommandStore, database: number): CommandStore 
 }
 
 /**
- * Returns a leader's view that applies each bucket's default TTL. The view rejects multi-master keys, which only nodes
- * with an outdated topology send to a leader.
+ * Wraps a leader's store so that writes get their bucket's default TTL. The wrapper rejects multi-master keys, which
+ * only nodes with an outdated topology send to a leader.
  */
 export function inBuckets(store: PartitionStore, buckets: BucketTable | undefined): PartitionStore {
   if (buckets === undefined) return store
@@ -218,8 +222,8 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
 }
 
 /**
- * Returns a view for collection pages, which have no database prefix, bucket or keyspace events. Only the write counter
- * is kept.
+ * Returns the store to use for the internal B-tree pages of collections, which have no database prefix, bucket or
+ * keyspace events. Only the counting of written bytes is kept.
  */
 export function hiddenViewOf(store: CommandStore): CommandStore {
   if (!(store instanceof KeyView)) return store

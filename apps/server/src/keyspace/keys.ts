@@ -12,7 +12,7 @@ import type { ListRange } from '@caskade/engine/internal'
 
 /*
  * Defines which keys clients may use and see. Besides the keys of database 0, the store holds the prefixed keys of
- * databases 1 to 15, and hidden transaction records.
+ * databases 1 to 15, and the internal records of transactions.
  */
 
 /** A list of keys, exposed as byte slices so that a request needs no allocation per key. */
@@ -75,7 +75,7 @@ export const visibleRanges: readonly KeyRange[] = [
 /** A key that sorts after all keys of databases 1 to 15, and before the next key of database 0. */
 const afterDatabases = Uint8Array.of(...databaseKeys.gte, 255)
 
-/** Returns the listing range of the keys that a database's clients see. */
+/** Returns the scan options that select the keys that a database's clients see. */
 export const keysOf = (database: number): ListRange => ({ purpose: 'listed', database, keysOnly: true })
 
 /** Converts a stored key to the key that the database's clients see. */
@@ -83,8 +83,8 @@ export const withoutDatabasePrefix = (database: number, key: Uint8Array): Uint8A
   database === 0 ? key : key.subarray(databasePrefixes[database]!.length)
 
 /**
- * Returns the cursor from which an ordered listing continues after `key`. A listing of database 0 skips the keys of
- * other databases, and hidden keys.
+ * Returns the key after which an ordered scan continues, if its previous page ended at `key`. A scan of database 0
+ * skips ahead past the keys of other databases and internal keys.
  */
 export const continuation = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 && (databaseOfKey(key) > 0 || isHiddenKey(key)) ? afterDatabases : key

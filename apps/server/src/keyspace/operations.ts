@@ -77,8 +77,8 @@ export interface OperationsOutcome {
 const transactionBytesMax = 11 * 1024 * 1024
 
 /**
- * Like `readVerified`, but may skip checksum reverification. The records must only be sent to a client, never stored
- * again.
+ * Like `readVerified`, but may skip rechecking checksums that were verified earlier. The records must therefore only be
+ * sent to a client, never stored again.
  */
 export const readRecords: typeof readVerified = (store, keys, bytesMax) =>
   withPlainReads(true, () => readVerified(store, keys, bytesMax))
@@ -219,8 +219,8 @@ export function applyWrites(store: CommandStore, reader: OperationReader, now: n
       const expiresAt = reader.expiryOf(i, now) ?? store.borrow(key, start, end)?.expiresAt ?? 0
       const value = reader.valueBytes(i)
       const tag = reader.tagOf(i)
-      // A restore writes collection pages separately from their head records, so cached collection state may become
-      // stale.
+      // A restore writes a collection's B-tree pages separately from its root record, so cached collection state may
+      // become stale.
       if (kindOf(tag) === 'page') store.batches?.invalidateAll()
       version = store.putFrom(key, start, end, value, reader.valueStart(i), reader.valueEnd(i), expiresAt, tag, now)
     } else if (type === 'delete' && (!skipsMissing || store.borrow(key, start, end) !== undefined))
@@ -243,8 +243,8 @@ export function runOperations(
   const failed = failedConditions(store, list)
   if (failed !== undefined) return { failed, version: 0, records: [] }
   const records = readAll(store, operations)
-  // Only a single deletion checks for a missing record. In a transaction, deleted records may belong to other
-  // partitions, from which they were not fetched.
+  // Skip the deletion of a missing record only in a single operation without a token. In a transaction, a deleted key
+  // may belong to another partition, and its record was not fetched from there.
   const apply = () => applyWrites(store, list, now, operations.length === 1 && !hasToken)
   return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
 }

@@ -26,11 +26,11 @@ const keysPerStep = 4000
 const syncMs = 30_000
 
 /**
- * Implements `DatabaseEnv` for a cluster member, so that engine features such as indexes, history and the collection
- * garbage collector work across the cluster. `NodeEnv` delegates to it once the node is clustered.
+ * Implements `DatabaseEnv` for a cluster member, so that engine features such as indexes, the change history and the
+ * collection garbage collector work across the cluster. `NodeEnv` delegates to it once the node is clustered.
  *
- * Reads become cluster-wide listings, write steps become commands at partition leaders, and bulk work runs as range
- * jobs. The catalog is stored in the topology.
+ * Reads become cluster-wide scans, writes become commands at partition leaders, and bulk work runs as scatter-gather
+ * jobs (`RangeJobs`). The catalog (database-wide settings such as indexes and users) is stored in the topology.
  */
 export class ClusterEnv implements DatabaseEnv {
   readonly runtime: Runtime
@@ -69,7 +69,10 @@ export class ClusterEnv implements DatabaseEnv {
     await this.history.sharedCatalog.change(edit)
   }
 
-  /** Registers a listener that is called with each new topology, even if the catalog has not changed. */
+  /**
+   * Registers a listener for the catalog (database-wide settings). It is called with each new topology, even if the
+   * catalog has not changed.
+   */
   onChange(listener: (catalog: Catalog | undefined) => void): void {
     this.#partitions.catalogListeners.push(listener)
   }
@@ -79,8 +82,8 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   /**
-   * Propagates the catalog to the other nodes. This does nothing without a topology: nodes that join later get the
-   * catalog then.
+   * Propagates the catalog (database-wide settings) to the other nodes. Does nothing while this node has no topology,
+   * because nodes that join later get the catalog then.
    */
   async spread(): Promise<void> {
     await this.#partitions.node.history?.sharedCatalog.spread()
@@ -138,7 +141,8 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   /**
-   * Deletes a range of index entries through the journals, so that all replicas of a partition keep the same records.
+   * Deletes a range of index entries through the partitions' replicated logs, so that all replicas of a partition keep
+   * the same records.
    */
   async remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void> {
     for await (const _ of this.jobs.run({ action: { name: 'unindex' }, ranges: [range] })) await round?.pause(0)

@@ -24,7 +24,10 @@ import { WriteSteps } from './write-steps.js'
 
 export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
   readonly settings: EvictionSettings
-  /** Size of the entire database at the latest count, or `undefined` before the first count. */
+  /**
+   * Size of the entire database in bytes when the evictor last measured it, or `undefined` before the first
+   * measurement.
+   */
   bytes: number | undefined
   onEvicted(key: Uint8Array): void
 }
@@ -39,8 +42,8 @@ interface WritesRequest {
 }
 
 /**
- * Starts or polls an eviction walk at a leader. The first request with a new `id` starts the walk, and aborts the
- * earlier walk of the same requester (`asker`).
+ * Starts or polls an eviction walk, a leader's scan of its keys for eviction. The first request with a new `id` starts
+ * the scan, and aborts the earlier one of the same requesting node (`asker`).
  */
 interface RemoteWalkRequest {
   readonly about: 'eviction-walk'
@@ -50,7 +53,7 @@ interface RemoteWalkRequest {
   readonly partitions: readonly number[]
 }
 
-/** The result of an eviction walk. Both fields are absent while the walk is running. */
+/** The result of a leader's eviction scan. Both fields are absent while the scan is running. */
 interface WalkResponse {
   census?: Census
   error?: string
@@ -93,8 +96,9 @@ export class ClusterEviction implements EvictionTarget {
   }
 
   /**
-   * Whether this node runs the evictor, which is the job of the first available partition's leader. During a network
-   * partition, two nodes may run it. That is harmless, because applying a cutoff twice evicts the same keys.
+   * Whether this node runs the cluster's evictor, which is the job of the first available partition's leader. During a
+   * network partition, two nodes may run it. That is harmless, because evicting up to the same threshold twice removes
+   * the same keys.
    */
   get runsEvictor(): boolean {
     const { count, node } = this.#partitions
@@ -103,7 +107,8 @@ export class ClusterEviction implements EvictionTarget {
     return false
   }
 
-  // Methods that the evictor calls
+  // Coordinator side: the `EvictionTarget` methods through which the evictor measures writes and starts the leaders'
+  // scans
 
   get hasOnlyLru(): boolean {
     return protocolOf(this.#partitions.node.topology!) < gates.evictionRankings.protocol
@@ -150,22 +155,23 @@ export class ClusterEviction implements EvictionTarget {
     return results.flat()
   }
 
-  // Methods that run at each leader
+  // Leader side: scanning the local keys and deleting the victims
 
   stopWalks(): void {
     for (const { controller } of this.#walks.values()) controller.abort()
   }
 
   /**
-   * Starts or polls a walk. Returns `undefined` if the requester's eviction settings differ, which lasts until both
-   * nodes have the newer settings.
+   * Starts or polls an eviction scan of this leader's keys. Returns `undefined` if the requester's eviction settings
+   * differ, which lasts until both nodes have the newer settings.
    */
   #handleWalkRequest(request: RemoteWalkRequest): WalkResponse | undefined {
     const earlier = this.#walks.get(request.asker)
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
     if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
-    // Until an upgrade is finished, every policy runs as LRU, which needs read tracking.
+    // Until a rolling upgrade is finished, requests name no ranking and every eviction policy runs as LRU, which needs
+    // read tracking.
     if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const response: WalkResponse = {}
     const controller = new AbortController()
@@ -181,7 +187,7 @@ export class ClusterEviction implements EvictionTarget {
     const partitions = this.#partitions
     // Yield first, because commands must not be submitted while the node is handling a peer message.
     await round.pause(0)
-    // Walk only the partitions that this node leads. A follower's replica may lag, and still have deleted keys.
+    // Scan only the partitions that this node leads. A follower's replica may lag, and still have deleted keys.
     const ledPartitions = new Set(requested.filter((partition) => this.#leads(partition)))
     let error = ledPartitions.size < requested.length ? 'some partitions are changing their leader' : undefined
     const partitionOf = (key: Uint8Array) => partitions.of(key, 0, key.length)
@@ -222,7 +228,7 @@ export class ClusterEviction implements EvictionTarget {
     const { settings, victims } = decodeEvictionStep(command)
     const done = encodeVersions([])
     if (!areSameSettings(settings, this.#node.settings)) return done
-    // If keys must be loaded from disk, the step is postponed and runs again later.
+    // If keys must be loaded from disk, this eviction command is postponed and runs again later.
     if (
       store.loader &&
       loadKeys(

@@ -1,8 +1,8 @@
 import type { Runtime } from '@caskade/engine/internal'
 
 /*
- * A node must answer a peer request within one event loop turn. If its store has many writes to sort before it can
- * scan, it sorts some with `Store.prepareScan` and responds with `null`, and the requester retries.
+ * A node must answer a peer request within one event loop turn. If its memtable has many writes to sort before it can
+ * be scanned, the node sorts some with `Store.prepareScan` and responds with `null`, and the requester retries.
  */
 
 export interface DeferrableRequest {
@@ -10,8 +10,8 @@ export interface DeferrableRequest {
 }
 
 /**
- * Time after which the responder must finish sorting in one turn. In release 0.2, writes can arrive faster than
- * incremental sorting handles them.
+ * Time after which the responding node must finish sorting its memtable in one event loop turn. In release 0.2, writes
+ * can arrive faster than incremental sorting handles them.
  */
 const incrementalSortMsMax = 15_000
 

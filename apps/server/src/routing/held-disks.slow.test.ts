@@ -114,7 +114,7 @@ describe.runIf(process.platform === 'linux')('while syncs wait', () => {
     const added = await cluster.add()
     await change({ drain: [added.number] })
     await moved()
-    // Write enough entries that a new replica gets a snapshot instead of the journal.
+    // Write enough entries that a new replica gets a snapshot instead of replaying the log.
     for (let i = 0; i < 80; i++) await client.set(`key${i}`, 'value')
     const disks = holdSyncs([added], 'records')
     await change({ add: [added.number], drain: [third.number] })

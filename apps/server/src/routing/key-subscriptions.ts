@@ -16,8 +16,8 @@ interface Subscription {
   readonly leader: number
   readonly requestedAtMs: number
   /**
-   * When `hasData` was last set or the subscription renewed. This keeps the prediction for a busy queue after its
-   * subscription has expired.
+   * When `hasData` was last set or the subscription renewed. The entry is removed only some time after this, so a busy
+   * queue keeps its `hasData` even after its subscription has expired.
    */
   usedAtMs: number
   hasData: boolean
@@ -26,7 +26,7 @@ interface Subscription {
 interface KeysMessage {
   readonly about: 'waits-for' | 'written'
   readonly node: number
-  /** Stored keys, as latin1. */
+  /** The keys, including any database prefix, as latin1 strings. */
   readonly keys: readonly string[]
 }
 
@@ -43,7 +43,7 @@ export class KeySubscriptions {
   readonly #partitions: Partitions | undefined
   /** Leader side: the expiry time of each subscription, by key and subscribing node. */
   readonly #subscribers = new Map<string, Map<number, number>>()
-  /** Leader side: the keys written in this turn, by the node to notify. */
+  /** Leader side: the keys written in this event loop turn, by the node to notify. */
   readonly #writtenKeys = new Map<number, Set<string>>()
   /** Subscriber side: this node's subscriptions, by key. */
   readonly #subscriptions = new Map<string, Subscription>()
@@ -99,15 +99,18 @@ export class KeySubscriptions {
   }
 
   /**
-   * Predicts whether the key has data, from its latest read, pop or notification. Returns `undefined` if there is no
-   * prediction.
+   * Predicts whether the key's collection has elements, from its latest read, pop or write notification. Returns
+   * `undefined` if that is unknown.
    */
   expectsData(key: string): boolean | undefined {
     if (this.#subscriptions.get(key)?.hasData === true) return true
     return this.isSubscribed(key) ? false : undefined
   }
 
-  /** Sets the prediction that `expectsData` returns. It is stored only for keys that have had a subscription. */
+  /**
+   * Records whether the key's collection probably has elements, for `expectsData`. Does nothing unless the key has
+   * recently had a subscription.
+   */
   expect(key: string, hasData: boolean): void {
     const subscription = this.#subscriptions.get(key)
     if (subscription === undefined) return

@@ -8,7 +8,7 @@ import { testNode } from '../testing/test-node.js'
 
 /*
  * Tests requests during the switch from standalone to cluster. When a second node joins, the first has no topology
- * until it has opened its journals.
+ * until it has opened its replicated logs.
  */
 
 const incr = "return(redis.call('incr',ARGV[1]))"
@@ -118,7 +118,8 @@ test('the node that joins serves clients only when it can pass their messages on
   const first = await start(0)
   await first.partitions!.node.beginCluster()
   await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
-  // A joining node gets its topology before it records its start. Make that record fail twice, to prolong the gap.
+  // A joining node gets its topology before it records its own start. Make that recording fail twice, to prolong the
+  // time between the two.
   let failures = 2
   failToRecordStart(() => failures-- > 0)
   const redis = await redisClient(await start(1, { join: [peer(0)] }))

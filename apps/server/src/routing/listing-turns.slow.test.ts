@@ -9,8 +9,8 @@ const workMax = 30_000
 const [expiredKeys, liveKeys] = [130_000, 32_000]
 
 /**
- * Counts the records and sorting steps of all scans, in total and per turn. Sorting steps that run implicitly inside
- * `next` are included.
+ * Counts the records read and the memtable sorting steps of all scans, in total and per event loop turn. Sorting steps
+ * that run implicitly inside `next` are included.
  */
 function countWork(store: Store): { all: number; mostInTurn: number } {
   const work = { all: 0, mostInTurn: 0 }

@@ -49,7 +49,7 @@ export interface QuorumWrite {
   readonly context: Uint8Array | undefined
   readonly level: Level | undefined
   readonly w: number | undefined
-  /** Whether a put without a context first reads the key, and replaces the siblings that it finds. */
+  /** Whether a put without a causal context first reads the key, and replaces the siblings that it finds. */
   readonly readsFirst?: boolean
   /** A complete set of siblings to write instead of the value of `operation`. */
   readonly restoredRecord?: RestoredRecord
@@ -63,23 +63,23 @@ export interface KeyWrites {
 }
 
 /**
- * How a batch put without a context treats the key's existing siblings:
+ * How a batch put without a causal context treats the key's existing siblings:
  *
  * - `add`: keeps them.
  * - `replace`: replaces the siblings that a quorum read finds.
- * - `restore`: replaces the minting replica's siblings without a read, because only an earlier attempt can have written
- *   the key.
+ * - `restore`: replaces, without a read, the siblings on the replica that accepts the write. Only an earlier attempt of
+ *   the same restore can have written the key.
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
 const noValue = Buffer.alloc(0)
 
 /**
- * Executes requests for keys of multi-master buckets. The command body runs on this node, between a quorum read and a
- * quorum write (see `QuorumRun`). `Router` calls it for HTTP requests, and Redis commands use `prepare`.
+ * Executes requests for keys of multi-master buckets. The command runs on this node, between a quorum read and a quorum
+ * write (see `QuorumRun`). `Router` calls it for HTTP requests, and Redis commands use `prepare`.
  *
  * No leader orders the writes, so clients' conditions and transactions are rejected, and writes to several keys are not
- * atomic. Counts and clears run as range jobs.
+ * atomic. Key counts and bulk deletions run as scatter-gather jobs (`RangeJobs`).
  */
 export class MultiMasterRoute {
   readonly #partitions: Partitions
@@ -94,8 +94,8 @@ export class MultiMasterRoute {
   }
 
   /**
-   * Creates the run for a request. Start it with `startAfter`. The bytes of the keys must not change until the run has
-   * ended.
+   * Creates the `QuorumRun` that executes a request. Start it with `startAfter`. The bytes of the keys must not change
+   * until the request has ended.
    */
   prepare(keys: KeyList, request: QuorumRequest): QuorumRun {
     const store = new FetchedStore(keys.keyCount > 1)
@@ -138,8 +138,8 @@ export class MultiMasterRoute {
       let pendingCount = 0
       buckets.forEach((bucket, index) => {
         if (bucket === undefined) return
-        // A batch carries no context, so a session read becomes a quorum read, which sees everything that the session
-        // has written.
+        // A batch carries no causal context, so a session read becomes a quorum read, which sees everything that the
+        // session has written.
         const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, bucket)
         pendingCount++
         multiMaster.submitRead(bucket, keys[index]!, { level, r: quorum.r }, deadlineMs, (result) => {
@@ -220,7 +220,7 @@ export class MultiMasterRoute {
   write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
     const { operation, context, level, w, readsFirst, restoredRecord } = quorumWrite
     const isPut = operation.type === 'put'
-    // A deletion without a context would remove no siblings, so read first and delete the siblings found.
+    // A deletion without a causal context would remove no siblings, so read first and delete the siblings found.
     const readsBeforeDelete =
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
@@ -270,10 +270,11 @@ export class MultiMasterRoute {
   }
 
   /**
-   * Deletes one listed key for a clear. If the listing supplied a result, the deletion needs no read and is conditional
-   * on the listed version, so even a delayed deletion cannot remove a later write. Otherwise the key is read first.
+   * Deletes one key that a bulk deletion's scan has found. If the scan also read the record, the deletion is
+   * conditional on that version, so even a delayed deletion cannot remove a later write. Otherwise the key is read
+   * first.
    *
-   * Returns `changed` if the key has changed since the listing and nothing was deleted.
+   * Returns `changed` if the key has changed since the scan and nothing was deleted.
    */
   async deleteListed(
     bucket: MultiMasterBucket,

@@ -62,7 +62,10 @@ export class NodeEnv implements DatabaseEnv {
     return this.#partitions?.isClustered === true ? this.cluster! : this.#standalone
   }
 
-  /** The local store's catalog until the node has a topology. The first topology takes over that catalog. */
+  /**
+   * The database-wide settings, such as indexes and users. They come from the local store until the node has a
+   * topology. The first topology takes them over.
+   */
   get catalog(): Catalog | undefined {
     return (this.#partitions?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
   }
@@ -72,7 +75,8 @@ export class NodeEnv implements DatabaseEnv {
   }
 
   readonly onChange: DatabaseEnv['onChange'] = (listener) => {
-    // Ignore the local store's catalog once the node is clustered, because it is then only a lagging copy.
+    // Ignore the local store's catalog (database-wide settings) once the node is clustered, because it is then only a
+    // lagging copy of the one in the topology.
     this.#standalone.onChange((catalog) => this.#current === this.#standalone && listener(catalog))
     this.cluster?.onChange(listener)
   }
@@ -91,8 +95,8 @@ export class NodeEnv implements DatabaseEnv {
   readonly remove: DatabaseEnv['remove'] = (range, round) => this.#retryAfterSwitch((env) => env.remove(range, round))
 
   /**
-   * Runs a call that spans several turns. If the node becomes clustered meanwhile, the local store rejects the rest of
-   * the work, so the call is retried on the cluster.
+   * Runs a call that spans several event loop turns. If the node becomes clustered meanwhile, the local store rejects
+   * the rest of the work, so the call is retried on the cluster.
    */
   async #retryAfterSwitch<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
     const env = this.#current

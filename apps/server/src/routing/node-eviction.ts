@@ -22,7 +22,7 @@ import type { Partitions } from './partitions.js'
 import type { KeyObserver } from './route.js'
 
 export interface EvictionStats extends EvictionSettings {
-  /** Total size of the database's live keys and values at the latest count. */
+  /** Total size of the database's live keys and values when the evictor last measured it. */
   readonly bytes?: number | undefined
 }
 
@@ -36,8 +36,9 @@ export interface EvictionHooks {
 }
 
 /**
- * Owns a node's eviction settings, which are stored in the catalog, and starts or stops the evictors and read tracking
- * when the settings change. `Router` owns it. `CONFIG SET` calls `set`, and startup calls `applyFlags`.
+ * Owns a node's eviction settings, which are stored with the other database-wide settings (the catalog). It starts or
+ * stops the evictors and read tracking when they change. `Router` owns it. `CONFIG SET` calls `set`, and startup calls
+ * `applyFlags`.
  *
  * There is one evictor for standalone mode and one for cluster mode, and at most one of them is active.
  */
@@ -53,7 +54,10 @@ export class NodeEviction implements EvictingNode {
   readonly #hooks: EvictionHooks
   readonly #cluster: ClusterEviction | undefined
   #evictors: Evictor[] = []
-  /** The task that stores the command-line flags in the catalog. `undefined` unless flags are waiting to be stored. */
+  /**
+   * The background task that persists the command-line eviction flags as database-wide settings. `undefined` unless
+   * flags are waiting to be stored.
+   */
   #storingFlags: TaskHandle | undefined
 
   constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
@@ -62,7 +66,8 @@ export class NodeEviction implements EvictingNode {
     this.#partitions = partitions
     this.#hooks = hooks
     this.onGarbage = hooks.onGarbage
-    // In a cluster, timestamp a read with the next millisecond, so that it ranks after all writes of the current one.
+    // In a cluster, timestamp a read with the next millisecond, so that LRU ranks it as more recent than all writes of
+    // the current millisecond.
     this.reads = new RecentReads(store, () =>
       this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
     )
@@ -92,10 +97,10 @@ export class NodeEviction implements EvictingNode {
   }
 
   /**
-   * Stores this node's eviction flags in the catalog, if they differ from the flags stored last or switch eviction off.
-   * A restart therefore never undoes a CONFIG SET that switched eviction off.
+   * Persists this node's command-line eviction flags as database-wide settings, but only if they differ from the flags
+   * stored last or switch eviction off. A restart therefore never undoes a CONFIG SET that switched eviction off.
    *
-   * A member stores the flags in the background, because it must be able to start while its peers are down.
+   * A cluster member stores the flags in the background, because it must be able to start while its peers are down.
    */
   async applyFlags(change: Partial<EvictionSettings>): Promise<void> {
     const flags = JSON.stringify(change)
@@ -132,8 +137,8 @@ export class NodeEviction implements EvictingNode {
     const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
     if (!needsUpgrade) await env.catchUp()
     const stored = env.catalog?.eviction ?? noEviction
-    // Skip changes that have no effect. Applications often set the defaults explicitly, which should not create the
-    // first catalog.
+    // Skip changes that have no effect. Applications often set the defaults explicitly, which should not create a
+    // catalog (the persisted database-wide settings) where none exists yet.
     if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
       if (needsUpgrade)
         throw new RequestError(
@@ -163,13 +168,14 @@ export class NodeEviction implements EvictingNode {
       if (this.#isClustered) throw becomingMemberError()
     }
     const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
-    // A standalone store orders records by sequence number and a cluster by hybrid time, so each mode needs its own
-    // evictor.
+    // Eviction ranks records by sequence number on a standalone node, and by hybrid logical clock time in a cluster, so
+    // each mode needs its own evictor.
     const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
     this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
     if (cluster === undefined) return
-    // Do not evict while flags are waiting to be stored, because they may raise the limit.
+    // Do not evict while this node's command-line eviction flags are waiting to be stored, because they may raise
+    // `maxmemory`.
     const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
     this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
   }

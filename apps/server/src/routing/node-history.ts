@@ -12,9 +12,9 @@ import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
 export interface NodeHistoryStats extends HistorySettings {
-  /** The time span that the history currently covers. */
+  /** The time span that the change history currently covers. */
   readonly keptMs: number
-  /** Size of the history on this node. */
+  /** Size of the change history on this node. */
   readonly bytes: number
   readonly readers: number
 }

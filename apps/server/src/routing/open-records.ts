@@ -87,8 +87,8 @@ export async function openRecords(
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
     member = partitions.node
-    // Fsync the journals on the interval too. After a power loss, the store keeps only what the journals have, so its
-    // own fsyncs are not enough.
+    // Also fsync the partitions' replicated logs (journals) at the sync interval. After a power loss, the store keeps
+    // only what those logs have, so its own fsyncs are not enough.
     const syncJournals = () => partitions.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
@@ -150,8 +150,9 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
 }
 
 /**
- * Listens on a peer port that was in use at startup, as soon as the port is free. The previous holder may be a member
- * that is shutting down. Its cluster must be able to reach this node, so that this node learns that it is a stranger.
+ * Listens on a peer port that was in use at startup, as soon as the port is free. The previous holder may be a cluster
+ * member that is shutting down. That cluster must be able to reach this node, so that this node learns that another
+ * member is expected at its address, and refuses clients.
  */
 function withPeerPortWatch(
   opened: OpenRecords,

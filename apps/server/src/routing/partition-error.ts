@@ -22,7 +22,8 @@ const errorsByOutcome = {
 } as const
 
 /**
- * Maps an error back to a command outcome, as the inverse of `partitionError`. Any other error counts as `uncertain`.
+ * Maps a client-facing error back to the `CommandOutcome` for which `partitionError` creates it. Any other error counts
+ * as `uncertain`.
  */
 export const outcomeOf = (error: unknown): Exclude<CommandOutcome, 'ok'> =>
   (Object.keys(errorsByOutcome) as (keyof typeof errorsByOutcome)[]).find(
@@ -39,8 +40,8 @@ export const becomingMemberError = (): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
 
 /**
- * Rethrows the error of a clear that has already begun. Unavailability becomes `CASKADE_UNCERTAIN`, because some keys
- * may have been deleted.
+ * Rethrows the error of a bulk deletion that has already begun. Unavailability becomes `CASKADE_UNCERTAIN`, because
+ * some keys may have been deleted.
  */
 export function throwPartialClear(error: RequestError): never {
   if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error

@@ -52,7 +52,7 @@ export interface LeaderResponse {
 export interface ListedRange extends Partial<PageRange> {
   /** The database to list. Defaults to all databases. */
   readonly database?: number | undefined
-  /** Selects which record kinds to include. Defaults to `listed`. */
+  /** Selects which kinds of records to include. The default, `listed`, includes only those that clients see. */
   readonly purpose?: RecordPurpose
 }
 
@@ -108,7 +108,10 @@ export class Partitions {
   /** Handlers for peer requests, keyed by the request's `about` field. A handler returns the response. */
   readonly requestHandlers = new Map<string, (request: never) => unknown>()
   #services: CommandServices | undefined
-  /** Whether transactions also fetch the records that they only overwrite, as the keyspace event `new` requires. */
+  /**
+   * Whether transactions also fetch the records that they only overwrite. The keyspace event `new` requires this,
+   * because it depends on whether the key existed.
+   */
   fetchesAllKeys = false
   /** Defers each command's side effects until its writes are committed. */
   readonly effects = new Effects()
@@ -135,12 +138,12 @@ export class Partitions {
    */
   waitedMs: number | undefined
   /**
-   * Set by a Redis connection while it submits commands, if an earlier overdue command has timed out despite its grace
-   * period.
+   * Set by a Redis connection while it submits commands, if an earlier command that had already waited past the request
+   * timeout also used up its grace period (`timeoutMsMin`).
    */
   hasTimedOutAgain = false
   readonly requestTimeoutMs: number
-  /** Called with the catalog of each new topology, before `node.topology` is updated. */
+  /** Called with the catalog (database-wide settings) of each new topology, before `node.topology` is updated. */
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this standalone node begins to join a cluster. */
   onJoining: (() => void) | undefined
@@ -189,7 +192,10 @@ export class Partitions {
     return Math.floor(Math.min(this.node.heldUpMs(nowMs), this.requestTimeoutMs / 2))
   }
 
-  /** The grace period that even an overdue command gets, so that the tail of a long pipeline still runs. */
+  /**
+   * The grace period that a command gets even if it has already waited past the request timeout, so that the tail of a
+   * long pipeline still runs.
+   */
   get timeoutMsMin(): number {
     return this.requestTimeoutMs / 20
   }
@@ -209,8 +215,8 @@ export class Partitions {
   }
 
   /**
-   * Whether waiting for this partition is probably futile. Overdue commands for such a partition are rejected
-   * immediately.
+   * Whether waiting for this partition is probably futile. Commands for such a partition are rejected immediately if
+   * they have already waited past the request timeout.
    */
   isDown(partition: number): boolean {
     return this.hasTimedOutAgain || this.node.strong?.works(partition) !== true
@@ -237,18 +243,24 @@ export class Partitions {
     return !this.node.isAlone
   }
 
-  /** Whether all nodes support commands in idempotency lanes (see `ReplyLanes`). */
+  /**
+   * Whether all nodes support the idempotency tokens with which a command's reply can be recovered after its leader has
+   * died (see `ReplyLanes`).
+   */
   get hasLanes(): boolean {
     const { topology } = this.node
     return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
-  /** Whether all nodes support range job subtasks and filtered listings. */
+  /** Whether all nodes can run their share of a scatter-gather job (see `RangeJobs`), and filter the keys of a scan. */
   get hasRangeJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
   }
 
-  /** Whether all nodes support scans, comparisons and range job subtasks over multi-master records. */
+  /**
+   * Whether all nodes can scan and compare multi-master records, and run their share of a scatter-gather job over them
+   * (see `RangeJobs`).
+   */
   get hasBucketJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.bucketJobs.protocol
   }
@@ -387,8 +399,8 @@ export class Partitions {
   }
 
   /**
-   * Whether the cluster has other members with which this node does not communicate yet. With a full disk, this state
-   * can persist.
+   * Whether the cluster has other members, but this node has not yet started communicating with them. This state can
+   * persist if this node's disk is full.
    */
   get isStartingMember(): boolean {
     return this.node.strong === undefined && (this.node.topology?.members.length ?? 0) > 1
@@ -451,8 +463,8 @@ export class Partitions {
   }
 
   /**
-   * Returns the next page of strong records in encoded form, without allocating per record. A page for database 0 may
-   * also contain records of other databases.
+   * Returns the next page of records from the strong buckets, in encoded form and without allocating per record. A page
+   * for database 0 may also contain records of other databases.
    */
   async list({ database, filter, ...range }: ListedRange): Promise<ListedPage> {
     const page = await this.node.list(
@@ -531,7 +543,7 @@ export class Partitions {
     }
   }
 
-  /** Lets the cluster node run large commands on a worker thread. */
+  /** Lets the cluster node offload commands that are too large for a leader's event loop to a worker thread. */
   readonly largeRunner: LargeRunner = {
     keysOf: (command) => this.#services?.largeRunner.keysOf(command),
     begin: (job, notify) => this.#services!.largeRunner.begin(job, notify),
@@ -540,7 +552,7 @@ export class Partitions {
   /** Called by the cluster node to prefetch the keys of the commands in a peer message. */
   readonly prefetch: PrefetchCommands = (commands) => this.#services?.prefetch(commands)
 
-  /** Called by the cluster node to compile the key pattern of a filtered listing. */
+  /** Called by the cluster node to compile the key pattern with which a scan filters its results. */
   readonly compilePattern: CompilePattern = (pattern) => this.#services?.compilePattern(pattern)
 
   /**

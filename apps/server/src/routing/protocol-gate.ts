@@ -4,8 +4,8 @@ import { becomingMemberError } from './partition-error.js'
 import type { Partitions } from './partitions.js'
 
 /**
- * Throws unless the cluster has reached the gate's protocol version. `features` is a plural noun phrase for the error
- * message.
+ * Throws unless the cluster has reached `protocol`, the minimum protocol version for a feature. `features` is a plural
+ * noun phrase for the error message.
  */
 export function requireGate({ node }: Partitions, { protocol }: { readonly protocol: number }, features: string): void {
   if (node.topology === undefined) throw becomingMemberError()

@@ -49,5 +49,8 @@ export function readReceivers(response: Uint8Array): number[] {
   return receivers
 }
 
-/** Maximum size of a message, or of a list of names, that is sent to a peer. It must fit into one frame. */
+/**
+ * Maximum size of a pub/sub message, or of a list of names, that is sent to a peer. It must fit into one frame of the
+ * peer transport.
+ */
 export const relayedBytesMax = 12 * 1024 * 1024

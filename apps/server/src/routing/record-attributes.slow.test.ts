@@ -39,7 +39,7 @@ const getEach = (node: TestClusterNode, records: readonly { key: string }[], que
   Promise.all(records.map(async ({ key }) => (await bucketClient(node).get(key + query)).body))
 
 describe('in strong partitions', () => {
-  /** Returns the visible records in a node's local store. */
+  /** Returns the records in a node's local store, except internal ones. */
   const localReplicas = ({ server }: TestClusterNode) =>
     Array.from(server.store.scan())
       .filter(({ tag }) => tag !== valueTag.hidden)
@@ -123,7 +123,7 @@ describe('in strong partitions', () => {
 
   test('a new node gets them in snapshots, and a node that was away in entries', async () => {
     const cluster = await start(2)
-    // Write enough entries that a new replica gets a snapshot instead of the journal.
+    // Write enough entries that a new replica gets a snapshot instead of replaying the log.
     const early = recordsOf('early', 120)
     await putEach(cluster.node(1), early)
     const before = await getEach(cluster.node(1), early)

@@ -12,7 +12,10 @@ interface ReplicasRequest {
 /** One result per requested partition, or `null` where the node is not the leader. */
 type ReplicasResponse = ({ number: number; followers: number[] } | null)[]
 
-/** Asks a node to fsync its journals up to the LSN `ticket`, which defaults to their current end. */
+/**
+ * Asks a node to fsync its replicated logs (journals) up to the log sequence number `ticket`, which defaults to their
+ * current end.
+ */
 interface SyncRequest {
   readonly ticket?: number
 }
@@ -33,9 +36,9 @@ export function registerReplicationHandlers({ node, requestHandlers }: Partition
     .set('sync', ({ ticket: lsn }: SyncRequest) => node.strong?.syncJournals(lsn))
 }
 
-/** The known replication state of one partition's tracked writes. */
+/** Which nodes are known to have one partition's writes that the caller is waiting for. */
 interface PartitionProgress {
-  /** The journal index that covers the tracked writes, or 0 until the leader has reported it. */
+  /** The log index that covers the awaited writes, or 0 until the leader has reported it. */
   number: number
   leader: number
   /** The nodes that have the tracked writes, including the leader. */
@@ -54,7 +57,7 @@ export class ReplicationTracker {
   readonly #partitions: Partitions
   readonly #onDisk: boolean
   readonly #progress = new Map<number, PartitionProgress>()
-  /** Set this to stop polling once the counts are no longer needed. */
+  /** Set this to stop polling once the caller no longer waits for replication. */
   isEnded = false
 
   /**

@@ -11,24 +11,28 @@ import { decodeLaneCommand, type LaneToken } from '../keyspace/forwarded-command
  * command's outcome.
  */
 
-/** The first byte of the response to an outcome query. `done` is followed by the command's reply. */
+/**
+ * The first byte of a leader's response when it is asked whether an earlier command ran. `done` is followed by that
+ * command's reply.
+ */
 export const laneState = { notRun: 0, done: 1, unknown: 2 } as const
 
-/** Maximum size of a reply that is stored in the lane's record, which every replica writes to disk. */
+/** Maximum size of a reply that is stored for recovery after a leader failure. Every replica writes it to disk. */
 const storedReplyBytesMax = 64 << 10
-/** Maximum number of free lanes that are pooled per partition. */
+/** Maximum number of unused lanes (reusable idempotency slots) that are pooled per partition. */
 const freeLanesMax = 1024
 const serialBytes = 8
 const tooLateReply = Buffer.from('-ERR its node has given up this command\r\n')
 
 /**
- * Allocates idempotency lanes for the scripts that this node submits, and runs lane commands when this node is the
- * leader. A command runs only if its serial is higher than the one in its lane's record.
+ * Allocates lanes (reusable idempotency slots) for the scripts that this node submits, and runs commands that carry a
+ * lane when this node is the leader. Each lane has an internal record with the serial number of its latest command, and
+ * a command runs only if its own serial is higher.
  */
 export class ReplyLanes {
   readonly #name = randomBytes(12).toString('base64url')
   readonly #keyOf: ReturnType<typeof tokenKeys>
-  /** The pool of free lanes, indexed by partition. */
+  /** The pool of unused lanes (idempotency slots), indexed by partition. */
   readonly #free: Uint8Array[][] = []
   #lanes = 0
   #serial = 0
@@ -42,15 +46,17 @@ export class ReplyLanes {
     return { lane, serial: ++this.#serial }
   }
 
-  /** Returns a lane to the pool. Call it only when its command's outcome will not be queried again. */
+  /**
+   * Returns a lane (idempotency slot) to the pool. Call it only when its command's outcome will not be queried again.
+   */
   release(partition: number, { lane }: LaneToken): void {
     this.#free[partition] ??= []
     if (this.#free[partition].length < freeLanesMax) this.#free[partition].push(lane)
   }
 
   /**
-   * At the leader, runs a command and stores its outcome in the lane's record. If the command is empty, returns the
-   * outcome of that serial instead.
+   * At the leader, runs a command and stores its outcome in the internal record of its lane (idempotency slot). An
+   * empty command is a query instead, and returns the outcome of the earlier command with the same serial number.
    */
   run(
     store: PartitionStore,
@@ -80,7 +86,7 @@ export class ReplyLanes {
     if (latestSerial > serial) return Uint8Array.of(laneState.unknown)
     if (latestSerial === serial)
       return Uint8Array.from(latest!.bytes.subarray(latest!.valueStart + serialBytes, latest!.valueEnd))
-    // Record the serial as not run, so that the command is rejected if it arrives late.
+    // Record that the command with this serial number has not run, so that it is rejected if it arrives late.
     saveState(laneState.notRun)
     return Uint8Array.of(laneState.notRun)
   }

@@ -4,20 +4,28 @@ import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-t
 import { type KeyList, keyName } from '../keyspace/keys.js'
 import { isWrite, OperationList, type RecordOperation } from '../keyspace/operations.js'
 
-/** The properties of a request that the router needs to validate it and choose its route. */
+/** The properties of a request that the router needs to validate it and to decide where it runs. */
 export interface Request extends KeyList {
-  /** The selected database, or `undefined` if the keys are stored keys, which may belong to any database. */
+  /**
+   * The selected database, or `undefined` if the keys already include their database prefixes and may belong to any
+   * database.
+   */
   readonly database: number | undefined
   /** The database to which the request writes its last key, as in `MOVE` and `COPY`. */
   readonly targetDatabase?: number | undefined
   readonly writes: boolean
-  /** Whether the request may also use undeclared keys. See `Transaction.hasOtherKeys`. */
+  /**
+   * Whether the request may also use keys that it has not declared, as a script can. See `Transaction.hasOtherKeys`.
+   */
   readonly hasOtherKeys?: boolean
   /** Whether the request may use the empty key, which never has a record. */
   readonly allowsEmptyKey?: boolean
   /** An idempotency token, with which the request runs at most once. */
   readonly token?: Uint8Array | undefined
-  /** Whether the request writes a collection page to the key at `index`. Only a restore does this. */
+  /**
+   * Whether the key at `index` is that of a collection's internal B-tree page. Only a restore writes such keys
+   * directly.
+   */
   isPage?(index: number): boolean
   /**
    * Returns the reason why the request cannot use a key of this multi-master bucket, or `undefined` if it can.

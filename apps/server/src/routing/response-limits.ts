@@ -2,7 +2,7 @@ import { RequestError } from '../keyspace/request-error.js'
 
 /** Maximum size of the records, as JSON, in a response to a batch read. Larger reads are rejected. */
 export const responseBytesMax = 64 * 1024 * 1024
-/** Size of keys and values at which a listing page ends. */
+/** Total size of keys and values at which a page of scan results ends. */
 export const pageBytesMax = 1024 * 1024
 
 export const responseTooLarge = (): RequestError =>

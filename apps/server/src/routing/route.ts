@@ -41,13 +41,15 @@ export interface Requester {
   readonly checkPermissions?: ((operations: readonly RecordOperation[]) => void) | undefined
 }
 
-/** Turns the key accesses of command bodies into keyspace events. */
+/** Turns the key accesses of commands into Redis keyspace events. */
 export interface KeyObserver {
   readonly isOn: boolean
   readonly observe: Observe
   /** Reports that a database is flushed without per-key events. `undefined` means all databases. */
   flushed(database: number | undefined): void
-  /** Reports an evicted key. `isDirect` is true if the deletion bypassed the journal, as on a standalone node. */
+  /**
+   * Reports an evicted key. `isDirect` is true if the deletion bypassed the replicated log, as on a standalone node.
+   */
   evicted?(key: Uint8Array, isDirect: boolean): void
 }
 
@@ -60,7 +62,7 @@ export interface Route {
   readonly epoch: number | undefined
   /** The fraction of all records, from 0 to 1, of which this node holds a replica. */
   readonly localFraction: number
-  /** Maximum time for which a command body may run on the event loop. */
+  /** Maximum time for which one command may run on the event loop. */
   readonly runMsMax: number
   /** Maximum size of a published message. */
   readonly messageBytesMax: number
@@ -87,7 +89,7 @@ export interface Route {
   list(range: ListedRange): Promise<EntryPage>
   visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void>
   count(keys: CountedKeys, watcher: RangeWatcher): Promise<number>
-  /** Deletes the selected keys individually, so that the history and keyspace events include each key. */
+  /** Deletes the selected keys individually, so that the change history and keyspace events include each key. */
   deleteKeys(keys: KeySelection, watcher: RangeWatcher): Promise<void>
   /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
   clear(database: number | undefined): Promise<void>

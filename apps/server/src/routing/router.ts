@@ -70,8 +70,9 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
 const concurrentReadsMax = 64
 
 /**
- * Validates the requests of all ports, and dispatches each one to the standalone, strong or multi-master route. It owns
- * the routes and the node's database features: indexes, history, eviction and the collection garbage collector.
+ * Validates the requests of all ports, and dispatches each one to a route, which executes it: on the local store
+ * (standalone), at partition leaders (strong), or at a quorum of replicas (multi-master). It owns the routes and the
+ * node's database features: indexes, history, eviction and the collection garbage collector.
  *
  * HTTP handlers call the promise-based methods such as `read`, `write` and `transact`. Redis connections call `refusal`
  * and `locate`, then use the route directly. Every request must pass `refusal` before it runs. See
@@ -88,7 +89,10 @@ export class Router {
   readonly history: NodeHistory
   readonly garbage: Collector
   readonly eviction: NodeEviction
-  /** The strong route. Like `multiMaster`, it is `undefined` if this node cannot be part of a cluster. */
+  /**
+   * Executes a cluster's requests at partition leaders, whereas `multiMaster` executes them at a quorum of replicas.
+   * Both are `undefined` if this node cannot be part of a cluster.
+   */
   readonly strong: StrongRoute | undefined
   readonly multiMaster: MultiMasterRoute | undefined
   readonly #standalone: StandaloneRoute
@@ -125,16 +129,16 @@ export class Router {
   }
 
   /**
-   * Makes running standalone listings fail at their next pause. A scan outlives its store, so a count of a billion keys
-   * would otherwise keep a stopped node's process running for minutes.
+   * Makes a standalone node's running key scans fail when they next yield to the event loop. Closing the store does not
+   * stop a scan, so a count of a billion keys would otherwise keep a stopped node's process running for minutes.
    */
   stopListings(): void {
     this.#standalone.isStopped = true
   }
 
   /**
-   * The route for keys outside multi-master buckets. It switches from standalone to strong when another node joins or a
-   * bucket is created.
+   * The executor for keys outside multi-master buckets. It switches from the local store (`StandaloneRoute`) to
+   * partition leaders (`StrongRoute`) when another node joins or a bucket is created.
    */
   get route(): Route {
     return this.partitions?.isClustered === true ? this.strong! : this.#standalone

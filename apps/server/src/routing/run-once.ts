@@ -39,7 +39,8 @@ export async function runOnce(
   isScript = false,
 ): Promise<Uint8Array> {
   const { runtime } = partitions
-  // A transaction runs in its token's partition, so give the token a hash tag for one of the keys' partitions.
+  // A transaction runs in the partition of its idempotency token, so give the token a hash tag for one of the keys'
+  // partitions.
   const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
   const name = runtime.uniqueName()
   let token = Buffer.from(tagOf(partitions, home) + name)
@@ -52,8 +53,9 @@ export async function runOnce(
     if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
   }
   let connectedAtMs = runtime.nowMs()
-  // Resolve the uncertainty by sending a fence with the same token. If the command has written, the fence gets its
-  // stored reply. Otherwise the fence consumes the token, so that the command does nothing if it arrives late.
+  // Find out whether the command ran by sending a no-op (`encodeFence`) with the same idempotency token. If the command
+  // has written, the no-op gets the command's stored reply. Otherwise the no-op consumes the token, so that the command
+  // does nothing if it arrives late.
   while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !partitions.isClosed) {
     if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
     else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.requestTimeoutMs) break
@@ -66,7 +68,7 @@ export async function runOnce(
     if (response === undefined) continue
     // An empty reply means that the command ran, but its reply was too long to store.
     if (response.reply.length === 0) break
-    // A fence's own reply is one byte, and every Redis reply is longer.
+    // The no-op's own reply is one byte, and every Redis reply is longer, so a longer reply is the original command's.
     if (response.reply.length > 1) return Uint8Array.from(response.reply)
     if (isScript && !shouldGiveUp()) return runOnce(partitions, keys, command, shouldGiveUp, true)
     throw partitionError('unavailable')

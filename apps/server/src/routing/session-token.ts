@@ -1,6 +1,6 @@
 import { RequestError } from '../keyspace/request-error.js'
 
-/** Maximum number of partitions whose versions a token lists individually. */
+/** Maximum number of partitions whose versions a session token lists individually. */
 const partitionsMax = 16
 const digits = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digitsMax = 11

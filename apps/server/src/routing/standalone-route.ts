@@ -37,14 +37,14 @@ import { pageBytesMax, responseBytesMax } from './response-limits.js'
 import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
 import { writeOrSplit } from './write-steps.js'
 
-/** Number of keys in a step of `deleteKeys`. */
+/** Number of keys that `deleteKeys` deletes before it yields to the event loop. */
 const keysPerStep = 1000
 
 /**
- * The route of a standalone node, whose store has all records, so requests run on it directly. `Router` calls it.
+ * Executes the requests of a standalone node directly on its store, which has all records. `Router` calls it.
  *
  * Keys are prefetched first, and a write is acknowledged once it is as durable as configured. The node may become
- * clustered while a request waits for the disk, so the request then looks up the current route again.
+ * clustered while a request waits for the disk, so the request then checks again which `Route` must execute it.
  */
 export class StandaloneRoute implements Route {
   readonly epoch = 0
@@ -60,7 +60,7 @@ export class StandaloneRoute implements Route {
 
   /**
    * `partitionCount` is the number of partitions that the node would have as a cluster. `route` returns the current
-   * route, for requests that have waited while the node may have become clustered.
+   * request executor, which changes if the node becomes clustered while a request is waiting.
    */
   constructor(store: Store, runtime: Runtime, partitionCount: number, observer: () => KeyObserver, route: () => Route) {
     this.#route = route
@@ -200,7 +200,8 @@ export class StandaloneRoute implements Route {
       })
       return true
     } catch (error) {
-      // The deletions of the affected index entries do not fit into one batch.
+      // The range deletion must also delete the affected index entries, and those deletions do not fit into one write
+      // batch.
       if (error instanceof LimitError) return false
       throw error
     }
@@ -238,7 +239,8 @@ const listRangeOf = ({
 /** Returns a sequence number at which the store had no records in databases 1 to 15, or `undefined` if it has some. */
 function* onlyDatabaseZeroAt(store: Store): Steps<number | undefined> {
   let sequence: number | undefined
-  // Repeat the check if writes arrived during it. A repeat is fast, because it has to sort only those writes.
+  // Repeat the check if writes arrived during it. A repeat is fast, because only those new writes must be sorted in the
+  // memtable.
   for (let attempts = 0; attempts < 3 && sequence !== store.stats().sequence; attempts++) {
     sequence = store.stats().sequence
     if ((yield* firstIn(store, databaseKeys)) !== undefined) return undefined

@@ -64,12 +64,12 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
 }
 
 /**
- * The route for strong buckets in a cluster. `Router` calls it for HTTP requests, and Redis connections call it
- * directly.
+ * Executes requests for strong (leader-based) buckets in a cluster. `Router` calls it for HTTP requests, and Redis
+ * connections call it directly.
  *
  * A command runs at its partition's leader, or as a distributed transaction if it spans partitions or has an
- * idempotency token. Session and eventual reads use the local replica if it is recent enough. Counts and clears run as
- * range jobs.
+ * idempotency token. Session and eventual reads use the local replica if it is recent enough. Key counts and bulk
+ * deletions run as scatter-gather jobs (`RangeJobs`).
  */
 export class StrongRoute implements Route {
   /**
@@ -78,7 +78,9 @@ export class StrongRoute implements Route {
    */
   readonly runMsMax = 200
   readonly messageBytesMax = relayedBytesMax
-  /** The clears that this node is running for `@caskade/client`. */
+  /**
+   * The bulk deletions that this node is running for `@caskade/client`, which keeps each one's lease alive by polling.
+   */
   readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
   readonly #partitions: Partitions
   readonly #jobs: RangeJobs
@@ -301,8 +303,9 @@ export class StrongRoute implements Route {
       Array.from(indexesByPartition, async ([partition, indexes]) => {
         const partitionKeys = indexes.map((index) => keys[index]!)
         const found = await fetchVersions(partition, partitionKeys)
-        // Request marks (virtual keys) only for missing keys, because each mark makes the leader inspect all later
-        // writes. Watching may begin at this second read, because WATCH has not replied yet.
+        // A mark is a virtual key whose version reveals writes to a missing key. Request marks only for missing keys,
+        // because each one makes the leader inspect all later writes. Changes before this second read need not be
+        // detected, because WATCH has not replied yet.
         const missing = partitionKeys.filter((_, at) => found[at] === 0)
         if (missing.length === 0) return
         this.#markKey ??= markKeys(this.#partitions.count)
@@ -339,7 +342,7 @@ export class StrongRoute implements Route {
     return this.#jobs.total('count', { action: { name: 'count', slot }, ranges, partitions, isWanted }, onProgress)
   }
 
-  /** Throws if a partition has no leader, so that a clear is refused before it has deleted anything. */
+  /** Throws if a partition has no leader, so that a bulk deletion is refused before it has deleted anything. */
   async checkLeaders(): Promise<void> {
     // List an empty range (no key sorts below a zero byte), only to contact every leader.
     await this.#partitions.list({ lt: Uint8Array.of(0) })
@@ -354,8 +357,8 @@ export class StrongRoute implements Route {
   }
 
   /**
-   * Clearing all databases also removes the pages of deleted collections. Clearing one database leaves the pages of
-   * large collections to the garbage collector.
+   * Deletes the keys of one database, or of all. Clearing all databases also removes the B-tree pages of deleted
+   * collections. Clearing one leaves the pages of large collections to the background garbage collector.
    */
   async clear(database: number | undefined): Promise<void> {
     await this.deleteKeys({ database }, {})

@@ -5,7 +5,10 @@ import type { Partitions } from './partitions.js'
 import type { Router } from './router.js'
 
 const usersMax = 1000
-/** Maximum size of all users as JSON. It leaves space for the rest of a cluster's catalog. */
+/**
+ * Maximum size of all ACL users as JSON. It leaves space for the cluster's other database-wide settings, which are
+ * stored with them in the catalog.
+ */
 const usersBytesMax = 768 << 10
 
 export const sharedSecretProblem =
@@ -23,8 +26,8 @@ const defaultUserWhileJoining: CatalogUser = {
 export type UsersEdit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
 
 /**
- * Reads and changes the ACL users in the catalog, on behalf of `Users`. It enforces the limits on their number and
- * size, and refuses to add users to a cluster that has no separate cluster secret.
+ * Reads and changes the ACL users in the catalog (the database-wide settings), on behalf of `Users`. It enforces the
+ * limits on their number and size, and refuses to add users to a cluster that has no separate cluster secret.
  */
 export class UserCatalog {
   readonly #router: Router
@@ -41,7 +44,8 @@ export class UserCatalog {
     this.#onChange = onChange
     const { env, partitions } = router
     env.onChange((catalog) => onChange(catalog?.users ?? []))
-    // Only a cluster with a separate secret can have users, so joining any other needs no restriction.
+    // Restrict the default user during a join only if there is a separate cluster secret, because a cluster without one
+    // cannot have ACL users.
     if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
   }
 
@@ -79,11 +83,11 @@ export class UserCatalog {
   async change(edit: UsersEdit): Promise<void> {
     const { env, partitions } = this.#router
     const isClustered = partitions?.isClustered === true
-    // Try the edit first, so that an invalid or empty change does not create the first catalog, which older releases
-    // cannot read.
+    // Try the edit first, so that an invalid or empty change does not create the first catalog (persisted database-wide
+    // settings), which older releases cannot read.
     const preview = this.#checked(edit, this.users)
     if (preview.length === 0 && this.users.length === 0 && !isClustered) return
-    // Always write a change, even if it seems to have no effect, because this node's copy of the catalog may be stale.
+    // Always write a change, even if it seems to have no effect, because this node's copy of the users may be stale.
     const editCatalog = (catalog: Catalog): Catalog => ({
       ...catalog,
       users: this.#checked(edit, catalog.users ?? []),

@@ -34,7 +34,7 @@ test.skipIf(process.platform === 'win32')(
 
     await restartCold(async () => {
       expect(await text(1, 'metrics')).toMatch(/^caskade_store_lsm_warmup_bytes_left [1-9]/m)
-      // Wait 5 seconds, by which time a warm node would lead its partitions again.
+      // Wait 5 seconds. A node that had finished loading its tables would lead its partitions again by then.
       const endMs = cluster.now() + 5000
       await expect.poll(() => leads() > 0 || cluster.now() > endMs, pollOptions).toBe(true)
       expect(leads()).toBe(0)

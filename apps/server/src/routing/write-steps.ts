@@ -3,8 +3,8 @@ import type { RequestError } from '../keyspace/request-error.js'
 
 const firstCount = 16
 /**
- * Target duration of a step, measured beyond the quickest step. Steps grow below this time and shrink above twice this
- * time, so that leaders can still renew their leases.
+ * Target for how much longer than the quickest batch a write batch may take. Batches grow below this time and shrink
+ * above twice this time, so that leaders can still renew their leases.
  */
 const stepMs = 100
 
@@ -17,7 +17,7 @@ export class WriteSteps {
   readonly #runtime: Runtime
   readonly #countMax: number
   #count = firstCount
-  /** Duration of the quickest step so far, which approximates the fixed network and disk latency. */
+  /** Duration of the quickest write batch so far, which approximates the fixed network and disk latency. */
   #quickestMs = Number.POSITIVE_INFINITY
 
   constructor(runtime: Runtime, countMax = Number.POSITIVE_INFINITY) {
@@ -25,7 +25,10 @@ export class WriteSteps {
     this.#runtime = runtime
   }
 
-  /** Writes all items in steps, and calls `pause` after each step. `write` must be idempotent: see `writeOrSplit`. */
+  /**
+   * Writes all items in batches of adaptive size, and calls `pause` after each batch. `write` must be idempotent: see
+   * `writeOrSplit`.
+   */
   async run<T>(
     items: readonly T[],
     write: (batch: readonly T[]) => Promise<unknown>,

@@ -15,7 +15,9 @@ import type { RankedKey } from './update.js'
 /** Time budget for measuring sampled keys in each `step` (about one per second), on a busy and on an idle node. */
 const busyBudgetMs = 0.25
 const idleBudgetMs = 5
-/** Work limit of the scan in each `step`, equivalent to about this many small records. */
+/**
+ * Work limit for the background store scan in each `step` call, equivalent to reading about this many small records.
+ */
 const workMax = 8192
 const listingFilter = { purpose: 'listed', database: 0 } as const
 
@@ -27,13 +29,13 @@ export class BigKeys {
   readonly stop: () => void
   readonly #env: DatabaseEnv
   #biggest: RankedKey[] = []
-  /** The key after which the scan resumes, or `undefined` to start from the beginning. */
+  /** The key after which the background store scan resumes, or `undefined` to start from the beginning. */
   #after: Uint8Array | undefined
   #scanned = 0
   #isBusy = false
   /**
-   * Time by which earlier steps exceeded their budget, for example on one very large value. It is deducted from the
-   * next budget.
+   * Time by which earlier `step` calls exceeded their time budget, for example on one very large value. It is deducted
+   * from the next call's budget.
    */
   #overrunMs = 0
   readonly #scanTask: TaskHandle

@@ -54,8 +54,8 @@ export class HealthTracker {
       if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
       return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
     })
-    // A node has no statistics on the first request, so report it only if they were also missing from the previous
-    // update.
+    // A node has no statistics yet when they are first requested, so warn about missing statistics only if they were
+    // also missing from the previous update.
     const silent = nodes
       .filter(
         (each) =>

@@ -43,7 +43,9 @@ const samplingTimeoutMs = 4000
  */
 export class LiveView {
   readonly #sources: LiveSources
-  /** The open event streams. `ring` is the ring layout that the viewer last received. */
+  /**
+   * The viewers' open event streams. `ring` is the partition placement on the hash ring that the viewer last received.
+   */
   readonly #viewers = new Map<ServerResponse, { ring?: Ring | undefined; readonly seesKeys: () => boolean }>()
   #isSending = false
   #sampler: NodeSampler | undefined

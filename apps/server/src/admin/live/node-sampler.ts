@@ -15,17 +15,17 @@ export interface NodeSample {
   hotKeys: RankedKey[]
   bigKeys: RankedKey[]
   warnings: Warning[]
-  /** Last applied entry number, indexed by partition, or -1 if the node has no complete replica. */
+  /** The number of the last applied log entry, indexed by partition, or -1 if the node has no complete replica. */
   applied: number[]
   /** Number of partitions that this node has copied to each learner. */
   copied?: Record<number, number> | undefined
 }
 
-/** How long a sample is reused, because several nodes may request it. */
+/** How long a statistics sample is cached, because several nodes may request it. */
 const sampleTtlMs = 800
 /**
- * Above this request rate, the search for big keys stops scanning the store. A scan first sorts recent writes, which
- * would delay clients.
+ * Above this request rate, the search for big keys stops scanning the store. A scan must first sort the memtable's
+ * recent writes, which would delay clients.
  */
 const scanOpsPerSecondMax = 1000
 

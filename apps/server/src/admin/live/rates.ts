@@ -7,7 +7,7 @@ export interface OperationStats {
   buckets: number[]
 }
 
-/** Merges the groups into one total rate, with latency percentiles. */
+/** Merges the statistics of several nodes or operation kinds into one total rate, with latency percentiles. */
 export function rateOf(groups: readonly OperationStats[]): Rate {
   const buckets: number[] = []
   let [perSecond, count] = [0, 0]

@@ -16,8 +16,8 @@ export class UpdateBuilder {
   readonly #healthTracker = new HealthTracker()
   readonly #transfers = new TransferTracker()
   /**
-   * The current ring layout. It stays the same object until the topology changes, so `LiveView` can compare it by
-   * identity.
+   * The current partition placement on the hash ring. It stays the same object until the topology changes, so
+   * `LiveView` can compare it by identity.
    */
   #ring: Ring
   /**

@@ -27,7 +27,10 @@ export interface Update {
   backup?: { restorableAt: number; provenAt: number; problems: readonly string[] }
   /** Eviction settings and database size. Absent if `maxmemory` is not set. */
   eviction?: { maxmemory: number; policy: string; bytes?: number }
-  /** The ring layout. Absent if it is unchanged since the viewer's previous update. */
+  /**
+   * The placement of partitions and nodes on the hash ring. Absent if it is unchanged since the viewer's previous
+   * update.
+   */
   ring?: Ring
 }
 

@@ -47,7 +47,7 @@ async function giveUp(number: number, lost: readonly number[], acceptLoss: boole
   return (await response.json()) as GiveUpReport
 }
 
-/** Requests a give-up plan, retrying until the lost nodes are considered dead. */
+/** Requests a dry run of forcibly removing the lost nodes, retrying until the cluster considers them dead. */
 const plan = (number: number, lost: readonly number[]) => vi.waitFor(() => giveUp(number, lost, false), pollOptions)
 
 test('two nodes of five go on, and lose only the partitions that the report names', async () => {

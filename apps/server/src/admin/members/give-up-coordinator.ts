@@ -15,15 +15,18 @@ import type { GiveUpReport } from './member-schema.js'
 
 interface GiveUpRequest {
   readonly about: 'give-up'
-  /** Ids of the nodes that the recipient must permanently reject. */
+  /** Ids of the lost nodes, which the recipient must reject permanently. */
   readonly refuse: readonly string[]
 }
 
 interface SurvivorStatus {
   readonly epoch: number
-  /** The peers that the survivor considers alive. */
+  /** The peers that the responding node considers alive. */
   readonly living: readonly number[]
-  /** Whether the survivor has durably recorded the ids in the request's `refuse`. */
+  /**
+   * Whether the responding node has durably recorded that it must reject the lost nodes listed in the request's
+   * `refuse`.
+   */
   readonly refuses: boolean
   readonly copies: readonly PartitionCopy[]
 }
@@ -35,8 +38,9 @@ const retryMs = 100
  * Forces a reconfiguration without permanently lost nodes, even if they were a majority. This can lose acknowledged
  * writes, so only an operator starts it, through `POST /api/v1/cluster/give-up`.
  *
- * The node that receives the request coordinates, and every survivor's instance handles its peer requests. All
- * survivors must durably fence the lost nodes before the topology changes. See docs/cluster/topology.md for the steps.
+ * The node that receives the HTTP request coordinates. On every surviving node, this class also handles the
+ * coordinator's requests. Before the topology changes, each surviving node must durably record that it rejects the lost
+ * nodes. See docs/cluster/topology.md for the steps.
  */
 export class GiveUpCoordinator {
   readonly #partitions: Partitions
@@ -48,7 +52,10 @@ export class GiveUpCoordinator {
     partitions.requestHandlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
   }
 
-  /** Gives up the `lost` nodes. If `acceptsLoss` is false, changes nothing and only reports what would be lost. */
+  /**
+   * Forcibly removes the `lost` nodes from the cluster. If `acceptsLoss` is false, changes nothing and only reports
+   * which data would be lost.
+   */
   async run(lost: readonly number[], acceptsLoss: boolean): Promise<GiveUpReport> {
     const { node } = this.#partitions
     const ids = lost.map((number) => this.#idOf(number))
@@ -59,8 +66,8 @@ export class GiveUpCoordinator {
 
     const change = await this.#pollSurvivors(lost, ids)
     const report = reportOf(node.topology!, change, true)
-    // Log the report before the topology change. If the change's response is lost, the report could not be
-    // reconstructed afterwards.
+    // Log the data loss report before the topology change. If the response to that change is lost, the report could not
+    // be reconstructed afterwards.
     this.#onGivenUp(report)
     const result = await node.change(change, stepTimeoutMs)
     if (result.status !== 'ok') throw unfinishedError('the other nodes have not agreed in time')
@@ -77,8 +84,8 @@ export class GiveUpCoordinator {
   }
 
   /**
-   * Polls all survivors until each has fenced the ids in `refuse`, and this node has the newest topology that any
-   * survivor has. Returns the topology change to make.
+   * Polls all surviving nodes until each has recorded that it rejects the node ids in `refuse`, and this node has the
+   * newest topology that any of them has. Returns the topology change to make.
    */
   async #pollSurvivors(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
     const { node } = this.#partitions

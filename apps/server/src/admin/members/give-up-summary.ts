@@ -2,7 +2,7 @@ import { countText } from '../../number-text.js'
 import { nodeNames } from '../node-names.js'
 import type { GiveUpReport } from './member-schema.js'
 
-/** Describes the data that giving up the nodes loses, in human-readable sentences. */
+/** Describes which data is lost by forcibly removing the dead nodes, in human-readable sentences. */
 export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>, hasMultiMaster: boolean): string[] {
   const { nodes, done, partitions, affected } = report
   const partitionsText = (count: number) => `${countText(count)} of ${countText(partitions)} partitions`

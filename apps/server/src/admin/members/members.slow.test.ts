@@ -118,7 +118,8 @@ test('the first of two nodes goes on while the second is away, and copying goes 
   const { store } = again.node
   expect([...store.borrowRange({})]).toHaveLength(4998)
   expect(String(store.getSync(Buffer.from('key:1')))).toBe('meanwhile')
-  // If the copy had restarted from the beginning, the ratio would exceed 1.5.
+  // If copying the partitions to node 2 had restarted from the beginning, the ratio of bytes sent to data size would
+  // exceed 1.5.
   expect((await a.moves()).sentBytes / (5000 * 1020)).toBeLessThan(1.3)
 })
 

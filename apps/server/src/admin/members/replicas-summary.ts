@@ -20,7 +20,8 @@ export function fewerNodesMessages(replicas: number, copies: number): string[] {
 }
 
 /**
- * Names the buckets whose N is below the replication factor, because raising the factor does not raise a bucket's N.
+ * Names the multi-master buckets whose replica count (N) is below the replication factor, because raising the factor
+ * does not raise a bucket's N.
  */
 export const smallerBucketMessages = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
   buckets

@@ -7,7 +7,10 @@ export const standaloneUpgradeMessage = 'This node is alone, so there is nothing
 const named = (nodes: Nodes): string =>
   `${nodes.length === 1 ? 'Node' : 'Nodes'} ${nodes.map(({ node, peers }) => `${node} (${peers})`).join(', ')}`
 
-/** Names the nodes that block an upgrade to `targetProtocol`, with advice. Returns an empty list if none does. */
+/**
+ * Names the nodes that block an upgrade to the protocol version `targetProtocol`, with advice. Returns an empty list if
+ * none does.
+ */
 export function blockerMessages(nodes: Nodes, targetProtocol: number): string[] {
   const old = nodes.filter(({ highest }) => highest !== undefined && highest < targetProtocol)
   const silent = nodes.filter(({ highest }) => highest === undefined)

@@ -11,7 +11,10 @@ import type { Partitions } from '../../routing/partitions.js'
 import type { UpgradeReport } from './member-schema.js'
 import { blockerMessages, standaloneUpgradeMessage, upgradeMessages } from './upgrade-summary.js'
 
-/** Attempts per protocol query. A request can be lost while the peer connection is still being established. */
+/**
+ * Attempts to ask a node for its highest protocol version. A request can be lost while the peer connection is still
+ * being established.
+ */
 const requestAttempts = 3
 const requestTimeoutMs = 1500
 const raiseTimeoutMs = 10_000
@@ -21,17 +24,17 @@ const pollMs = 20
 
 interface ProtocolRequest {
   readonly about: 'protocol'
-  /** Tells the node to raise its storage formats, so that older releases cannot open its data directory. */
+  /** Tells the node to upgrade its on-disk format versions, so that older releases cannot open its data directory. */
   readonly raise?: boolean
 }
 
 interface ProtocolStatus {
   readonly highest: number
-  /** The protocol of the node's current topology. */
+  /** The cluster protocol version in the node's current topology. */
   readonly uses?: number | undefined
   /**
-   * Whether the node has raised its storage formats. If the attempt failed, `failure` is set instead. Both are absent
-   * while the attempt is running.
+   * Whether the node has upgraded its on-disk format versions. If that failed, `failure` is set instead. Both are
+   * absent while the upgrade is running.
    */
   readonly isRaised?: boolean
   readonly failure?: string
@@ -131,8 +134,8 @@ export class Upgrade {
   }
 
   /**
-   * Tells a node to raise its storage formats, and waits for the result. Returns an error message, or an empty list on
-   * success.
+   * Tells a node to upgrade its on-disk format versions, and waits for the result. Returns a list with one error
+   * message, or an empty list on success.
    */
   async #raiseStoresOf(node: number): Promise<string[]> {
     const status = await this.#poll(
@@ -177,7 +180,7 @@ export class Upgrade {
       )
     }
     const raised = this.#raised
-    // Report a failure only once, so that the next request starts a new attempt.
+    // Report a failed format upgrade only once, so that the next request retries the upgrade.
     if (raised.failure !== undefined) this.#raised = undefined
     return { ...status, ...raised }
   }

@@ -2,7 +2,10 @@ import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
 
 const recopiesOf = ({ members }: ClusterOverview) => members.flatMap(({ recopy }) => recopy ?? [])
 
-/** Returns one label set for each node that is dead or has not yet regained its share of the partitions. */
+/**
+ * Returns the metric labels that describe re-replication, one set for each node that is dead or has not yet regained
+ * its share of the partitions.
+ */
 export function recopyLabels(overview: ClusterOverview | undefined): { phase: string; brake: string }[] {
   return overview === undefined ? [] : recopiesOf(overview).map(({ phase, brake = '' }) => ({ phase, brake }))
 }

@@ -11,7 +11,10 @@ export interface RouteCounter {
   buckets: number[]
 }
 
-/** The reason why the socket path delegated a request to node:http. See docs/operations/monitoring.md#metrics. */
+/**
+ * The reason why the fast path that parses requests straight from the socket left a request to node:http. See
+ * docs/operations/monitoring.md#metrics.
+ */
 export type DelegationReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
 
 /** Request and connection counters of the HTTP port. They are plain numbers, which the metrics read on each scrape. */
@@ -26,7 +29,7 @@ export class HttpCounters {
    * connection reset.
    */
   clientErrors = 0
-  /** Requests served straight from the socket. */
+  /** Requests that were parsed and served straight from the socket, bypassing node:http. */
   directRequests = 0
   readonly delegations: Record<DelegationReason, number> = {
     route: 0,

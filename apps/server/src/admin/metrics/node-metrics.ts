@@ -43,12 +43,12 @@ export interface MetricSources {
   ready: () => boolean
   isCollectionStopped: () => boolean
   backups: Pick<Backups, 'completedAt' | 'target'>
-  /** Returns `undefined` if the node has not joined its cluster yet. */
+  /** Returns the membership and replication status, or `undefined` if the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
   stalledPartitions: () => number
   brokenLinks: () => number
   backlogBytes: () => number
-  /** Returns `undefined` on a standalone node. */
+  /** Returns the state of corruption in this member's files, or `undefined` on a standalone node. */
   damage: () => MemberDamage | undefined
   /** Returns the end time of the last scrub in milliseconds since the epoch, or 0 if none has ended. */
   scrubbedAt: () => number
@@ -56,7 +56,7 @@ export interface MetricSources {
   clockOffsetMs: () => number
   /** Returns the certificate's expiry in milliseconds since the epoch, or 0 if the node has no certificate. */
   certificateExpiresAt: () => number
-  /** Returns `undefined` if the history is disabled. */
+  /** Returns the statistics of the change history, or `undefined` if the history is disabled. */
   history: () => NodeHistoryStats | undefined
   eviction: Pick<NodeEviction, 'settings' | 'bytes' | 'evictedKeys'>
 }
@@ -93,7 +93,7 @@ export interface Metrics {
 export function createMetrics(sources: MetricSources): Metrics {
   const registry = new Registry()
   const registers = [registry]
-  // The overview and the store statistics are read once per scrape, because building the overview visits all
+  // The cluster overview and the store statistics are read once per scrape, because building the overview visits all
   // partitions.
   let overview: ReturnType<MetricSources['cluster']>
   let stats: ReturnType<MetricSources['stats']>

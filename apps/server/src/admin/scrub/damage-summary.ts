@@ -9,7 +9,7 @@ type Member = Pick<
   'node' | 'state' | 'partitionsBehind' | 'refusesWrites' | keyof DamageStatus
 >
 
-/** Converts a member's corruption state into the fields of its self-report. */
+/** Converts a member's corruption state into the fields that it reports for the cluster status. */
 export const damageStatus = (damage: MemberDamage | undefined): DamageStatus => ({
   damagedPartitions: damage?.partitions ?? 0,
   lastingDamage: damage?.lasting ?? '',

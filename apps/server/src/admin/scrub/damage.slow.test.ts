@@ -22,8 +22,8 @@ async function fill(node: TestClusterNode, which = keys) {
 }
 
 /**
- * Creates a cluster with test data, whose log files `logOf` reads. Warm-up is disabled, so that each test controls what
- * detects the corruption.
+ * Creates a cluster with test data, whose log files `logOf` reads. The background verification of tables at startup
+ * (warm-up) is disabled, so that each test controls what detects the corruption.
  */
 async function filled(nodes = 3, config: TestNodeConfig = {}) {
   const logs = await temporaryDirectory()
@@ -284,7 +284,7 @@ test('a check without an answer of each node does not end with 0', async () => {
 })
 
 test('the scrub in the background finds damage in a running node that no client reads', async () => {
-  // Use a faster pace, because on a slow machine the scrub would pause for minutes. tasks.test.ts covers the pauses in
+  // Throttle the scrub less, because on a slow machine it would pause for minutes. tasks.test.ts covers the pauses in
   // simulated time.
   const realAdd = Tasks.prototype.add
   using add = vi.spyOn(Tasks.prototype, 'add').mockImplementation(function (this: Tasks, task) {

@@ -15,7 +15,7 @@ const writesOf = (i: number, round: string): string[] => [
   `HSET hash:${i % 4} ${i} ${noiseOf(i + round)}`,
 ]
 
-/** Returns all records of the store as strings, including hidden records. */
+/** Returns all records of the store as strings, including internal ones such as index entries. */
 function recordsOf(store: Store): string[] {
   return Array.from(
     store.borrowRange({}),
@@ -39,8 +39,8 @@ function flipInNewestTable({ directory }: Store, part: number): void {
 const spaceOf = (key: Uint8Array): string =>
   Object.entries(hiddenSpace).find(([, space]) => Buffer.from(key).indexOf(hiddenPrefix(space)) === 0)?.[0] ?? 'plain'
 
-// Only strong partitions have pages, index entries and history. Corrupt blocks of multi-master records are tested in
-// damage.slow.test.ts.
+// Only strong partitions have collection B-tree pages, index entries and a change history. Corrupt blocks of
+// multi-master records are tested in damage.slow.test.ts.
 test.each(ciCases(['encrypted', 'plain'], 0))(
   'a block of pages, index entries, history or values in %s files heals with less than a twentieth of the records',
   async (files) => {

@@ -12,8 +12,8 @@ const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`)
 const valuesAt = async (node: Node) => (await redisClient(node)).all(...keys.map((key) => `GET ${key}`))
 
 /**
- * Flips bits in the middle of a journal's records. It covers more bytes than the padding between two frames, so that it
- * always hits a frame.
+ * Flips bits in the middle of a node's replicated log (journal). It covers more bytes than the padding between two
+ * checksummed writes, so that it always hits one of them.
  */
 function damageJournal(dataDir: string): void {
   const directory = join(dataDir, 'cluster/journal')
@@ -26,7 +26,8 @@ function damageJournal(dataDir: string): void {
   writeFileSync(path!, bytes)
 }
 
-// Only strong partitions have a journal. A multi-master repair never erases readable records.
+// This test covers only strong partitions, because only they have a replicated log (journal). A multi-master repair
+// never erases readable records.
 test('two encrypted nodes with corrupt journals save the writes that the third lacks, and an operator loads them', async () => {
   const work = await temporaryDirectory()
   const key = randomBytes(32).toString('hex')

@@ -23,8 +23,8 @@ function flipValue(directory: string, ending: string): void {
   expect.unreachable(`no ${ending} file in ${directory} has such a value`)
 }
 
-// Multi-master buckets have no journal, and `caskade repair` does not apply to their store. damage.slow.test.ts tests
-// them with N=1.
+// This test covers only strong partitions. Multi-master buckets have no replicated log, and `caskade repair` does not
+// apply to their store. damage.slow.test.ts tests them with N=1.
 test('with one replica, a kill loses nothing, and a corrupt journal and table cost only the keys of one block', async () => {
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4, replicas: 1 })
   const client = await redisClient(cluster.node(1).server)

@@ -1,14 +1,17 @@
 import { type EncryptionOptions, type Entry, openStore, type Store, versionMin } from '@caskade/engine'
 
-/** Progress of a `ReplacedRecords.save` step. `directory` is absent unless the step succeeded and the store is open. */
+/**
+ * Progress of one batch of `ReplacedRecords.save`. `directory`, where the records are saved, is present only if the
+ * batch succeeded and the store there is still open.
+ */
 export type SaveProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
 
 /** A clock that stays at 0, so that saved records never expire. */
 const clock = (): number => 0
 
 /**
- * Saves the local records that one scrub is about to replace. They are written to an ordinary store, which is created
- * for the first record.
+ * Keeps a copy of the local records that one scrub is about to replace with those of other replicas. They are written
+ * to a separate store, which is created when the first record is saved.
  */
 export class ReplacedRecords {
   readonly #directory: string

@@ -16,8 +16,8 @@ export interface ComparedRange {
   readonly upTo: string | undefined
   readonly records: number
   /**
-   * Time spent by the busiest node, plus the coordinator's time for comparing digests. It determines the pause before
-   * the next step.
+   * Time that the busiest node spent on this range, plus the coordinator's time for comparing digests. It determines
+   * the pause before the next range.
    */
   readonly workedMs: number
   readonly verdicts: ReadonlyMap<number, CopyVerdict>
@@ -25,11 +25,12 @@ export interface ComparedRange {
   readonly unchecked: readonly number[]
 }
 
-/** Number of records that each node reads per step, which takes about a millisecond. */
+/** Number of records per compared key range. Reading them takes a node about a millisecond. */
 const recordsPerStep = 1000
 /**
- * Maximum number of incremental sorting steps, enough for the largest memtables. After that, a node sorts the rest in
- * one turn, because in release 0.2 writes can arrive faster than they are sorted.
+ * Maximum number of requests during which a node may sort its memtable incrementally before a scan, enough for the
+ * largest memtables. After that, it sorts the rest in one event loop turn, because in release 0.2 writes can arrive
+ * faster than they are sorted.
  */
 const sortingStepsMax = 10_000
 /** Maximum number of times to reread a partition's replicas while one of them lags behind. */
@@ -49,7 +50,7 @@ export class ReplicaComparison {
   readonly #options: ReplicaComparisonOptions
   /** The node whose records determine where each range ends. */
   #boundaryNode = 0
-  /** Time that each node has spent on the current step. */
+  /** Time that each node has spent on the key range being compared. */
   #workedMs = new Map<number, number>()
 
   constructor(options: ReplicaComparisonOptions) {
@@ -87,9 +88,9 @@ export class ReplicaComparison {
   }
 
   /**
-   * Chooses the next range and collects each node's digests for it. The boundary node reads first, which sets the
-   * range's end. If another node has far more records in that range, it becomes the boundary node and the range is read
-   * again.
+   * Chooses the next key range and collects each node's digests for it. One node (`#boundaryNode`) reads a fixed number
+   * of records first, which sets the range's end. If another node has far more records in that range, it takes over
+   * that role and the range is read again.
    */
   async #digests(after: string, nodes: readonly number[]) {
     const livesUntilMs = this.#options.clock() + expiryMarginMs
@@ -120,7 +121,8 @@ export class ReplicaComparison {
   }
 
   /**
-   * Compares these partitions record by record, and returns their verdicts. Partitions without a verdict are omitted.
+   * Compares the replicas of these partitions record by record, and returns which keys and replicas are wrong in each.
+   * Partitions for which that could not be decided are omitted.
    */
   async #evaluate(range: ScrubRange, partitions: readonly number[]): Promise<Map<number, CopyVerdict>> {
     const verdicts = new Map<number, CopyVerdict>()

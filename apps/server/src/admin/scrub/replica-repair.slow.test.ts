@@ -18,7 +18,7 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
   const client = await redisClient(cluster.node(1).server)
   const storeOf = (node: number) => cluster.node(node).server.store
   const replicaValues = (key: string) => [1, 2, 3].map((node) => String(storeOf(node).getSync(Buffer.from(key))))
-  // These two keys fall into different comparison ranges.
+  // These two keys fall into different key ranges of the scrub's replica comparison.
   const [first, last] = ['a', 'z\x1b[2J']
   const setBoth = async () => {
     await client.all(`SET ${first} right EX 9000`, `SET ${last} right`)

@@ -37,7 +37,10 @@ export class ReplicaRepair {
     return Array.from(this.#byPartition.values(), ({ difference }) => difference)
   }
 
-  /** Records the verdicts of one range, and makes the nodes with wrong replicas save their differing records. */
+  /**
+   * Records the comparison results of one key range, and makes the nodes with wrong replicas save a copy of their
+   * differing records.
+   */
   async record(verdicts: ReadonlyMap<number, CopyVerdict>): Promise<void> {
     const toSave: (CopyVerdict & { difference: Difference })[] = []
     for (const [partition, verdict] of verdicts) {

@@ -15,7 +15,10 @@ import { ReplacedRecords, type SaveProgress } from './replaced-records.js'
 
 /** The JSON requests that a scrub's coordinator sends to each node, as pairs of request and response types. */
 export interface ScrubCalls {
-  /** Starts the file check with this id unless it has already started, and returns its progress. */
+  /**
+   * Starts verifying the node's file checksums, unless the check with this id has already started, and returns the
+   * progress.
+   */
   files: [{ id: string; isPaced: boolean }, FileProgress]
   health: [object, HealingStatus]
   digests: [RangeRequest & { recordsMax: number }, TimedResponse<RangeDigests & { unreadable: number[] }>]
@@ -29,8 +32,8 @@ export interface ScrubCalls {
    */
   keep: [{ beganAt: number; step: number; keys: string[] | undefined }, SaveProgress]
   /**
-   * Makes the node refetch these partitions. Rejected without `areKept`, because an older release's scrub does not save
-   * the records that it replaces.
+   * Makes the node fetch these partitions again from other replicas. The node rejects the request unless `areKept`
+   * confirms that the differing records were saved, which an older release's scrub does not do.
    */
   distrust: [{ partitions: number[]; areKept?: true }, boolean]
   ended: [{ endedAt: number }, true]
@@ -72,7 +75,8 @@ export interface HealingStatus {
 /** Allowance for clock skew. Records that expire within this time are not compared. */
 export const expiryMarginMs = 60_000
 /**
- * A file check is aborted, and a store of saved records is closed, if the coordinator has not polled it for this long.
+ * If the scrub's coordinator sends no poll for this long, the node aborts its checksum verification, and closes the
+ * store in which it saves replaced records.
  */
 const idleTimeoutMs = 300_000
 
@@ -133,8 +137,8 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   marks({ range, canWait, partitions }: ScrubCalls['marks'][0]): ScrubCalls['marks'][1] | undefined {
     return this.#read(canWait, (strong, { clock }) => {
       const marks = markRange(strong.store, range, partitions)
-      // If the clock was once ahead, the store expires records by the latest time that it has seen, so use the later of
-      // the two times.
+      // The store expires records by the latest time that it has seen, which is ahead of the clock if the clock was set
+      // back. So use the later of the two times.
       const livesUntilMs = Math.max(clock(), this.#store.clock?.latestMs ?? 0) + expiryMarginMs
       const readings = partitions.flatMap((partition): [number, CopyReading][] => {
         const applied = strong.appliedEntry(partition)

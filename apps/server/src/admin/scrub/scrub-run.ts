@@ -9,8 +9,8 @@ import { scrubSummary } from './scrub-summary.js'
 
 export interface ScrubRunOptions extends ReplicaComparisonOptions {
   /**
-   * Returns the members that take part. This includes dead members, unless they have been down for longer than the
-   * re-replication delay.
+   * Returns the members that take part in the scrub. This includes dead members, unless they have been down for longer
+   * than the re-replication delay.
    */
   readonly nodes: () => readonly number[]
   /** Whether this is a background scrub, which uses little CPU time and waits much longer for unresponsive nodes. */
@@ -29,11 +29,14 @@ export interface ScrubRunOptions extends ReplicaComparisonOptions {
 const healingTimeoutMs = 30_000
 /** Number of attempts before a manual scrub skips an unresponsive node or an unreadable partition. */
 const triesMax = 5
-/** Number of attempts before a background scrub skips a node or partition. They take more than an hour. */
+/**
+ * Number of attempts before a background scrub skips an unresponsive node or an unreadable partition. Together, the
+ * attempts take more than an hour.
+ */
 const pacedTriesMax = 1000
 /**
- * Factor by which pauses shrink once a difference is found, because the difference is not repaired until the comparison
- * ends.
+ * Factor by which the scrub's pauses shrink once replicas are found to differ, because they are not repaired until the
+ * whole comparison has ended.
  */
 const speedupAfterDifference = 20
 
@@ -193,7 +196,8 @@ export class ScrubRun {
       hasDifference ||= this.#repair.differences.length > 0
       round.done += records
       ;[after, tries] = [upTo, 0]
-      // Stop saving progress after the first difference, so that a scrub that resumes after a restart finds it again.
+      // Stop saving the resume key once replicas differ, so that a scrub that resumes after a restart finds the
+      // difference again.
       if (upTo !== undefined && !hasDifference) onCompared?.(upTo)
     }
     await this.#repair.replace(this.#uncheckedPartitions, onDifference)

@@ -157,7 +157,8 @@ export class Scrub {
       const request = { about: 'scrub', topic, question: params }
       return cluster.livingOthers.includes(node) ? cluster.callNode(node, request, peerTimeoutMs) : undefined
     }
-    // Yield before a local request, so that clients are served between steps.
+    // Yield to the event loop before a request to this node itself, so that clients are served between the scrub's
+    // requests.
     await this.#options.tasks.runtime.nextTurn()
     return this.#handleRequest(topic, params as never) as never
   }

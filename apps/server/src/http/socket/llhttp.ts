@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { areAddressesScarce } from '@caskade/engine/internal'
 import type { RequestHead } from '../request-head.js'
 
-/** Size limits of the socket path, for the request line with headers and for the body. */
+/** Size limits for requests that bypass node:http: one for the request line with headers, and one for the body. */
 const headBytesMax = 8 * 1024
 const bodyBytesMax = 64 * 1024
 const inputBytes = 80 * 1024

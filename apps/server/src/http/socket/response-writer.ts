@@ -9,7 +9,10 @@ const outgoing = Buffer.allocUnsafeSlow(64 * 1024)
 /** Maximum number of UTF-8 bytes per UTF-16 code unit. */
 const bytesPerUnitMax = 3
 
-/** Writes the socket path's responses, with the same headers as node:http. */
+/**
+ * Writes responses straight to the socket for requests that bypass node:http, with the same headers as node:http would
+ * send.
+ */
 export class ResponseWriter {
   readonly #keepAlive: string
   #dateSecond = 0

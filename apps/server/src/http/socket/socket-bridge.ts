@@ -14,22 +14,22 @@ const bodySliceBytesMax = 8192
 type WriteCallback = (error?: Error | null) => void
 
 /**
- * A stream that stands in for a socket while node:http serves it. node:http never releases a socket, so it gets this
- * bridge instead, which sits idle while the socket path has the connection.
+ * A stream that stands in for a socket while node:http serves the connection. node:http never releases a socket, so it
+ * gets this bridge instead. The bridge sits idle while `SocketConnection` parses and serves requests itself.
  *
  * `SocketConnection` owns the bridge and feeds it the input. The bridge becomes idle only at a request boundary with no
  * open responses, so only one parser ever decides where a request ends.
  */
 export class SocketBridge extends Duplex {
-  /** Total bytes fed to the bridge for node:http. */
+  /** Total bytes of socket input that have been accepted for node:http. */
   bytesRead = 0
-  /** The latest request whose headers node:http has parsed, since the bridge was last idle. */
+  /** The latest request whose headers node:http has parsed since it last took over the connection. */
   request: IncomingMessage | undefined
-  /** Whether a request has fully arrived since the bridge was last idle. */
+  /** Whether a request has fully arrived since node:http last took over the connection. */
   hasCompleteRequest = false
   readonly #socket: Socket
   readonly #onIdle: () => void
-  /** The latest request that was found complete after parsing a slice. */
+  /** The latest request that was found complete after node:http parsed a piece of input. */
   #completed: IncomingMessage | undefined
   /** Whether the last byte that node:http parsed was the final byte of a request. */
   #isBetweenRequests = false
@@ -60,7 +60,7 @@ export class SocketBridge extends Duplex {
     this.on('data', (slice: Buffer) => this.#afterParsing(slice.length))
   }
 
-  /** Reactivates the bridge after `onIdle`. */
+  /** Prepares this stream for node:http to take over the connection again, after `onIdle` was called. */
   reuse(): void {
     this.#isIdle = this.#isBetweenRequests = this.hasCompleteRequest = false
     this.request = undefined

@@ -12,26 +12,30 @@ import { SocketBridge } from './socket-bridge.js'
 import type { SocketPath } from './socket-path.js'
 
 /**
- * Maximum number of socket reads for one request before it is delegated. Each read parses the request again from its
- * start.
+ * Maximum number of socket reads for one request before it is left to node:http. Each read parses the request again
+ * from its start.
  */
 const readsMax = 64
 /** As in node:http, an idle connection stays open this much longer than the `Keep-Alive` header announces. */
 const keepAliveMarginMs = 1000
 
 /**
- * One client connection on the socket path. `SocketPath` creates it, and calls `checkTimeouts` periodically.
+ * One HTTP client connection whose requests are parsed and served straight from the socket where possible. `SocketPath`
+ * creates it, and calls `checkTimeouts` periodically.
  *
  * It serves one complete request at a time, if `DirectRoute` accepts the request, and never writes protocol errors
- * itself. Any other request is delegated to node:http from its first byte, through a `SocketBridge`. The connection
- * returns to the socket path once the bridge is idle.
+ * itself. Any other request is delegated to node:http from its first byte, through a stand-in stream (`SocketBridge`).
+ * This class takes over again once node:http has no request in progress.
  */
 export class SocketConnection {
   readonly #path: SocketPath
   readonly #socket: Socket
-  /** The active bridge, set while node:http serves the connection. */
+  /** The stream that stands in for the socket. Set only while node:http serves the connection. */
   #bridge: SocketBridge | undefined
-  /** The previous bridge, kept for the next delegation because creating one takes longer than serving a request. */
+  /**
+   * The stand-in stream that node:http used last. It is kept for reuse, because creating one takes longer than serving
+   * a request.
+   */
   #idleBridge: SocketBridge | undefined
   /** Received bytes that have not been served yet. They always start at the first byte of a request. */
   #pending: Buffer | undefined
@@ -48,7 +52,10 @@ export class SocketConnection {
   #waitingSinceMs: number | undefined = performance.now()
   /** Whether a request is running, or is waiting for the routes to be built. */
   #isBusy = false
-  /** The body budget reservation for `#pending` and for the running request's body. */
+  /**
+   * This connection's share of the memory budget for request bodies. It covers `#pending` and the running request's
+   * body.
+   */
   readonly #received: Reservation = { bytes: 0, sinceMs: 0, abort: undefined }
   readonly #unsent: Reservation = { bytes: 0, sinceMs: 0, abort: () => this.destroy() }
 
@@ -154,7 +161,8 @@ export class SocketConnection {
     if (this.#reads === 1 || this.#waitingSinceMs === undefined) this.#waitingSinceMs = performance.now()
     if (this.#socket.readableEnded) this.#delegate('syntax')
     else if (this.#reads >= readsMax) this.#delegate('slow')
-    // Delegate if the budget is full, because only a body that node:http reads can be aborted to free memory.
+    // Hand the request to node:http if the memory budget for bodies is full, because only a body that node:http reads
+    // can be aborted to free memory.
     else if (this.#path.port.bodyBudget.isFull) this.#delegate('size')
   }
 
@@ -195,8 +203,8 @@ export class SocketConnection {
   #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
     const elapsedMs = direct.recordSent(reply)
     if (keepsAlive && !reply.closes) {
-      // Restart the idle timer after a slow request. It has been running since the request arrived, because a direct
-      // write does not restart it.
+      // Restart the idle timer after a slow request. The timer has been running since the request arrived, because
+      // `ResponseWriter.send` does not restart it.
       if (elapsedMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
       this.#isBusy = false
       this.#continue()
@@ -230,7 +238,7 @@ export class SocketConnection {
     if (this.#reads === 1 && reason !== 'slow') this.#waitingSinceMs = undefined
     const idle = this.#idleBridge
     this.#idleBridge = undefined
-    // The idle bridge may be unusable, because a stopping node destroys idle bridges.
+    // The cached `SocketBridge` may be unusable, because a stopping node destroys idle ones.
     const bridge = this.#use(idle === undefined || idle.destroyed ? this.#newBridge() : idle)
     if (bridge === idle) bridge.reuse()
     else bridge.attach(accept)
@@ -245,7 +253,8 @@ export class SocketConnection {
   checkTimeouts(nowMs: number): void {
     if (this.#waitingSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
-    // Do not delegate an admitted request while the node is stopping, because node:http would reject it.
+    // While the node is stopping, keep a request whose headers have already passed the checks, because node:http would
+    // check it again and reject it.
     if (port.isClosing && this.#admitted !== undefined) return
     const waitedMs = nowMs - this.#waitingSinceMs
     const delegateAfterMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs

@@ -15,8 +15,8 @@ const offeringUpgrade = (text: string) => text.replace('\r\n', '\r\nconnection: 
 const longTimeouts = { checkIntervalMs: 600_000 }
 
 /**
- * Returns the counts of directly served requests, and of delegations by reason. The reason `route` is omitted, because
- * this `/metrics` request counts there too.
+ * Returns how many requests were served straight from the socket, and how many were left to node:http for each reason.
+ * The reason `route` is omitted, because this `/metrics` request counts there too.
  */
 async function counts({ http }: Node): Promise<Record<string, number>> {
   const text = await rawExchange(http.port, head('GET /metrics', 'connection: close'))

@@ -48,7 +48,8 @@ test('a write just after the first look for keys makes a creation or deletion fa
     expect((await act()).body.error.code).toBe('CASKADE_BUCKET_NOT_EMPTY')
     expect((await b.get('x:1?consistency=all')).body.value).toBe('kept')
     await b.del('x:1')
-    // Once the final emptiness check has run, no node may accept a write.
+    // Once the bucket change has made its final check that the prefix has no keys, no node may accept a write to the
+    // prefix.
     spy.mockImplementationOnce(change).mockImplementationOnce(async (...all) => {
       expect((await b.set('x:2', 'refused')).status).toBe(503)
       const write = { ...withoutValue('get', Buffer.from('x:2')), type: 'put' as const }
@@ -71,7 +72,7 @@ test('a change waits for a node that does not know it yet, and still takes write
     const adopt = vi.spyOn(partitions, 'adopt').mockReturnValue()
     const known = vi.spyOn(partitions.node, 'topology', 'get').mockReturnValue(topology)
     const changing = act()
-    // Wait until the change has polled the lagging node repeatedly.
+    // Wait until the bucket change has repeatedly polled the node that still has the old topology.
     await expect.poll(() => known.mock.calls.length, pollOptions).toBeGreaterThan(20)
     expect((await late.set('x:1', 'kept')).status).toBe(200)
     adopt.mockRestore()

@@ -15,8 +15,8 @@ import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './bucket-settings.js'
 
 /**
- * Asks whether a node has adopted the topology of `epoch` or a later one. With `bucket`, the topology must also be
- * durable, and no write to that bucket may be in flight.
+ * Asks whether a node has applied the topology of `epoch` or a later one. With `bucket`, the topology must also be
+ * durable on that node, and no write to that bucket may be in flight there.
  */
 interface AdoptionRequest {
   readonly about: 'bucket-known'
@@ -43,7 +43,10 @@ export class BucketChanges {
   /** The changes that this node is currently finishing, keyed by the epoch in which they began (`since`). */
   readonly #finishing = new Map<number, Promise<void>>()
   #cancelTimer: Cancel | undefined
-  /** The replica store's LSN when the latest topology was adopted. The topology is durable once this LSN is. */
+  /**
+   * The log sequence number (LSN) of the store that persists the topology, taken when the latest topology arrived. The
+   * topology is durable once this LSN is.
+   */
   #adoptedLsn = 0
   #isClosed = false
 
@@ -158,7 +161,7 @@ export class BucketChanges {
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
       await this.#awaitPropagation()
-      // Report the error, unless another node has committed the change in the meantime.
+      // Report the error, unless another node has committed the bucket's creation or deletion in the meantime.
       if ((this.#bucketWithPrefix(prefix) === undefined) === isNew) throw error
       return
     }
@@ -207,7 +210,8 @@ export class BucketChanges {
   #hasAdopted({ epoch, bucket }: AdoptionRequest): boolean {
     const { node } = this.#partitions
     if ((node.topology?.epoch ?? 0) < epoch) return false
-    // To fence a bucket, the topology must be durable, or a restart could bring back the earlier topology.
+    // A node counts as blocking writes to the bucket only once the topology is durable. Otherwise a restart could bring
+    // back the earlier topology, which allows them.
     return (
       bucket === undefined || (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
     )

@@ -32,8 +32,8 @@ export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
 
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
- * `BucketChanges` uses it to prove that a bucket is empty before deleting it. Before protocol 9, ordinary listings use
- * it too.
+ * `BucketChanges` uses it to prove that a bucket is empty before deleting it. Before cluster protocol 9, clients' key
+ * scans use it too.
  */
 export class BucketKeys {
   readonly #partitions: Partitions

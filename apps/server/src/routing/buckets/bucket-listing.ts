@@ -15,7 +15,7 @@ const noBytes = new Uint8Array()
 const orderOf = (key: Uint8Array, prefix: Uint8Array) => comparePrefix(key, 0, key.length, prefix)
 
 /**
- * Merges strong and multi-master buckets into one paged listing, for `Partitions.page`. A multi-master bucket appears
+ * Merges strong and multi-master buckets into one paginated scan, for `Partitions.page`. A multi-master bucket appears
  * at its prefix's position in key order, but its own keys are in hash order.
  */
 export class BucketListing {

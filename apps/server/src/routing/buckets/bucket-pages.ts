@@ -21,7 +21,10 @@ export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
   readonly read?: ReadOptions | undefined
 }
 
-/** A listed key and its read result. `result` may be absent if the listing's `detail` is `none`. */
+/**
+ * A scanned key and the result of reading it. `result` may be absent if the scan asked only for keys (`detail` is
+ * `none`).
+ */
 export type ListedKey = Pick<ScannedKey, 'key' | 'result'>
 
 export interface BucketPage {
@@ -39,7 +42,10 @@ const retryMs = 20
 const timeoutMsMin = 1000
 /** Time after a failed request during which a member is queried only if no other replica can be used. */
 const failedMemberBackoffMs = 5000
-/** Maximum factor by which the number of partitions per scan grows while scans return few keys. */
+/**
+ * Maximum factor by which the number of partitions that are scanned together grows from one request to the next, while
+ * they yield few keys.
+ */
 const widthGrowthFactor = 4
 
 const valueBytesOf = (result: KeyResult | undefined): number =>
@@ -88,8 +94,8 @@ export class BucketPages {
   }
 
   /**
-   * Completes a scanned page by quorum-reading the keys on which replicas disagree. The page is truncated at `limit`
-   * keys or `bytesMax` bytes.
+   * Completes a page of scan results by quorum-reading the keys on which replicas disagree. The page is truncated at
+   * `limit` keys or `bytesMax` bytes.
    */
   async read(
     bucket: MultiMasterBucket,

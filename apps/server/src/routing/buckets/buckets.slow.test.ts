@@ -196,7 +196,7 @@ describe('on the Redis port', () => {
         all(`SET hot:a ${i}`, `MSET hot:${i} ${i} hot:a ${i} hot:b ${i}`, 'EXPIRE hot:b 500', `DEL hot:${i} hot:a`),
       ),
     )
-    // Each DEL counts its private key, even if it had to retry for the shared key.
+    // Each DEL counts the key that only its own client uses, even if it had to retry for the shared key `hot:a`.
     for (const each of replies) expect(each).toEqual(['+OK', '+OK', ':1', expect.stringMatching(/^:[12]$/)])
     const replacing = (value: number) =>
       a.ask(

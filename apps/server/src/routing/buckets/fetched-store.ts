@@ -13,14 +13,16 @@ export interface FetchedKey {
   /** The result of the key's write or, if it was not written, of its read. */
   result: SuccessResult | undefined
   isWritten: boolean
-  /** The buffered value: see `MultiMasterWrite.value`. */
+  /**
+   * The value that the command has written, or `undefined` for a deletion. It is encoded like `MultiMasterWrite.value`.
+   */
   value: Uint8Array | undefined
   expiresAt: number
 }
 
 /**
- * An in-memory store on which `QuorumRun` runs a command body. It serves the latest sibling of each fetched key, and
- * buffers the body's writes.
+ * An in-memory store on which `QuorumRun` runs a command for multi-master keys. It serves the latest sibling of each
+ * key from the preceding quorum read, and buffers the command's writes.
  */
 export class FetchedStore implements CommandStore {
   /** The command's keys, without duplicates. */

@@ -6,7 +6,7 @@ import type { FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, type ReadOptions } from './multi-master.js'
 
 /**
- * How a command body uses its keys in multi-master buckets:
+ * How a command uses its keys in multi-master buckets:
  *
  * - `read`: writes nothing.
  * - `overwrite`: writes without reading the record (a blind write).
@@ -20,14 +20,17 @@ export interface QuorumRequest {
   readonly access: QuorumAccess
   /** Options for reading the keys. Defaults to each bucket's settings. */
   readonly read?: ReadOptions
-  /** Options for writing the keys. Without a context, a write replaces the siblings that the read found. */
+  /**
+   * Options for writing the keys. Without a causal context, a write replaces the siblings that the preceding quorum
+   * read found.
+   */
   readonly write?: {
     readonly level?: Level
     readonly w?: number
     readonly context?: Uint8Array
     readonly restoredRecord?: RestoredRecord
   }
-  /** Whether a write without a context adds a sibling, instead of replacing the existing siblings. */
+  /** Whether a write without a causal context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
   /**
    * Runs the command on the latest sibling of each key, possibly several times. Returning false discards the writes.
@@ -57,8 +60,8 @@ const hasSiblings = failure(
 )
 
 /**
- * Executes one multi-master request: reads its keys at a quorum, runs its body locally, and writes the results at a
- * quorum. `MultiMasterRoute` creates one run per request.
+ * Executes one multi-master request: reads its keys at a quorum, runs the command locally, and writes the results at a
+ * quorum. `MultiMasterRoute` creates one instance per request.
  *
  * Blind writes skip the read where possible. Writes that are rejected because of concurrent writers are retried after a
  * new read. Side effects such as keyspace events run only on success. Keys are not written atomically, so a partial
@@ -95,7 +98,7 @@ export class QuorumRun {
     this.#deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
   }
 
-  /** Starts this run once `earlier` has ended, or immediately if there is no earlier run. */
+  /** Starts this request once the request `earlier` has ended, or immediately if `earlier` is `undefined`. */
   startAfter(earlier: QuorumRun | undefined): void {
     if (earlier === undefined || earlier.#hasEnded) this.#read(this.#request.read ?? quorum)
     else earlier.#next = this
@@ -131,7 +134,7 @@ export class QuorumRun {
     fetched.isWritten = false
     if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()
-    // Once some keys are written, the body must not run again, so retry only the rejected writes.
+    // Once some keys are written, the command must not run again, so retry only the rejected writes.
     else if (this.#hasWritten) for (const refused of this.#refused!.splice(0)) this.#write(refused)
     else this.#run()
   }
@@ -161,7 +164,8 @@ export class QuorumRun {
       this.#error = hasSiblings
       return
     }
-    // A rewrite is conditional, so that the old value cannot overwrite a concurrent write.
+    // Changing an expiry writes the old value again. Make that write conditional, so that it cannot overwrite a
+    // concurrent write.
     const condition = isRewrite ? { ifVersion: found!.version } : undefined
     const context = options?.context ?? (addsSibling ? undefined : found?.context)
     const write = {
@@ -198,8 +202,8 @@ export class QuorumRun {
   }
 
   /**
-   * Retries from the read after a randomised exponential backoff, until the deadline. This is safe because a rejected
-   * write was not applied.
+   * Retries the request, starting with its quorum read, after a randomised exponential backoff and until the deadline.
+   * This is safe because a rejected write was not applied.
    */
   #retry(refused: readonly FetchedKey[]): void {
     const { runtime } = this.#partitions
@@ -214,8 +218,9 @@ export class QuorumRun {
   }
 
   /**
-   * Retries a conditional rewrite that failed because the minting replica's record differed from the quorum's. If
-   * failures persist, one attempt reads all replicas, so that read repair makes them agree.
+   * Retries an expiry change whose version condition failed, because the replica that accepts the write had a different
+   * record than the read quorum. If failures persist, one retry reads all replicas, so that read repair makes them
+   * agree.
    */
   #rewrite(): void {
     this.#error = ++this.#rewrites < rewritesMax ? undefined : contended

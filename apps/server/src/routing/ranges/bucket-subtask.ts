@@ -15,16 +15,17 @@ const pageBytesMax = 1 << 20
 /** Maximum number of concurrent deletions. It is limited because client requests queue behind them. */
 const deletionsPerStep = 256
 /**
- * Size of a cursor's partition prefix. A cursor is the partition (u16, big-endian) followed by the stored key, so that
- * cursors sort in listing order.
+ * Size of the partition number at the start of a progress cursor. A cursor is the partition (u16, big-endian) followed
+ * by the stored key, so that cursors sort in scan order.
  */
 const partitionBytes = 2
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
- * Executes one range job subtask in a multi-master bucket: counts or deletes the keys of some partitions, one partition
- * after another. `RangeJobs` creates it at the node that was assigned the subtask.
+ * Executes one node's share (a subtask) of a cluster-wide count or bulk deletion in a multi-master bucket. It processes
+ * the keys of some partitions, one partition after another. `RangeJobs` creates it at the node that was assigned the
+ * subtask.
  */
 export class BucketSubtask {
   readonly #host: SubtaskHost
@@ -82,8 +83,8 @@ export class BucketSubtask {
       lt: lt === undefined ? undefined : keyOf(lt),
       limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
       bytesMax: pageBytesMax,
-      // A clear queries all live replicas, so that it also finds values that a quorum might miss, as after a write at
-      // the level `one`.
+      // A bulk deletion queries all live replicas, so that it also finds values that a quorum might miss, as after a
+      // write at the consistency level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
         : { detail: 'metadata', queriesAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
@@ -96,12 +97,14 @@ export class BucketSubtask {
   }
 
   /**
-   * Deletes the listed keys. A key that has changed since the listing is read again and deleted in a second attempt.
+   * Deletes the keys that a scan has found. A key that has changed since the scan is read again and deleted in a second
+   * attempt.
    */
   async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
     for (let remaining = found; remaining.length > 0; ) {
-      // Wait for a fresh poll. A node that resumes from suspension has a seemingly valid lease, and may have listed
-      // keys that were written after the clear ended.
+      // Wait until the job's coordinator has renewed the lease with a new poll. If this node has just resumed from
+      // suspension, its lease only seems valid, and it may have scanned keys that were written after the bulk deletion
+      // ended.
       await this.#lease.confirm()
       const changed: ListedKey[] = []
       for (let at = 0; at < remaining.length; at += deletionsPerStep) {

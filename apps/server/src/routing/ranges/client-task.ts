@@ -1,8 +1,9 @@
 import type { TaskRound, Tasks } from '@caskade/engine/internal'
 
 /**
- * Runs a client's count or clear as a task that is visible in the node's status, and resolves to the number of keys
- * processed. Errors go only to the client, because the task is never retried and would stay in the state `failing`.
+ * Runs a client's key count or bulk deletion as a task that is visible in the node's status, and resolves to the number
+ * of keys processed. Errors go only to the client, because the task is never retried and would stay in the state
+ * `failing`.
  */
 export async function asClientTask(
   tasks: Tasks,

@@ -3,7 +3,7 @@ import { keysExcludedFrom } from '@caskade/engine/internal'
 import type { KeyRange } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 
-/** Selects the keys for a count or a clear. The prefix and bounds are stored keys. */
+/** Selects the keys to count or to delete in bulk. The prefix and bounds include any database prefix. */
 export interface KeySelection {
   /** The database to select. Defaults to all databases. */
   readonly database?: number | undefined
@@ -18,11 +18,13 @@ export interface CountedKeys extends KeySelection {
   readonly slot?: number | undefined
 }
 
-/** Callbacks of the requester that is waiting for a count or a clear. */
+/** Callbacks through which the caller of a key count or bulk deletion follows its progress and cancels it. */
 export interface RangeWatcher {
   /** Returns false to cancel the work, which then fails with an error. */
   readonly isWanted?: () => boolean
-  /** Refreshes `isWanted`. See `RangeJob.confirm`. */
+  /**
+   * Brings the result of `isWanted` up to date, before a leader starts each piece of the work. See `RangeJob.confirm`.
+   */
   readonly confirm?: () => Promise<void>
   /** Called with the number of keys processed since the previous call. */
   readonly onProgress?: (count: number) => void
@@ -33,8 +35,8 @@ const noKey = new Uint8Array()
 export const rangeUnder = (prefix: Uint8Array): KeyRange => ({ gte: prefix, lt: prefixSuccessor(prefix) })
 
 /**
- * Returns the selection as ascending key ranges, which exclude other databases, collection pages, index entries and the
- * history.
+ * Returns the selected keys as ascending key ranges. The ranges exclude other databases and internal records: the
+ * B-tree pages of collections, index entries and the change history.
  */
 export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: KeySelection): KeyRange[] {
   const gap = database === 0 ? databaseKeys : keysExcludedFrom('listed')

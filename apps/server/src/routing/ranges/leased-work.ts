@@ -2,17 +2,20 @@ import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
 /**
- * Time after receiving a handle at which the requester can be sure that its lease has expired. It allows for clock
- * rates that deviate by 10 % in each direction.
+ * Time after the last poll response at which the requester can be sure that the remote work's lease has expired. It
+ * allows for clock rates that deviate by 10 % in each direction.
  */
 export const leaseWaitMs = 2500
-/** Time without a poll after which work is forgotten. */
+/** Time without a poll from the requester after which this node forgets the work and its result. */
 const forgetMs = 10_000
 
 export interface Lease {
   readonly id: string
   readonly isValid: () => boolean
-  /** Resolves when the requester polls with a handle that was issued after this call, or when the lease has expired. */
+  /**
+   * Waits for proof that the requester still wants the work: a poll with a handle (lease renewal token) that was issued
+   * after this call. Also resolves when the lease has expired.
+   */
   readonly confirm: () => Promise<void>
 }
 
@@ -28,7 +31,10 @@ interface WorkEntry<Result> {
 }
 
 export interface PollResponse<Result> {
-  /** The handle to send with the next poll. */
+  /**
+   * The token to send with the next poll, which renews the lease. It holds the work's id and the time at which it was
+   * issued.
+   */
   readonly handle: string
   /** The work's result. Absent while the work is running. */
   readonly result?: Result | undefined
@@ -51,7 +57,10 @@ export class LeasedWork<Result extends object> {
     this.#runtime = runtime
   }
 
-  /** Registers work and returns its first handle. The first poll calls `run`, which must not reject. */
+  /**
+   * Registers work and returns the handle (lease renewal token) for its first poll. That poll calls `run`, which must
+   * not reject.
+   */
   add(run: WorkEntry<Result>['run']): string {
     const nowMs = this.#runtime.nowMs()
     for (const [id, { polledAtMs }] of this.#entries) {
@@ -64,8 +73,8 @@ export class LeasedWork<Result extends object> {
   }
 
   /**
-   * Renews the lease, and returns the next handle and any result. A result is returned only once. Returns `undefined`
-   * if the handle was issued by another process, or if its work has been forgotten.
+   * Renews the work's lease, and returns the handle for the next poll and any result. A result is returned only once.
+   * Returns `undefined` if `handle` was issued by another process, or if its work has been forgotten.
    */
   poll(handle: string): PollResponse<Result> | undefined {
     const [id = '', issuedAt] = handle.split(' ')

@@ -15,8 +15,8 @@ import type { Partitions } from '../partitions.js'
 import { encodeLeased } from './range-job-format.js'
 
 /*
- * The write commands of range jobs, each for the keys of one partition. Without a `leaseId`, they use only commands
- * that protocol 7 supports.
+ * The write commands that scatter-gather jobs (`RangeJobs`) send, each for the keys of one partition. Without a
+ * `leaseId`, they use only commands that cluster protocol 7 supports.
  */
 
 /** The first byte of a RESP integer reply. */
@@ -40,8 +40,8 @@ export async function deleteKeys(
 }
 
 /**
- * Deletes collections with DEL, which removes the pages of small collections much faster than the garbage collector
- * would. Falls back to `deleteKeys` if DEL returns an error or is too large.
+ * Deletes collections with DEL, which removes the B-tree pages of small collections much faster than the background
+ * garbage collector would. Falls back to `deleteKeys` if DEL returns an error or is too large.
  */
 export async function deleteCollections(
   partitions: Partitions,
@@ -64,8 +64,8 @@ export async function deleteCollections(
 }
 
 /**
- * Runs index work at a partition's leader, in as many commands as the keys need. Resolves to the keys that a check has
- * found.
+ * Adds, removes or checks index entries at a partition's leader, in as many commands as the keys need. For a check,
+ * resolves to the keys whose entries are missing or surplus.
  */
 export async function workOnIndexIn(
   partitions: Partitions,

@@ -4,13 +4,14 @@ interface Cursor {
   /** The last key processed in the partition, as a latin1 string. Such strings sort in byte order. */
   after: string
   isRunning: boolean
-  /** Total duration of the partition's failed subtasks since its last progress. */
+  /** Total time that the job has spent on failed attempts in this partition since it last made progress there. */
   failedMs: number
 }
 
 /**
- * Tracks a range job's progress in each partition, and decides which subtasks run next. Only a subtask's result
- * advances a cursor, so a lost subtask is repeated and no key is counted twice.
+ * Tracks a scatter-gather job's progress in each partition, and decides which subtasks (short pieces of work for one
+ * leader) run next. Only a subtask's result advances a cursor, so a lost subtask is repeated and no key is counted
+ * twice.
  */
 export class RangeCursors {
   /** The cursors of the unfinished partitions. */
@@ -28,9 +29,9 @@ export class RangeCursors {
   }
 
   /**
-   * Starts one subtask per idle leader, covering the leader's partitions that are furthest behind. The subtask ends at
-   * the leader's next higher cursor, so that partitions taken over from another leader catch up and then share one scan
-   * with the rest.
+   * Starts one subtask (a short piece of the job) per idle leader, covering the leader's partitions that are furthest
+   * behind. The subtask ends where the leader's next partitions stand. Partitions taken over from another leader thus
+   * catch up, and then share one scan with the rest.
    */
   begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SubtaskBounds> {
     const subtasks = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()

@@ -2,11 +2,12 @@ import { ByteReader, ByteWriter, type Level } from '@caskade/cluster'
 import { commandKind } from '../../keyspace/forwarded-command-format.js'
 
 /*
- * The peer messages of range jobs: docs/cluster/range-jobs.md#range-job-format. They are versioned by the cluster
- * protocol. Keys in JSON are latin1 strings.
+ * The peer messages of range jobs, the scatter-gather operations over key ranges:
+ * docs/cluster/range-jobs.md#range-job-format. They are versioned by the cluster protocol. Keys in JSON are latin1
+ * strings.
  */
 
-/** The action that a range job applies to each key in its ranges. */
+/** The action that a scatter-gather job applies to each key in its ranges. */
 export type RangeAction =
   | { readonly name: 'count'; readonly slot?: number | undefined }
   | { readonly name: 'clear' }
@@ -22,9 +23,7 @@ export interface SubtaskBounds {
   readonly until?: string | undefined
 }
 
-/**
- * The write quorum for a clear's deletions in a multi-master bucket. Omitted fields default to the bucket's settings.
- */
+/** The write quorum for a bulk deletion in a multi-master bucket. Omitted fields default to the bucket's settings. */
 export interface ClearQuorum {
   readonly level?: Level | undefined
   readonly w?: number | undefined
@@ -36,7 +35,10 @@ export interface SubtaskBucket extends ClearQuorum {
   readonly epoch: number
 }
 
-/** Asks a leader for about a second of work. The response is a `LeasedWork` handle. */
+/**
+ * Asks a leader for about a second of work on a scatter-gather job. The response is a handle, with which the
+ * coordinator polls the work and renews its lease (see `LeasedWork`).
+ */
 export interface SubtaskRequest extends SubtaskBounds {
   readonly about: 'range-subtask'
   readonly action: RangeAction
@@ -54,7 +56,10 @@ export interface SubtaskRequest extends SubtaskBounds {
   readonly bucket?: SubtaskBucket | undefined
 }
 
-/** Polls a subtask. The response is a `PollResponse<SubtaskResult>`, or `null` for an unknown handle. */
+/**
+ * Polls a leader for the result of its piece of a job, and renews that work's lease. The response is a
+ * `PollResponse<SubtaskResult>`, or `null` if the leader does not know `handle`.
+ */
 export interface SubtaskPoll {
   readonly about: 'range-poll'
   readonly handle: string

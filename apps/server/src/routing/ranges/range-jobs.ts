@@ -27,17 +27,23 @@ export interface RangeJob {
   /** The key ranges to process, ascending and non-overlapping. */
   readonly ranges: readonly KeyRange[]
   /**
-   * The multi-master bucket to count or clear, in which case there must be exactly one range. If absent, the job covers
-   * the strong buckets.
+   * The multi-master bucket whose keys to count or delete, in which case there must be exactly one range. If absent,
+   * the job covers the strong buckets.
    */
   readonly bucket?: MultiMasterBucket | undefined
   readonly quorum?: ClearQuorum | undefined
   readonly after?: Uint8Array | undefined
   /** The partitions to process. Defaults to all. */
   readonly partitions?: Iterable<number> | undefined
-  /** Returns false to cancel the job, which then stops renewing leases and fails. */
+  /**
+   * Returns false to cancel the job. The coordinator then stops renewing the leases of the leaders' work, and the job
+   * fails.
+   */
   readonly isWanted?: (() => boolean) | undefined
-  /** Refreshes the result of `isWanted`. It is awaited before the first poll of each subtask. */
+  /**
+   * Brings the result of `isWanted` up to date. It is awaited before the first poll of each subtask (a leader's piece
+   * of the job), which starts that subtask.
+   */
   readonly confirm?: (() => Promise<void>) | undefined
 }
 
@@ -51,43 +57,48 @@ export interface RangeProgress {
 /** The coordinator's state that all subtasks of a job share. */
 interface JobState extends Pick<RangeJob, 'confirm'> {
   readonly isWanted: () => boolean
-  /** Time until which a subtask that returned no result may still hold a valid lease. */
+  /**
+   * Time until which a leader that returned no result may still hold a valid lease, and so may still be deleting keys.
+   */
   leasedUntilMs: number
 }
 
 const pollMsMax = 20
 const retryMs = 50
-/** Time after which a subtask is abandoned if its leader does not respond. */
+/** Time after which the coordinator abandons a leader's piece of the job if that leader does not respond. */
 const unresponsiveMsMax = 5000
-/** Number of request timeouts for which a writing job retries a failing partition. A count retries for one timeout. */
+/** A job that writes retries a failing partition for this many request timeouts. A key count retries for only one. */
 const writeTimeouts = 6
 /** A long job retries a failing partition for as long as the job has already run, up to this limit. */
 const failureTimeoutMsMax = 60_000
-/** Maximum time after its deadline at which a multi-master replica may still mint a forwarded write. */
+/**
+ * Maximum time after a forwarded multi-master write's deadline at which a replica may still accept it, because of clock
+ * skew.
+ */
 const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
 
 /**
- * Runs scatter-gather jobs over key ranges: counts, clears, garbage collection and index maintenance. `ClusterEnv` owns
- * it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
+ * Runs scatter-gather jobs over key ranges: counts, bulk deletions (clears), garbage collection and index maintenance.
+ * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
  *
  * As the coordinator, it hands each leader subtasks of about a second and polls for their results. As a leader, it runs
- * such subtasks under a lease. A strong deletion executes only while its lease is valid and the node has led the
- * partition without interruption, so it cannot remove data that is written after the clear has ended.
+ * such subtasks under a lease. A deletion in a strong bucket executes only while its lease is valid and the node has
+ * led the partition without interruption, so it cannot remove data that is written after the job has ended.
  */
 export class RangeJobs implements SubtaskHost {
   readonly partitions: Partitions
-  /** The size limits of subtasks. The simulator lowers them. */
+  /** Limits on the duration and key count of each subtask (a leader's piece of a job). The simulator lowers them. */
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
   deleteListed!: SubtaskHost['deleteListed']
   readonly #tasks: Tasks
   /**
-   * The first term of this node's leadership of each partition, as recorded when a subtask was accepted. Keyed by the
-   * id of the running subtask, then by partition.
+   * The term since which this node has led each partition, as recorded when it accepted a subtask. A different term
+   * later shows that the leadership was interrupted. Keyed by the id of the running subtask, then by partition.
    */
   readonly #terms = new Map<string, Map<number, number | undefined>>()
-  /** The latest queued clear subtask for each list of ranges. */
+  /** The latest queued bulk deletion for each list of key ranges. The next deletion of the same ranges waits for it. */
   readonly #lastClears = new Map<string, Promise<SubtaskResult>>()
   readonly #subtasks: LeasedWork<SubtaskResult>
 
@@ -101,7 +112,7 @@ export class RangeJobs implements SubtaskHost {
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
-  // Coordinator side
+  // Coordinator side: splitting a job into subtasks for the leaders, and polling for their results
 
   /**
    * Maximum time after its start at which a multi-master deletion may still take effect. A lease cannot stop a deletion
@@ -122,8 +133,8 @@ export class RangeJobs implements SubtaskHost {
   }
 
   /**
-   * Runs a job, and yields its progress after each subtask. Whether a clear succeeds or fails, it ends only when none
-   * of its subtasks holds a lease any more.
+   * Runs a job, and yields its progress whenever a leader has finished a subtask. Whether a bulk deletion succeeds or
+   * fails, it ends only when no leader holds a lease for it any more.
    */
   async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
     const { partitions } = this
@@ -157,7 +168,8 @@ export class RangeJobs implements SubtaskHost {
         lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
-      // Cap the time that counts as failed, because a long subtask has done useful work for most of its duration.
+      // Count at most one request timeout of this subtask towards the partition's retry limit, because a long subtask
+      // has done useful work for most of its duration.
       const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
@@ -217,7 +229,8 @@ export class RangeJobs implements SubtaskHost {
         : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
-      // A local poll pauses only if the handle is unchanged, because `Lease.confirm` needs a handle with a later time.
+      // When polling this node itself, pause only if the returned handle is unchanged. A handle contains the time at
+      // which it was issued, and `Lease.confirm` waits for a poll with a later one.
       const hasSameHandle = response === undefined || response.handle === handle
       if (response !== undefined) [handle, respondedAtMs] = [response.handle, runtime.nowMs()]
       if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)
@@ -226,7 +239,7 @@ export class RangeJobs implements SubtaskHost {
     return failedSubtask(request.action.name === 'clear' ? partitionError('uncertain') : unavailable())
   }
 
-  // Leader side
+  // Leader side: accepting subtasks from a coordinator, and running them under a lease
 
   #accept(request: SubtaskRequest): string {
     const terms = new Map(request.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
@@ -237,8 +250,8 @@ export class RangeJobs implements SubtaskHost {
   }
 
   /**
-   * Runs a subtask, queueing clears of the same ranges behind each other. Redis cluster clients send FLUSHALL to every
-   * node, and each key should be deleted only once.
+   * Runs a subtask, queueing bulk deletions of the same ranges behind each other. Redis cluster clients send FLUSHALL
+   * to every node, and each key should be deleted only once.
    */
   #runSerialized(request: SubtaskRequest, lease: Lease): Promise<SubtaskResult> {
     const start = () => this.#runSubtask(request, lease)

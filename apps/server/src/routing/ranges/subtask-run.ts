@@ -13,17 +13,18 @@ import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes
 import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-format.js'
 
 /**
- * Size limits of a subtask, which ends after the page with which it reaches `ms` or `keys`. It buffers up to
- * `batchKeys` keys or `batchBytes` bytes before writing, so that each partition gets many keys per command.
+ * Limits of a subtask, one leader's piece of a scatter-gather job. It ends after the page of scan results with which it
+ * reaches `ms` or `keys`. It buffers up to `batchKeys` keys or `batchBytes` bytes before writing, so that each
+ * partition gets many keys per command.
  */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
 
 export interface SubtaskHost {
   readonly partitions: Partitions
   readonly limits: typeof subtaskLimits
-  /** Removes the pages of deleted collections. See `Collector.collect`. */
+  /** Removes the B-tree pages that deleted collections have left behind. See `Collector.collect`. */
   collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void>
-  /** Deletes one listed multi-master key. See `MultiMasterRoute.deleteListed`. */
+  /** Deletes one multi-master key that a scan has found. See `MultiMasterRoute.deleteListed`. */
   deleteListed(
     bucket: MultiMasterBucket,
     listed: ListedKey,
@@ -33,7 +34,10 @@ export interface SubtaskHost {
 
 const keysPerPage = 4096
 const keysPerStep = 1024
-/** Number of collections to delete per step. It is low because each one may add several hundred page deletions. */
+/**
+ * Number of collections to delete in one batch. It is low because each one may add the deletions of several hundred
+ * B-tree pages.
+ */
 const collectionsPerStep = 128
 
 const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
@@ -45,8 +49,9 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
 })
 
 /**
- * Whether a subtask may be retried after this error. An uncertain deletion without a lease may not, because the
- * original could still run after the reply to the client.
+ * Whether a subtask may be retried after this error. A bulk deletion with an uncertain outcome may be retried only if
+ * it ran under a lease at the leader. Otherwise the original deletion could still run after the client has got its
+ * reply.
  */
 export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
@@ -54,8 +59,8 @@ export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string
     : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
 
 /**
- * Executes one range job subtask in the strong buckets: lists the keys of some partitions, and counts, deletes or
- * indexes them. `RangeJobs` creates it, normally at the partitions' leader.
+ * Executes one subtask (about a second of work) of a scatter-gather job in the strong buckets: scans the keys of some
+ * partitions, and counts, deletes or indexes them. `RangeJobs` creates it, normally at the partitions' leader.
  *
  * A partition that fails is dropped from the subtask and omitted from `completed`, so that the coordinator retries it.
  */
@@ -103,7 +108,8 @@ export class SubtaskRun {
         error: this.#error,
       }
     } catch (error) {
-      // Only a clear reports its partial count, because a retry finds all keys again except the deleted ones.
+      // Only a bulk deletion reports its partial count, because its retry will not find the deleted keys. Other actions
+      // would count the same keys again.
       return { ...failedSubtask(error as Error), count: this.#request.action.name === 'clear' ? this.#round.done : 0 }
     }
   }
@@ -222,7 +228,7 @@ export class SubtaskRun {
       this.#error = failedSubtask(failure).error
       if (!isRetryable(this.#request, this.#error!.code)) throw failure
     }
-    // Give up after a slow failure, because each later step might also wait for a full timeout.
+    // Give up after a slow failure, because each later chunk of keys might also wait for a full request timeout.
     if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]
   }
 }
