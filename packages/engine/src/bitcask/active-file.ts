@@ -5,7 +5,10 @@ import type { ReadWindow } from '../log/segment-reader.js'
 import { SegmentWriter } from '../log/segment-writer.js'
 import { DataFile } from './data-file.js'
 
-/** Returns a record's size in a data file when it has its own frame, which is the most space it can take. */
+/**
+ * Returns the most space that a record can take in a data file: its size when it is the only record in its checksummed
+ * frame.
+ */
 export const recordFrameBytes = ({ keyStart, keyEnd, valueStart, valueEnd, expiresAt, stamp }: RecordFields) =>
   frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
 
@@ -20,7 +23,8 @@ export class ActiveFile extends SegmentWriter {
   }
 
   /**
-   * A finalized file counts as fully synced: the finalize job has fsynced it, and its segment may already be closed.
+   * Offset up to which the file is fsynced. A finalized file counts as fully synced, because the background job that
+   * wrote its hint also fsynced it. Its writable segment may already be closed.
    */
   override get syncedEnd(): number {
     return this.data.isFinalized ? this.end : super.syncedEnd

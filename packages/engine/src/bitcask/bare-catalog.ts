@@ -4,8 +4,8 @@ import { newCatalog } from '../new-ids.js'
 import type { Store } from '../store.js'
 
 /**
- * Implements `Store.bareCatalog` on top of the manifest. `admit` must throw if the store does not accept changes, and
- * `fail` receives fsync errors.
+ * Implements `Store.bareCatalog`, which reads and edits the database metadata (the catalog) in the manifest. `admit`
+ * must throw if the store does not accept changes, and `fail` receives fsync errors.
  */
 export const bareCatalogOf = (
   live: LiveFiles,

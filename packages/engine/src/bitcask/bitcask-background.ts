@@ -33,7 +33,7 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   /** Maximum total size of the newest data files that are retained for `changes`, and therefore not merged. */
   changesBytes: number
   salt: () => number
-  /** Schedules the next step of a merge. A write may run that step earlier. */
+  /** Schedules the next step of a merge. A write to the store may advance the merge before `run` is called. */
   later: (run: () => void) => void
   /** Whether puts are refused because the disk is nearly full. */
   isSpaceShort: () => boolean
@@ -45,15 +45,18 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
  */
 const owedHints = 3
 /**
- * Maximum number of files retained for `changes`. Every process that writes leaves a file, however small, and a store
- * can have only a limited number of files.
+ * Maximum number of data files retained for the `changes` feed. Every process that writes leaves a file, however small,
+ * so a limit in bytes alone could use up the store's limited number of files.
  */
 const retainedFilesMax = 1024
 
 interface RunningMerge {
   readonly merge: Merge
   readonly done: (error: unknown) => void
-  /** Whether the background job is copying the records. No steps run until it ends. */
+  /**
+   * Whether the merge's background job is copying the live records. The merge's main-thread steps wait until that job
+   * ends.
+   */
   isCopying: boolean
   /** Whether the merge's result is still wanted. False once the store was cleared, or background work has stopped. */
   isNeeded: boolean
@@ -64,9 +67,9 @@ interface RunningMerge {
 }
 
 /**
- * Schedules a Bitcask store's background work: finalizing sealed files, rewriting missing hints, and merging finalized
- * files. It starts the jobs and applies their results to the manifest, the file table and the keydir. `BitcaskStore`
- * owns it.
+ * Schedules a Bitcask store's background work: finalizing sealed data files (fsyncing them and writing their hint
+ * files), rewriting missing hints, and merging finalized files. It starts the jobs and applies their results to the
+ * manifest, the file table and the keydir. `BitcaskStore` owns it.
  *
  * At most one finalize job and one merge run at a time, and sealed files are finalized oldest first. A merge's keydir
  * work runs on the main thread in short steps, never inside an atomic batch.
@@ -209,8 +212,8 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * The total and live record bytes of the finalized files. Their ratio determines how much writers are throttled. The
-   * dead bytes of retained files are left out, because no merge can free them.
+   * The total and live record bytes of the finalized data files. Their ratio determines how much writers are throttled.
+   * Dead bytes in files retained for the `changes` feed are left out, because no merge can free them.
    */
   get debt(): { bytes: number; live: number } {
     let bytes = 0
@@ -260,7 +263,7 @@ export class BitcaskBackground extends BackgroundWork {
       })
   }
 
-  // Finalizing
+  // Finalizing sealed files: fsyncing them and writing their hints
 
   #finalizeNext(): void {
     if (this.#finalizer.busy) return
@@ -318,7 +321,7 @@ export class BitcaskBackground extends BackgroundWork {
     })
   }
 
-  // Merging
+  // Merging finalized files to drop their dead records
 
   #beginMerge(numbers: readonly number[], done: (error: unknown) => void): void {
     const chosen = new Set(numbers)

@@ -31,15 +31,15 @@ export function bitcaskChanges(storage: Storage, state: ManifestState, files: Fi
       .sort((a, b) => b.number - a.number)
     for (const file of newestFirst) {
       const { smallestSequence, largestSequence, records } = file.summary
-      // A file with more records than sequences holds an ingest, whose records share one sequence. Changes up to that
-      // ingest cannot be read.
+      // A file with more records than sequence numbers holds a bulk ingest, whose records share one sequence. The
+      // change feed cannot reach back to that ingest, so omit this file and all older ones.
       if (largestSequence - smallestSequence + 1 < records) return
       yield logPartOf(file)
     }
   })
 }
 
-/** Returns the end offset of a file's records, excluding those of an open batch. */
+/** Returns the end offset of a file's records, excluding those of an uncommitted atomic batch. */
 function committedEnd({ active }: KeydirLog, file: DataFile): number {
   return active.data === file && active.openFrameStart !== 0 ? active.openFrameStart : file.end
 }

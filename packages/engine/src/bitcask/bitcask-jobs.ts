@@ -63,7 +63,7 @@ export interface MergedFile extends DataFileId {
 
 /**
  * Maps the live input records of a merge to their new locations. The arrays are parallel, with one element per record,
- * sorted by slot.
+ * sorted by the key's Redis hash slot.
  */
 export interface MovedRecords {
   slots: Uint16Array

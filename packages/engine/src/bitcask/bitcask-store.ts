@@ -152,7 +152,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   readonly #foundRecord = new RecordView()
   readonly #writeRecord = new RecordView()
   readonly #borrowed = newBorrowed()
-  /** The store's sequence at the last `reclaim` call. */
+  /** The store's sequence number when `reclaim` last checked whether a merge is due. */
   #reclaimedAt = 0
 
   private constructor(
@@ -190,8 +190,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     const { dataFileBytes } = options
     const policy = {
       ...defaultMergePolicy,
-      // Eight small files fit in one data file. Merging small files therefore reduces their number, so merging
-      // terminates.
+      // A file is small if eight of them fit in one data file. Merging small files therefore always reduces their
+      // number, and cannot repeat forever.
       smallBytes: (dataFileBytes - framesStart) / 8,
       copyBytesMax: 4 * dataFileBytes,
       ...options.policy,
@@ -254,7 +254,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     })
   }
 
-  // Reading
+  // Point reads, snapshots and scans
 
   prefetch(source: Uint8Array, bounds: Int32Array, count: number): void {
     const keydir = this.#keydir
@@ -288,7 +288,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     )
   }
 
-  /** Like `#find`, with the key's slot and hash already computed. */
+  /** Like `#find`, with the key's Redis hash slot and its hash already computed. */
   #findHashed(
     slot: number,
     hash: number,
@@ -458,7 +458,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return Math.ceil((bytes * within) / Math.max(sampled, 1))
   }
 
-  // Writing
+  // Puts, deletes and clearing the store
 
   override putFrom(
     keySource: Uint8Array,
@@ -546,7 +546,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       { sequence: this.log.nextSequence, dropSegments: dropped.map(({ number }) => number) },
       dropped.flatMap(({ path, number }) => [path, hintPath(this.directory, number)]),
     )
-    // A clear takes a sequence but logs no record. Readers of `changes` detect the gap and get an error.
+    // A clear uses up a sequence number but logs no record. Readers of `changes` detect the missing number and get an
+    // error.
     this.log.allocateSequence()
     this.background.onCleared()
     this.#keydir.clear()
@@ -586,7 +587,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return active
   }
 
-  // Maintenance
+  // Merging, ingesting, statistics and verification
 
   /**
    * Starts a merge if recent writes have made one due. Tombstones are small, so waiting for deletes to fill a data file
@@ -698,7 +699,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       )
   }
 
-  // Closing
+  // Saving the keydir and releasing the files on close
 
   protected override async dropActive(): Promise<void> {
     const keydir = await this.#saveKeydir()
@@ -712,8 +713,9 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   }
 
   /**
-   * Writes the keydir snapshot, from which the next open loads the keydir. Returns its entry for the closing manifest
-   * edit, or `undefined` if none was written. After a crash before that edit, the next open deletes the file.
+   * Writes the keydir snapshot, from which the next open loads the keydir. Returns the snapshot's manifest entry, or
+   * `undefined` if no snapshot was written. If the process crashes before the manifest lists that entry, the next open
+   * deletes the snapshot file.
    */
   async #saveKeydir(): Promise<KeydirEntry | undefined> {
     const { manifest } = this.live

@@ -11,8 +11,9 @@ import { buildHint } from './hint-builder.js'
 import { HintReader } from './hint-format.js'
 
 /**
- * Runs a `FinalizeJob`. A crash at any point is safe: until the manifest records the file's end offset, the next open
- * replays the file as part of the log and ignores the hint.
+ * Runs a `FinalizeJob`, which fsyncs a sealed data file and writes its hint file. A crash at any point is safe: until
+ * the manifest records the data file's end offset, the next open replays that file as part of the log and ignores the
+ * hint.
  */
 export function runFinalize(storage: Storage, { data, hint, secret }: FinalizeJob): void {
   const segment = storage.openSegment(data.path)

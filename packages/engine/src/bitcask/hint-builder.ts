@@ -25,7 +25,7 @@ import {
 } from './hint-format.js'
 import { KeyedHash } from './keyed-hash.js'
 
-/** Builds a hint file. It accepts records in data file order, and `finish` groups their entries by slot. */
+/** Builds a hint file. It accepts records in data file order, and `finish` groups their entries by Redis hash slot. */
 export class HintBuilder {
   readonly #hash: KeyedHash
   #entries: DataView = new DataView(new ArrayBuffer(1024 * hintEntryBytes))

@@ -13,7 +13,7 @@ import { offsetLimit } from './keydir/keydir.js'
  * All integers are little-endian. The header repeats the data file's salt and end offset, so a hint is rejected if it
  * was written for an earlier file with the same number, or for only part of the file.
  */
-/** "CSKDHNT\n" */
+/** The hint file's magic bytes, "CSKDHNT\n". */
 const hintMagic = 0x0a544e48444b5343n
 const hintVersion = 1
 export const hintHeaderBytes = 96
@@ -42,8 +42,8 @@ export interface HintEntry {
   slot: number
   hash: number
   /**
-   * The low 32 bits of the key's *identity*, a 48-bit keyed hash. Entries with the same slot, hash and identity are
-   * assumed to have the same key.
+   * The low 32 bits of the key's *identity*, a 48-bit keyed hash. Hints store no keys, so entries with the same slot,
+   * hash and identity are assumed to have the same key.
    */
   identityLow: number
   identityHigh: number
@@ -103,7 +103,10 @@ export function finishHint(bytes: Uint8Array, dataFile: DataFileId, summary: Dat
 export const hintEntryWords = hintEntryBytes / 4
 export const hashWord = 0
 export const identityLowWord = 1
-/** This word holds the identity's upper bits in its low half, and the slot in its high half. */
+/**
+ * Index of the word with the upper bits of the key's keyed hash (`identityHigh`) in its low half, and the key's Redis
+ * hash slot in its high half.
+ */
 export const slotWord = 2
 export const slotShift = 16
 export const offsetWord = 3

@@ -11,7 +11,7 @@ import { addToSummary } from './data-summary.js'
 import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 
-/** The state needed to roll back one write of an open batch. */
+/** The state needed to roll back one write of an uncommitted atomic batch. */
 interface UndoRecord {
   slot: number
   hash: number
@@ -40,7 +40,7 @@ interface UndoRecord {
 export class KeydirLog extends SegmentLog<ActiveFile> {
   readonly #keydir: Keydir
   readonly #files: FileTable
-  /** The undo log, with one entry per write of the open batch, in write order. */
+  /** The undo log, with one entry per write of the uncommitted atomic batch, in write order. */
   #undo: UndoRecord[] = []
   #sequenceBefore = 0
   /** The sequence shared by all records of the running ingest, or 0 if no ingest is running. */
@@ -124,8 +124,8 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
   }
 
   /**
-   * Like `atomic`, but all records share one sequence. Call `rotate` afterwards: the records need their own file, so
-   * that `changes` can recognise the ingest from the file's summary.
+   * Like `atomic`, but all records share one sequence number. Call `rotate` afterwards to give the records their own
+   * file: `changes` recognises an ingest as a file with more records than sequence numbers.
    */
   ingest(apply: () => void): void {
     this.rotate()

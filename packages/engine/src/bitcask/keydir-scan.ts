@@ -18,7 +18,7 @@ import type { ReadView } from './read-view.js'
 
 export interface KeydirScanOptions<T extends object> {
   range: KeyInterval
-  /** The slot that holds all keys of the range, or `undefined` if they may be in any slot. */
+  /** The Redis hash slot that holds all keys of the range, or `undefined` if they may be in any slot. */
   slot: number | undefined
   /** The key after which the scan resumes. */
   after: Uint8Array | undefined
@@ -31,7 +31,10 @@ export interface KeydirScanOptions<T extends object> {
   clock: Pick<StoreClock, 'hasExpired'>
 }
 
-/** A sort key is `fingerprint * sortKeyStride + entryIndex`. The stride exceeds the number of entries in any slot. */
+/**
+ * Multiplier that packs an entry's fingerprint (the upper bits of its key hash) and its index into one sortable number:
+ * `fingerprint * sortKeyStride + entryIndex`. It exceeds the number of entries in any hash slot.
+ */
 const sortKeyStride = 2 ** 30
 const noOrder = new Float64Array(0)
 /** Maximum number of expired or out-of-range records that one `prepareStep` call skips. */
@@ -39,11 +42,11 @@ const skippedPerStep = 1024
 const paused: unique symbol = Symbol('paused')
 
 /**
- * Iterates over the records of a read view, ordered by slot, then by fingerprint (the upper bits of the key hash), then
- * by key. `BitcaskStore` creates one per scan.
+ * Iterates over a point-in-time view of the store, ordered by Redis hash slot, then by fingerprint (the upper bits of
+ * the key hash), then by key. `BitcaskStore` creates one per scan.
  *
  * The relative order of two keys never changes, so a scan can resume after the last key of an earlier scan. It copies
- * the entries of only one slot at a time, and releases its read view when it ends.
+ * the entries of only one slot at a time, and releases its `ReadView` when it ends.
  */
 export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   readonly #keydir: Keydir
@@ -58,7 +61,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   /** The sort keys of `#entries`, in scan order. */
   #order: Float64Array = new Float64Array(0)
   #next = 0
-  /** The key to resume after. It is cleared once the scan enters that key's slot. */
+  /** The key to resume after. It is cleared once the scan enters that key's hash slot. */
   #resumeAfter: Uint8Array | undefined
   #released = false
   /**
@@ -93,7 +96,10 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     return { done: false, value: entry as T }
   }
 
-  /** See `Scan.prepareStep`. */
+  /**
+   * Skips a bounded number of expired or out-of-range records, and returns true once the next result is ready. See
+   * `Scan.prepareStep`.
+   */
   prepareStep(): boolean {
     if (this.#released || this.#pending !== paused) return true
     try {

@@ -10,13 +10,13 @@ import { chunkRuns } from './keydir/keydir-memory.js'
  * A keydir snapshot is an image of the keydir at the time the store was closed. It lets the next open skip the hint
  * files. See docs/engine/bitcask.md#keydir-snapshot-format.
  *
- *   header (64 bytes) | files | pinning numbers | slots | crc u32
- *   then runs of hash tables in their in-memory layout, each with a crc u32
+ *   header (64 bytes) | data files | their `pinnedBy` file numbers | size of each slot's hash table | crc u32
+ *   then groups (runs) of hash tables in their in-memory layout, each with a crc u32
  *
  * All integers are little-endian. If the file is corrupt or has another version, the open falls back to the hints, so
  * the file need not be fsynced.
  */
-/** "CSKDKDR\n" */
+/** The keydir snapshot's magic bytes, "CSKDKDR\n". */
 const magic = 0x0a52444b444b5343n
 /** The format version. It must also be incremented when the in-memory layout of the keydir's hash tables changes. */
 const version = 1
@@ -105,8 +105,8 @@ const headBytes = (files: number, pinning: number, slots: number) =>
   snapshotHeaderBytes + files * fileBytes + pinning * 8 + slots * slotBytes + checksumBytes
 
 /**
- * Computes the length of the snapshot's head from the counts in its header. Throws `CorruptionError` if the header is
- * invalid or the head would be longer than the file.
+ * Computes the length of the snapshot's metadata (`SnapshotHead`) from the counts in its fixed-size header. Throws
+ * `CorruptionError` if the header is invalid or the metadata would be longer than the file.
  */
 export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: string): number {
   const view = viewOf(header)
@@ -120,7 +120,10 @@ export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: 
   return length
 }
 
-/** Decodes the snapshot's head. Throws `CorruptionError` if the head is corrupt or does not match the file's length. */
+/**
+ * Decodes the metadata that precedes the snapshot's hash tables. Throws `CorruptionError` if it is corrupt or does not
+ * match the file's length.
+ */
 export function decodeSnapshotHead(bytes: Uint8Array, fileLength: number, file: string): SnapshotHead {
   const view = viewOf(bytes)
   const end = bytes.length - checksumBytes
@@ -186,8 +189,8 @@ function readSizes(view: DataView, start: number, end: number, file: string): Ta
 }
 
 /**
- * Returns the checksum of one run of hash tables. The run number is part of the seed, so that a misplaced run is
- * detected.
+ * Returns the checksum of one group of consecutive hash tables. The group's number, `run`, is part of the seed, so that
+ * a misplaced group is detected.
  */
 export const tablesChecksum = (tables: Uint8Array, salt: number, run: number) =>
   nativeCrc32(tables, (salt ^ run) >>> 0) >>> 0

@@ -15,7 +15,7 @@ import {
 } from './keydir-snapshot-format.js'
 
 /**
- * Writes a keydir snapshot, yielding to the event loop after each run of hash tables (4 MiB). The keydir must not
+ * Writes a keydir snapshot, yielding to the event loop after about every 4 MiB of hash tables. The keydir must not
  * change meanwhile. The file is not fsynced, because its checksums detect any corruption from a power loss.
  */
 export async function writeKeydirSnapshot(
@@ -49,8 +49,8 @@ export class KeydirSnapshotReader {
   #at: number
 
   /**
-   * Opens a snapshot and reads its head. Throws `CorruptionError` if the head is corrupt or does not match `listed`,
-   * the snapshot's manifest entry. Pass `undefined` to skip that comparison.
+   * Opens a keydir snapshot and reads its metadata. Throws `CorruptionError` if the metadata is corrupt or does not
+   * match `listed`, the snapshot's manifest entry. Pass `undefined` to skip that comparison.
    */
   constructor(storage: Storage, path: string, listed: KeydirEntry | undefined) {
     const file = storage.open(path)

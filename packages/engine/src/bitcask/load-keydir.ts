@@ -20,9 +20,9 @@ export interface HintedFile {
 }
 
 /**
- * Loads an empty keydir from hints, one slot at a time, without reading any data file. Each key's entry with the
- * highest sequence wins, and is inserted unless it is a tombstone. File order is therefore irrelevant, even after
- * merges. Loading takes about 30 ns per hint entry.
+ * Loads an empty keydir from hint files, one Redis hash slot at a time, without reading any data file. Each key's entry
+ * with the highest sequence wins, and is inserted unless it is a tombstone. File order is therefore irrelevant, even
+ * after merges. Loading takes about 30 ns per hint entry.
  */
 export function loadKeydir(keydir: Keydir, hinted: readonly HintedFile[]): void {
   const entries = new SlotEntries(hinted)
@@ -149,7 +149,10 @@ class SlotEntries {
 
 const slotAt = (words: Uint32Array, at: number) => (at < words.length ? words[at + slotWord]! >>> slotShift : slotCount)
 
-/** Whether two entries of one slot have the same key, judging by their hash and identity. */
+/**
+ * Whether two hint entries of one hash slot have the same key. Hints store no keys, so this compares two hashes of each
+ * key.
+ */
 const isSameKey = (words: Uint32Array, a: number, b: number) =>
   words[a + hashWord] === words[b + hashWord] &&
   words[a + identityLowWord] === words[b + identityLowWord] &&

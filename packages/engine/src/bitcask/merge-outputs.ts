@@ -16,7 +16,7 @@ import type { MergedFile, MergeJob, MergeOutputFile } from './bitcask-jobs.js'
 import { writeHint } from './finalize-run.js'
 import { HintBuilder } from './hint-builder.js'
 
-/** Bytes that an output file needs besides its records: the file header, one frame header and the seal. */
+/** Bytes that an output file needs besides its records: the file header, one frame header and the end marker (seal). */
 const outputOverhead = framesStart + 2 * frameHeaderBytes + 16
 
 /**
@@ -28,8 +28,8 @@ export function outputCountMax(bytes: number, outputBytes: number): number {
 }
 
 /**
- * Approximate size of an output frame. Such frames take an eighth less space than one frame per record, yet leave
- * little to verify on a record's first read.
+ * Approximate size of a frame (a group of records with one checksum) in a merge output. Such frames take an eighth less
+ * space than one frame per record, and are small enough to verify quickly on a record's first read.
  */
 const targetFrameBytes = 1024
 

@@ -52,7 +52,7 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
     return (ratio(file) * age) / (2 - ratio(file))
   }
   const tooDead = dead > options.totalDeadRatioMax * bytes
-  // Exclude files without dead bytes, which would otherwise be merged endlessly.
+  // Exclude files without dead bytes. Merging them frees nothing, so they would be chosen again endlessly.
   const eligible = files.filter(
     (file) => file.deadBytes > 0 && ratio(file) >= (tooDead ? options.deadRatioMin : options.deadRatioMax),
   )
@@ -69,15 +69,15 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
 }
 
 /**
- * Minimum dead bytes for an overdue merge. Freeing less would not make up for the space that the merge's own files
- * take.
+ * Minimum dead bytes for a merge that `open` waits for. Freeing less would not make up for the space that the merge's
+ * own files take.
  */
 const owedDeadBytesMin = 16 << 10
 
 /**
  * Chooses an overdue (*owed*) merge, which `open` waits for because the process may exit before background work
- * finishes. `copiedBytes` is the amount merged since the open. It bounds the wait in a large store, where the next open
- * continues the work.
+ * finishes. Once `copiedBytes`, the amount merged since the open, reaches `copyBytesMax`, only small files are merged.
+ * That bounds the wait in a large store, where the next open continues the work.
  */
 export function chooseOwedMerge(
   files: readonly MergeCandidate[],

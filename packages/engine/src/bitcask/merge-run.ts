@@ -54,7 +54,7 @@ function readInput(storage: Storage, input: MergeInput, visit: (segment: Segment
   const file = storage.open(input.path)
   try {
     checkReadable(file, 0, input.end)
-    // Read no further than `end`, because the space after it may be truncated concurrently.
+    // Read no further than the end of the records, because the unused space after them may be truncated concurrently.
     const bytes = file.mapping?.subarray(0, input.end) ?? new Uint8Array(input.end)
     if (file.mapping === undefined) file.read(bytes, 0, bytes.length, 0)
     const segment = { bytes, view: viewOf(bytes) }
@@ -217,7 +217,7 @@ class MergePlan {
     this.#moves.sizes[i] = expired ? 0 : outputs.size
   }
 
-  /** Returns the new locations of the live records, sorted by slot. */
+  /** Returns the new locations of the live records, sorted by Redis hash slot. */
   moved(): MovedRecords {
     const starts = new Uint32Array(slotCount + 1)
     const { slots } = this.#moves

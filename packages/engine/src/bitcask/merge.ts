@@ -4,8 +4,8 @@ import type { DataFile } from './data-file.js'
 import type { Keydir } from './keydir/keydir.js'
 
 /**
- * Number of keydir entries that one step visits, and number that one step repoints. Either step takes one or two
- * milliseconds.
+ * Number of keydir entries that one merge step scans for live records, and number that one step points at the copied
+ * records. Either step takes one or two milliseconds.
  */
 const collectedPerStep = 10_000
 const movedPerStep = 4000
@@ -30,7 +30,7 @@ export class Merge {
   readonly #keydir: Keydir
   /** The offsets collected in each input, by file index. */
   readonly #live: (OffsetList | undefined)[] = []
-  /** The next slot to collect. */
+  /** The next Redis hash slot whose keydir entries are scanned for live records. */
   #slot = 0
   #copies: { moved: MovedRecords; written: readonly DataFile[]; next: number } | undefined
 

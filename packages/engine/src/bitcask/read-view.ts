@@ -6,8 +6,8 @@ import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 
 /**
- * The point-in-time state that a scan or snapshot reads: a keydir view, plus references that keep the data files open.
- * Call `release` once after use, and once for each `retain`.
+ * The point-in-time state that a scan or snapshot reads: a snapshot of the keydir, plus references that keep the data
+ * files open. Call `release` once after use, and once for each `retain`.
  *
  * A view that is opened inside an atomic batch copies the batch's records, because they may be rolled back and
  * overwritten.

@@ -34,10 +34,13 @@ export interface RecoveryTarget {
   files: FileTable
   keydir: Keydir
   window: ReadWindow
-  /** Generates the hint hash secret for a new store. */
+  /** Generates a new store's secret for the keyed hash that identifies keys in hint files. */
   secret: () => readonly [number, number]
   readOnly: boolean
-  /** Inputs for the sequence jump after an open. If `undefined`, sequences continue without a gap. */
+  /**
+   * Inputs that decide how many sequence numbers to skip after the open, which keeps record versions unique. If
+   * `undefined`, sequences continue without a gap.
+   */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
 }

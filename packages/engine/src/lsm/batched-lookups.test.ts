@@ -12,7 +12,10 @@ import { TablePrefetch } from './table-prefetch.js'
 type Model = Map<string, { value: string; expiresAt: number }>
 
 const keyCount = 900
-/** Keys form three groups with different prefixes, so that the block indexes have several layers. */
+/**
+ * Keys form three groups with different prefixes, so that the search structure of each block index (`KeyLayers`) has
+ * several layers.
+ */
 const nameOf = (i: number) => `${['a', 'b'.repeat(20), 'c:'][Math.floor(i / 300)] ?? 'd'}${String(i).padStart(4, '0')}`
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 const seeds = Array.from({ length: rounds(20, 2) }, (_, i) => i + 1)
@@ -58,7 +61,7 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     for (let i = random.between(0, 40); i > 0; i--) change(random.between(0, keyCount))
     if (random.chance(0.15)) snapshots.push({ snapshot: store.snapshot(), model: new Map(model) })
     if (snapshots.length > 2) snapshots.shift()!.snapshot.close()
-    // The share of absent keys decides whether the oldest filter is skipped.
+    // The share of absent keys decides whether lookups skip the oldest table's Bloom filter.
     const absentShare = random.pick([0, 0, 0.1, 0.8])
     const numbers = Array.from({ length: random.between(2, 80) }, () => random.between(0, keyCount))
     const keys = numbers.map((i) => Buffer.from(nameOf(i) + (random.chance(absentShare) ? '?' : '')))

@@ -10,9 +10,9 @@ type OpenScan<T> = Iterator<T, undefined> & ScanResources & Required<Pick<Scan, 
 /** Releases the resources of scans that are garbage-collected before they have ended. */
 const abandoned = new FinalizationRegistry<ScanResources>((resources) => resources.release())
 /**
- * Open scans that are not yet registered with `abandoned`. Most scans end before the next microtask and are never
- * registered. That matters because V8 keeps a registered object until the next full garbage collection, so every minor
- * collection would copy the cursors of all ended scans.
+ * Open scans that are not yet registered with the `FinalizationRegistry`. Registration waits for the next microtask, so
+ * most scans end without it. That matters because V8 keeps a registered object until the next full garbage collection,
+ * so every minor collection would copy the cursors of all ended scans.
  */
 const unregistered = new Map<object, ScanResources>()
 let isRegistrationQueued = false

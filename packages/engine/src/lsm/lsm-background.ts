@@ -29,7 +29,7 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   storage: Storage
   tables: TableOptions
   policy: () => PolicyOptions
-  /** Maximum total size of the flushed segments that are retained for `changes`. */
+  /** Maximum total size of the flushed log segments that are retained for the `changes` feed. */
   changesBytes: number
   /** Size at which a compaction starts a new output table. */
   tableBytes: number
@@ -41,7 +41,7 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   checkSpace: () => void
   /** Whether the open must wait until the replayed memtables are flushed. */
   owesFlushes: boolean
-  /** See `OpenOptions.beforeFlush`. */
+  /** Awaited before a flush, so that the application can fsync its own journal first. See `OpenOptions.beforeFlush`. */
   beforeFlush?: (() => Promise<void>) | undefined
 }
 
@@ -56,8 +56,8 @@ type JobOptions = Pick<CompactJob, 'aborted' | 'rebuildsDictionaries'>
 
 /**
  * Schedules the flushes and compactions of an LSM store, runs them as jobs in worker threads, and installs their
- * results in the `VersionSet`. It also tracks the quarantined (corrupt) tables. `LsmStore` owns it, and `Reclaimer` and
- * `LsmHealing` request compactions and salvages from it.
+ * results in the `VersionSet`. It also tracks the quarantined (corrupt) tables. `LsmStore` owns it. `Reclaimer`
+ * requests compactions from it, and `LsmHealing` requests repairs of corrupt files.
  *
  * At most one flush and one compaction run at a time, and memtables are flushed oldest first. A job's output is
  * discarded if its inputs were dropped while it ran.
@@ -75,13 +75,16 @@ export class LsmBackground extends BackgroundWork {
   /** Number of manual compaction steps that are waiting for the compactor. */
   #manualStepsWaiting = 0
   /**
-   * Tables in which a compaction has found corruption. They are excluded from compactions until they are healed, or
+   * Tables in which a compaction has found corruption. They are excluded from compactions until they are repaired, or
    * until a newer range tombstone is flushed, which may cover the corrupt blocks.
    */
   readonly #quarantined = new Set<number>()
   /** Sequence of the newest range tombstone in the tables when a table was last quarantined. */
   #quarantinedAtSequence = 0
-  /** Writes up to this sequence may be flushed, because a completed `beforeFlush` call covers them. */
+  /**
+   * Writes up to this sequence may be flushed, because the application's `beforeFlush` hook was called after them and
+   * has completed.
+   */
   #flushableSequence: number
   #beforeFlushCall: Promise<void> | undefined
   /** Number of compactions that have failed because the disk was full. */
@@ -90,7 +93,10 @@ export class LsmBackground extends BackgroundWork {
   #diskFullInputBytes = 0
   /** Whether flushing is suspended until `flushReadable`, because a flush has found a corrupt segment. */
   #isFlushBlocked = false
-  /** Memtables with a file number up to this value are flushed without their corrupt frames. */
+  /**
+   * Memtables with a file number up to this value are flushed even if they are corrupt, omitting the records whose
+   * checksums fail.
+   */
   #salvagedThrough = 0
   /**
    * Called when a flush or compaction finds corruption. Returns whether a handler takes care of it. See
@@ -172,7 +178,10 @@ export class LsmBackground extends BackgroundWork {
     return this.#manualStepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
   }
 
-  /** Whether `beforeFlush` has covered the writes up to `sequence`, so that they may be flushed. */
+  /**
+   * Whether the writes up to `sequence` may be flushed, which requires a completed call of the application's
+   * `beforeFlush` hook, if any, after them.
+   */
   mayFlush(sequence: number): boolean {
     return sequence <= this.#flushableSequence
   }
@@ -218,8 +227,8 @@ export class LsmBackground extends BackgroundWork {
    *
    * While space is short, level 0 is compacted one table at a time, which needs the least space. If even that fills the
    * disk, all of level 0 is tried, because its newer tables may delete the older tables' records and leave a small
-   * output. The two strategies alternate, since neither always succeeds. Runs are also merged sooner, which frees
-   * overwritten records.
+   * output. The two strategies alternate, since neither always succeeds. The sorted runs are also merged into the last
+   * level sooner, which frees overwritten records.
    */
   get #policy(): PolicyOptions {
     const policy = {
@@ -364,9 +373,9 @@ export class LsmBackground extends BackgroundWork {
 
   /**
    * Replaces a corrupt table with a copy of its intact blocks, and returns the key ranges of the corrupt blocks. The
-   * caller must pin the file.
+   * caller must keep the file from being deleted meanwhile.
    *
-   * A salvage does not wait for a running compaction. If both jobs read the same table, the one that finishes last is
+   * This does not wait for a running compaction. If both jobs read the same table, the one that finishes last is
    * discarded.
    */
   async salvage(number: number): Promise<SalvageResult['lost']> {
@@ -396,13 +405,13 @@ export class LsmBackground extends BackgroundWork {
     }
   }
 
-  /** Releases all tables from quarantine. Call this once the corruption has been removed. */
+  /** Lets compactions read the quarantined (corrupt) tables again. Call this once the corruption has been removed. */
   onHealed(): void {
     this.#quarantined.clear()
     this.changed()
   }
 
-  /** Flushes all sealed memtables like `flushed`, but omits the records in corrupt frames. */
+  /** Flushes all sealed memtables like `flushed`, but omits the records whose checksums fail. */
   flushReadable(): Promise<void> {
     this.#salvagedThrough = this.#log.sealed.at(-1)?.number ?? 0
     this.#isFlushBlocked = false
@@ -493,13 +502,13 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Returns the edit that retains a flushed segment for `changes`, if it fits, and drops older retained segments beyond
-   * `changesBytes`.
+   * Returns the manifest edit that retains a flushed log segment for the `changes` feed, if it fits, and drops older
+   * retained segments beyond `changesBytes`.
    */
   #retentionEdit({ number, salt, end, file, smallestSequence, largestSequence }: Memtable): VersionEdit {
     const { changesBytes } = this.#options
-    // Never retain an empty segment, which would look like a gap in the changes. A write that is larger than the active
-    // segment can leave that segment empty.
+    // Never retain an empty log segment, which would look like a gap in the change feed. A segment can be sealed empty
+    // when its first write is too large for it.
     if (largestSequence === 0) return {}
     const retained = [...this.#versionSet.retainedSegments]
     // A segment from an earlier process is open read-only and does not report its allocated size, so use a lower bound.
@@ -603,8 +612,8 @@ export class LsmBackground extends BackgroundWork {
       if (isDiskFull(error)) {
         this.#diskFullCount++
         this.#diskFullInputBytes = Math.max(this.#diskFullInputBytes, bytes)
-        // A short-lived process gets no later retry, so its open immediately tries the two low-space strategies of
-        // `#policy`.
+        // A short-lived process exits before a timed retry. So during the open, retry immediately, once for each of the
+        // two strategies that `#policy` has for a full disk.
         if (this.awaitsOwed && this.#diskFullCount <= 2 && bytes > this.#outputBytesMax) {
           this.#options.checkSpace()
           return end(error)
@@ -678,7 +687,8 @@ export class LsmBackground extends BackgroundWork {
     const file = error instanceof CorruptionError ? error.file : undefined
     const damagedInputs = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of damagedInputs.length > 0 ? damagedInputs : inputs) this.#quarantined.add(number)
-    // Force reverification, because plain reads skip the checksums of mapped blocks that were verified earlier.
+    // Force reverification. Lookups for clients (plain reads) would otherwise keep trusting mapped blocks that were
+    // verified earlier.
     for (const { meta, reader } of this.#versionSet.version.tables())
       if (this.#quarantined.has(meta.number)) reader.distrust()
     this.#quarantinedAtSequence = this.#versionSet.version.rangeTombstones.largestSequence

@@ -10,7 +10,7 @@ import type { TableOptions } from './table/table-format.js'
 
 export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob | SampleJob
 
-/** Writes the records of a sealed segment as one table. */
+/** Writes the records of a sealed log segment, which is also a memtable, as one table. */
 export interface FlushJob extends Job<WrittenTable[]> {
   type: 'flush'
   segment: string
@@ -26,7 +26,7 @@ export interface FlushJob extends Job<WrittenTable[]> {
   tables: TableOptions
   /** Whether the segment is retained for `changes`, in which case the job must fsync it. */
   retainsSegment: boolean
-  /** The segment's checksum salt. If set, the flush omits records in corrupt frames instead of failing. */
+  /** The log segment's checksum salt. If set, the flush omits records whose checksums fail, instead of throwing. */
   salvageSalt?: number
 }
 
@@ -76,8 +76,8 @@ export interface VerifyJob extends Job<VerifyReport> {
 }
 
 /**
- * Prefaults a table into the mapping of the store's thread. The result is whether reads may treat all its blocks as
- * verified.
+ * Prefaults a table's pages into the memory mapping that the store reads from. The result is whether reads may treat
+ * all the table's blocks as verified.
  */
 export interface WarmupJob extends Job<boolean>, OutputFile {
   type: 'warmup'
@@ -118,8 +118,8 @@ export interface SalvageJob extends Job<SalvageResult> {
 }
 
 /**
- * The metadata that an open table keeps in memory, verified when the table was opened. Given this metadata, a salvage
- * needs only the file's data blocks.
+ * The metadata that an open table keeps in memory, verified when the table was opened. Given this metadata, copying the
+ * readable records out of a corrupt file needs only its data blocks.
  */
 export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'largestKey'> {
   /** The encoded index section. */

@@ -49,7 +49,8 @@ export class LsmLoader implements RecordLoader {
 
   /**
    * Checks a sample of blocks for eviction from the page cache. Call this once per second. `load` alone would miss
-   * evictions, because it skips a warm store, and a prefetch faults its blocks in before `load` runs.
+   * evictions, because it skips a store whose tables are all mapped and already read, and because a prefetch faults its
+   * blocks in before `load` runs.
    */
   sampleEvictions(): void {
     if (!this.#isUsed || !this.#versionSet.isLarge) return

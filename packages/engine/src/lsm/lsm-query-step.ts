@@ -14,15 +14,16 @@ import type { VersionSet } from './version-set.js'
 const entriesMax = 1000
 const entryBytesMax = 128 << 10
 /**
- * A query step visits at most `scannedMax` entries, plus `scannedPerEntry` for each match. With more deleted entries, a
- * regular scan is better, because it yields to the event loop and remembers empty ranges.
+ * The fast path of an index query gives up after visiting `scannedMax` index entries, plus `scannedPerEntry` for each
+ * match. With more deleted entries, a regular scan is better, because it yields to the event loop and remembers the
+ * ranges that have no live keys.
  */
 const scannedMax = 128
 const scannedPerEntry = 6
 
 /**
- * Implements `queryStep`, the fast path of index queries, for an LSM store. It first collects the keys of the matching
- * index entries, then reads their records in prefetched batches.
+ * Implements `queryStep`, the fast path of secondary index queries, for an LSM store. It first collects the keys of the
+ * matching index entries, then reads their records in prefetched batches.
  */
 export class LsmQueryStep {
   readonly #log: MemtableLog

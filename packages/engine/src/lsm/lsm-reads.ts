@@ -37,14 +37,14 @@ import type { VersionSet } from './version-set.js'
 /** Maximum number of blocks that one `getLater` call loads concurrently. */
 const fetchesMax = 256
 /**
- * Prefetch credit earned by each table read. Each prefetched key costs 1, so table prefetching continues while at least
- * one in three prefetched keys is then read from the tables.
+ * Amount that each read from the tables adds to `#prefetchCredit`. Each prefetched key costs 1, so table prefetching
+ * continues while at least one in three prefetched keys is then read from the tables.
  */
 const creditPerRead = 3
 const creditMax = 256
 /**
- * Amount by which a table miss lowers the hit score. A hit adds 1, so the score rises while over three quarters of
- * table lookups find their key.
+ * Amount by which a table lookup that misses its key lowers `#hitScore`, which decides whether to skip a Bloom filter.
+ * A hit adds 1, so the score rises while over three quarters of table lookups find their key.
  */
 const missPenalty = 3
 const hitScoreMax = 32
@@ -57,7 +57,10 @@ const hitScoreMax = 32
  * With a snapshot, it skips records that are newer than the snapshot's sequence.
  */
 export class LsmReads {
-  /** Whether scans skip the `derivedKeys` range, unless they lie entirely within it. See `StoreCatalog.change`. */
+  /**
+   * Whether scans skip the internal history and index records (the `derivedKeys` range). A scan that lies entirely
+   * within that range still sees them. See `StoreCatalog.change`.
+   */
   hidesDerived = false
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly skipped: SkippedKeys
@@ -98,8 +101,8 @@ export class LsmReads {
   }
 
   /**
-   * Pins a snapshot sequence, and returns a function that releases it. `onRelease` is skipped if the sequence sees
-   * every table record, because it then held back no compaction.
+   * Registers a snapshot at `sequence`, and returns a function that releases it. Releasing calls `onRelease` only if
+   * some table has newer records, because otherwise the snapshot held back no compaction.
    */
   #pinSequence(sequence: number): () => void {
     const remove = this.#sequences.add(sequence)
@@ -121,7 +124,7 @@ export class LsmReads {
     return this.#find(key, 0, key.length, sequence)
   }
 
-  /** Implements `Store.prefetch`, for up to 64 keys. */
+  /** Prefetches the records of up to 64 keys into the CPU cache. See `Store.prefetch`. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     const keys = this.#prefetched
     const { hashes, numbers } = keys
@@ -166,8 +169,8 @@ export class LsmReads {
   }
 
   /**
-   * Returns a copy of the key's value. This is a plain read, which skips checksum reverification, except in an atomic
-   * batch, which may write the value back.
+   * Returns a copy of the key's value. The read trusts checksums that were verified earlier, except in an atomic batch,
+   * which could write a corrupt value back under a new checksum.
    */
   #value(key: Uint8Array, sequenceMax: number): Uint8Array | undefined {
     const before = reads.arePlain
@@ -195,8 +198,8 @@ export class LsmReads {
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> | undefined {
     const { version } = this.#versionSet
-    // A single key is loaded ahead only if some table is unmapped. For a mapped table, prefetching one block takes as
-    // long as the page fault.
+    // Load a single key asynchronously only if some table is unmapped. For a mapped table, prefetching one block takes
+    // as long as the page fault that it would avoid.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
     if (!isDue || this.#log.inAtomic) return undefined
     for (const key of keys) checkKey(key)
@@ -366,8 +369,8 @@ export class LsmReads {
     const view = new ReadView(this.#log, this.#versionSet.version)
     const cursors = view.cursors(range, sequenceMax, view.damageGuard(range, sequenceMax, onDamage))
     const { emptyRanges, hasOpenRecords } = this.#log
-    // Record empty ranges only if the scan's view is reliable: an open batch may still be rolled back, and a skipped
-    // corrupt block may have held visible records.
+    // Cache the ranges in which this scan finds no live keys only if that finding is reliable. An uncommitted batch may
+    // still be rolled back, and a skipped corrupt block may have held visible records.
     const isCertain = !hasOpenRecords && onDamage === undefined
     const isNewest = () => isCertain && this.#log.sequence === sequenceMax
     let unwritten: UnwrittenKeys | undefined
@@ -402,7 +405,8 @@ export class LsmReads {
 
   prepareScan(): boolean {
     for (let steps = 0; steps < 4; steps++) if (this.#log.sortSome(Infinity)) return true
-    // Make the writer sort too, or a bulk load could add records faster than these calls sort them.
+    // Make later writes do some of the memtable sorting too, or a bulk load could add records faster than `prepareScan`
+    // sorts them.
     this.#log.sortDuring()
     return false
   }

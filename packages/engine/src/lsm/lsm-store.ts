@@ -104,7 +104,10 @@ export interface LsmOptions extends LogStoreOptions {
   damagedTables: 'stop' | 'set-aside'
   wakeLater: WakeLater
   addFeatures: AddFeatures
-  /** Minimum number of consecutive dead keys that a scan remembers as an empty range. */
+  /**
+   * Minimum number of consecutive deleted or expired keys for which a scan caches their range, so that later scans can
+   * seek past it.
+   */
   emptyKeysMin: number
   /** Minimum amount of garbage that triggers a flush and compaction to reclaim it. */
   garbageBytesMin: number
@@ -139,8 +142,8 @@ export const lsmDefaults = {
 /** Maximum number of bytes written between two checks of the write throttle. Frequent checks keep each pause short. */
 const throttleBytesMax = 256 << 10
 /**
- * `clear` does not reclaim space if all data is in an active memtable below this size. Replacing the memtable would
- * take too long for the space that it frees.
+ * `clear` does not reclaim space if all data is in an active memtable below this size. Replacing the memtable takes too
+ * long to be worthwhile for so little space.
  */
 const smallClearBytes = 1 << 20
 const noBytes = new Uint8Array(0)
@@ -167,7 +170,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   readonly #censuses: Partial<Record<CensusScope, LsmCensus>> = {}
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
-  /** Intercepts writes to maintain the history and indexes. Set only while the store has its own catalog. */
+  /**
+   * Intercepts writes to maintain the change history and the secondary indexes. Set only while the store keeps its own
+   * database metadata (`catalog`).
+   */
   #commitHook: CommitHook | undefined
   readonly loader: LsmLoader
   readonly reclaimer: Reclaimer
@@ -208,8 +214,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       manifest.close()
       throw error
     }
-    // Treat a store with `beforeFlush` as a server, whose open waits for no flush: `beforeFlush` may itself wait for
-    // the open to finish.
+    // As in a server, the open waits for no flush if `beforeFlush` is set. That hook may itself wait for the open to
+    // finish, which would deadlock.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
     this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
       ...options,
@@ -395,7 +401,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     await this.live.removed()
   }
 
-  // Reading
+  // Point reads, snapshots and scans
 
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     if (!this.isClosed) this.#reads.prefetch(source, bounds, count, isForWrites)
@@ -466,7 +472,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#openReads.approximateSize(range)
   }
 
-  // Writing
+  // Puts, deletes, atomic batches and clearing the store
 
   override putFrom(
     keySource: Uint8Array,
@@ -484,8 +490,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (expiresAt !== 0) checkExpiresAt(expiresAt)
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
-    // Admit history and index records even on a nearly full disk, because a deletion must succeed there together with
-    // its history record.
+    // Admit change history and secondary index records even on a nearly full disk. Deletions must succeed there, and a
+    // deletion is written together with its history record.
     if (tag !== 0 && tagIs.derived(tag) && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
     else this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
@@ -636,8 +642,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Waits for `beforeFlush` to cover all writes before syncing a checkpoint's files, because `sequenceMax` cannot
-   * discard a checkpoint's writes later.
+   * Fsyncs a checkpoint's files, after the application's `beforeFlush` hook has been called for all writes so far. The
+   * hook must come first, because a later open with `sequenceMax` cannot discard the writes in a checkpoint.
    */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
     await this.background.whenFlushable(this.log.sequence)
@@ -661,7 +667,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     )
   }
 
-  // Maintenance
+  // Manual compaction, ingesting, statistics and verification
 
   async compactRange(options: CompactOptions = {}): Promise<void> {
     await this.flushForCompaction(options)
@@ -710,8 +716,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       }
       endReset = this.catalog.beginReset()
       await this.#flushBeforeIngest(signal)
-      // Call `beforeFlush` at least once, because the caller's journal may record the ingest itself. Nothing may be
-      // written between the last check and the installation.
+      // Call `beforeFlush` at least once, because the application's journal may record the ingest itself. Repeat until
+      // no write arrives during a call. No write may happen between the end of this loop and installing the tables.
       do {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
@@ -758,7 +764,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.log.rotate()
     if (this.log.sealed.some(overlaps)) this.background.flushNow()
     try {
-      // Fsync the manifest first: a segment counts as synced only once the manifest on disk lists it.
+      // Fsync the manifest first: a log segment counts as synced only once the manifest on disk lists it.
       this.live.manifest.sync()
       for (const memtable of [...this.log.sealed, this.log.active]) {
         if (memtable.syncedEnd === memtable.end) continue

@@ -1,4 +1,4 @@
-/** The budgets of all open stores, by `OpenOptions.memoryGroup`. */
+/** The mapping budgets of all open stores, grouped by the `OpenOptions.memoryGroup` whose limit they share. */
 const groups = new WeakMap<object, Set<MappingBudget>>()
 
 /**
@@ -49,14 +49,16 @@ export class MappingBudget {
     return storeBytes <= this.shareOf(this.#bytesMax)
   }
 
-  /** Whether the group's tables total more than half of the budget. */
+  /** Whether the tables of all stores that share the mapping budget total more than half of it. */
   get isHalfUsed(): boolean {
     let bytes = 0
     for (const each of this.#group) bytes += each.#sizes.tableBytes
     return 2 * bytes > this.#bytesMax
   }
 
-  /** Whether the store maps more than its share, because another store in the group has grown. */
+  /**
+   * Whether the store maps more than its share of the budget, because another store that shares the budget has grown.
+   */
   get isExceeded(): boolean {
     return this.#group.size > 1 && !this.fits(this.#bytes)
   }
@@ -98,7 +100,7 @@ export class MappingBudget {
     }
   }
 
-  /** Removes this store from its memory group. */
+  /** Removes this store from the group of stores that share the mapping budget. */
   close(): void {
     this.#group.delete(this)
     this.resize(0, 0)

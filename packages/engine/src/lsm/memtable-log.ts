@@ -15,14 +15,14 @@ import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { PrefetchedKeys } from './table-prefetch.js'
 
-/** Maximum number of writes between two scans for which the writer still sorts ahead. */
+/** If two scans are at most this many writes apart, later writes sort the memtables in advance for the next scan. */
 const scanGapMax = 1 << 17
 /**
- * Number of writes between two sort steps. Each step sorts twice as many records, so sorting catches up with the
- * writer.
+ * Number of writes between two steps of sorting the memtables in advance of scans. Each step sorts twice that many
+ * records, so sorting catches up with the writes.
  */
 const writesPerSort = recordsPerSort / 2
-/** While index entries need sorting, the writer attempts a sort step once per this many puts. */
+/** While the memtable has unsorted secondary index entries, one in this many puts attempts to sort some of them. */
 const putsPerAttempt = 64
 
 /**
@@ -36,18 +36,24 @@ const putsPerAttempt = 64
 export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #rangeTombstones: RangeTombstones
-  /** Corruption callback. If it is set, even plain reads verify the checksums of memtable records. */
+  /**
+   * Corruption callback. If it is set, every read verifies the checksums of memtable records, including the client
+   * lookups (plain reads) that normally skip them.
+   */
   #onDamage: ((error: Error) => void) | undefined
-  /** Key ranges known to hold only dead keys, in both the memtables and the tables. */
+  /** Key ranges known to hold only deleted or expired keys, in both the memtables and the tables. */
   readonly emptyRanges: EmptyRanges
   readonly pooledCells = new PooledCells()
   /** Sequence of the last deletion since the store was opened, or 0. */
   lastDeletion = 0
   /** The store's sequence at the time of the last scan. */
   #lastScanSequence = -Infinity
-  /** The sequence at which a put performs the next sort step, or `Infinity` if none is planned. */
+  /**
+   * The sequence at which a put next sorts part of the memtables in advance of scans, or `Infinity` if no sorting is
+   * planned.
+   */
   #nextSortSequence = Infinity
-  /** The sequence after which puts stop sorting ahead. */
+  /** The sequence after which puts stop sorting the memtables in advance of scans. */
   #sortUntilSequence = 0
   #entrySortRequests = 0
 
@@ -118,7 +124,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
 
   /**
    * Sorts a few hundred of the records up to `sequenceMax`, and returns whether sorting is complete. A nonzero `space`
-   * skips memtables with no records in that hidden key space.
+   * names a key range of internal records (see `hiddenSpace`), and memtables with no records in that range are skipped.
    */
   sortSome(sequenceMax: number, space = 0): boolean {
     const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax, space)
@@ -126,8 +132,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Records that a scan has started. While scans are frequent, the writer sorts ahead in small steps, so that the next
-   * scan has little to sort. It continues for twice the number of writes between the last two scans, which wastes
+   * Records that a scan has started. While scans are frequent, writes sort the memtables in small steps, so that the
+   * next scan has little to sort. They continue for twice the number of writes between the last two scans, which wastes
    * little work when the scans stop.
    */
   recordScan(): void {
@@ -137,7 +143,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
     if (gap <= scanGapMax) this.sortDuring(2 * gap)
   }
 
-  /** Makes the writer sort ahead during the next `writes` writes, at twice the rate at which it adds records. */
+  /**
+   * Makes the next `writes` writes sort the memtables in advance of scans, at twice the rate at which they add records.
+   */
   sortDuring(writes: number = scanGapMax): void {
     this.#sortUntilSequence = Math.max(this.#sortUntilSequence, this.sequence + writes)
     this.#planSort()
@@ -154,8 +162,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Sorts secondary index entries, but only on every `putsPerAttempt`th call. Entries stay unsorted while their batch
-   * is open or one is corrupt, so every put would otherwise retry.
+   * Sorts secondary index entries, but only on every `putsPerAttempt`th call. Entries cannot be sorted while their
+   * batch is uncommitted or one of them is corrupt, so without this limit every put would retry in vain.
    */
   #sortIndexEntries(): void {
     this.#entrySortRequests = (this.#entrySortRequests + 1) % putsPerAttempt

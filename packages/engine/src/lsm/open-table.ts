@@ -3,7 +3,7 @@ import type { BlockCache } from './table/block-cache.js'
 import type { BuiltIndex } from './table/block-index.js'
 import { TableReader } from './table/table-reader.js'
 
-/** Error message for a table whose digest differs from the digest in the manifest. */
+/** Error message for a table whose digest (a checksum over its contents) differs from the digest in the manifest. */
 export const digestMismatchMessage =
   'it is not the table that the manifest lists, but one of another store or an older copy'
 

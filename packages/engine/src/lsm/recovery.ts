@@ -33,8 +33,8 @@ export interface RecoveryOptions {
   /** Writes after this sequence are discarded. See `OpenOptions.sequenceMax`. */
   sequenceMax: number | undefined
   /**
-   * Inputs for the sequence jump that keeps versions unique across restarts. If `undefined`, the sequence continues
-   * without a gap.
+   * Inputs that decide how many sequence numbers to skip after the open, which keeps record versions unique across
+   * restarts. If `undefined`, the sequence continues without a gap.
    */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
@@ -51,8 +51,8 @@ export interface RecoveryOptions {
  */
 export function recover(storage: Storage, directory: string, options: RecoveryOptions): RecoveredStore {
   const { readOnly, onEvent, sequenceMax = Infinity } = options
-  // `sequenceMax` forces an fsync: only the manifest records where the log was truncated, and it lists a segment's end
-  // only once the segment is synced.
+  // Discarding the writes after `sequenceMax` requires an fsync. Only the manifest records where the log was cut, and
+  // it may list a segment's end offset only once the segment is synced.
   const durable = options.durable || sequenceMax < Infinity
   const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
   const flushedSequence = Math.max(
@@ -114,8 +114,8 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
 }
 
 /**
- * Forgets retained segments whose files are missing. No data is lost, because their records are also in tables, but
- * `changes` cannot start before the end of such a segment.
+ * Forgets the flushed log segments that were retained for the `changes` feed but whose files are missing. No data is
+ * lost, because their records are also in tables, but `changes` cannot start before the end of such a segment.
  */
 function dropMissingRetained(
   storage: Storage,
@@ -132,8 +132,8 @@ function dropMissingRetained(
 }
 
 /**
- * Writes a replayed segment's seal, without which the next open would assume that its tail was lost. A segment whose
- * end is recorded in the manifest needs no seal.
+ * Writes the end marker (seal) of a replayed log segment, without which the next open would assume that the segment's
+ * tail was lost. A segment whose end is recorded in the manifest needs no seal.
  */
 function sealOnDisk(storage: Storage, memtable: Memtable): void {
   if (memtable.isSealed || memtable.syncedEnd === memtable.end) return

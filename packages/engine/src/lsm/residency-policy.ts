@@ -1,10 +1,13 @@
 const loadsPerSample = 32
-/** After an evicted block is found, every load is checked until this many consecutive loads find none. */
+/**
+ * Once a block is found to be evicted from the page cache, every load checks residency, until this many consecutive
+ * loads find no evicted block.
+ */
 const checkedLoads = 1 << 18
 
 /**
- * Decides when `LsmLoader` asks the operating system whether a block of a warm table is still in the page cache.
- * Unmapped tables compete with mapped ones for that cache, but a system call per read pays off only while pages are
+ * Decides when `LsmLoader` asks the operating system whether a block of a mapped, already read table is still in the
+ * page cache. Reads of unmapped tables can evict such blocks, but a system call per read pays off only while pages are
  * actually being evicted. At other times, only a sample of the loads is checked.
  */
 export class ResidencyPolicy {

@@ -35,7 +35,7 @@ beforeEach(async () => {
   nowMs = 1_800_000_000_000
   store = await openStore(directory, { clock: () => nowMs, segmentGrowth: 64 })
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true, force: true })))
-  // Advance to the second segment, which has room for all the test's writes.
+  // Advance to the second log segment, which has room for all the test's writes.
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.deleteSync(Buffer.from('a'))

@@ -9,8 +9,8 @@ import type { Version } from './version/version.js'
 
 const keysMax = 64
 /**
- * Size of the hash table that maps a key to its prefetched lookup. If two keys collide, the first key's read repeats
- * the search.
+ * Size of the hash table that maps a key to its prefetched lookup. If two keys collide, the first key's result is lost,
+ * and its read searches the tables again.
  */
 const slotCount = 1024
 const filterLinesMax = 16 * keysMax
@@ -47,8 +47,8 @@ class Lookup {
 }
 
 /**
- * Looks up a batch of keys in the tables, and keeps their records for the plain reads that `LsmReads` makes next. Each
- * stage runs for all keys before the next begins: filters, indexes, block headers, records.
+ * Looks up a batch of keys in the tables, and keeps their records for the client lookups (plain reads) that `LsmReads`
+ * makes next. Each stage runs for all keys before the next begins: filters, indexes, block headers, records.
  *
  * As in `Memtable.prefetch`, the loops that miss the CPU cache do nothing else, so their misses overlap. Only mapped,
  * already verified blocks are read, so a prefetch never fails.
@@ -60,8 +60,8 @@ export class TablePrefetch {
   readonly #offsets = new Int32Array(filterLinesMax)
   #count = 0
   /**
-   * The version that the last batch searched. It is not retained, because the records are used only while it is the
-   * current version.
+   * The set of tables that the last prefetch searched. It needs no reference count, because the prefetched records are
+   * used only while it is still the current `Version`.
    */
   #version: Version | undefined
   /** Accumulates the prefetched bytes, so that the compiler cannot eliminate the reads. */
@@ -180,8 +180,8 @@ export class TablePrefetch {
   }
 
   /**
-   * Returns the record that a plain `version.find` would find, if the last batch has prefetched it. Each record can be
-   * taken once, and stays valid as long as a result of `Version.find` does.
+   * Returns the record that `version.find` would find, if the last batch has prefetched it. Its checksum is not
+   * verified again. Each record can be taken once, and stays valid as long as a result of `Version.find` does.
    */
   take(
     version: Version,

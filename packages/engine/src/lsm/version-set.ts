@@ -55,15 +55,17 @@ export class VersionSet {
   readonly #snapshots: SnapshotSequences
   readonly #opener: TableOpener
   readonly #mapping: MappingBudget
-  /** The block cache size of the entire memory group, of which this store gets a share. */
+  /**
+   * The total block cache size of all stores that share an `OpenOptions.memoryGroup`. This store gets a share of it.
+   */
   readonly #cacheBytes: number
   readonly #tables = new Map<number, LiveTable>()
   /** Dropped tables that are waiting to be closed, a few per event loop turn. */
   readonly #closing: LiveTable[] = []
   #isCloseScheduled = false
   /**
-   * Allows file deletions again once the `#closing` tables are closed. If their files were deleted first, closing them
-   * would make this thread free their pages.
+   * Resumes file deletions, which are paused until the `#closing` tables are closed. If their files were deleted first,
+   * this thread would pay for freeing the files' cached pages when it closes them.
    */
   #unpin: (() => void) | undefined
   #version: Version
@@ -105,19 +107,22 @@ export class VersionSet {
   }
 
   /**
-   * Whether the store has tables, and its memory group's tables exceed half of the mapping budget. The operating system
-   * may then evict their pages.
+   * Whether the store has tables, and the tables of all stores that share its mapping budget exceed half of that
+   * budget. The operating system may then evict their pages.
    */
   get isLarge(): boolean {
     return this.bytes > 0 && this.#mapping.isHalfUsed
   }
 
-  /** Whether the tables fit into this store's share of a group-wide limit. */
+  /**
+   * Whether the tables fit into this store's share of a limit that all stores in its `OpenOptions.memoryGroup` have in
+   * common.
+   */
   fitsInto(limitBytes: number): boolean {
     return this.bytes <= this.#mapping.shareOf(limitBytes)
   }
 
-  /** Flushed segments that are retained for `changes`, oldest first. */
+  /** Flushed log segments that are retained for the `changes` feed, oldest first. */
   get retainedSegments(): Iterable<RetainedSegmentEntry> {
     return this.#live.manifest.state.kept.values()
   }
@@ -154,7 +159,8 @@ export class VersionSet {
   prepare(edit: VersionEdit): PreparedEdit {
     const moved = new Set(edit.addTables?.map(({ number }) => number))
     const dropped = (edit.dropTables ?? []).filter((number) => !moved.has(number))
-    // Release the inputs' mapping budget before the outputs are opened, or the outputs might not be mapped.
+    // Release the mapping budget of the dropped tables before the new tables are opened, or the new tables might not be
+    // mapped.
     const released = dropped.map((number) => ({ number, undo: this.#mapping.release(number) }))
     const prepared: PreparedEdit = { edit, dropped, released, opened: [] }
     this.#prepared.add(prepared)
@@ -255,8 +261,8 @@ export class VersionSet {
   }
 
   /**
-   * Maps tables that were opened while the budget was exhausted, or unmaps tables to make room for another store in the
-   * group. Handles one table per event loop turn.
+   * Maps tables that were opened while the mapping budget was exhausted, or unmaps tables to make room for another
+   * store that shares the budget. Handles one table per event loop turn.
    */
   #scheduleRemap(): void {
     if (this.#isRemapScheduled || this.#nextToReopen() === undefined) return

@@ -9,7 +9,9 @@ import type { LiveTable } from './version/live-table.js'
 import type { VersionSet } from './version-set.js'
 
 export interface WarmupOptions {
-  /** See `OpenOptions.warmupBytes`. */
+  /**
+   * Maximum store size up to which tables are prefaulted and verified in the background. See `OpenOptions.warmupBytes`.
+   */
   readonly warmupBytes: number
   readonly onEvent: (event: StoreEvent) => void
 }
@@ -63,8 +65,8 @@ export class Warmup {
   }
 
   #addNewTables(): void {
-    // Skip a store that exceeds the limit: if it is larger than memory, the warm-up would evict the pages that clients
-    // read.
+    // Skip a store that exceeds `warmupBytes`: if it is larger than memory, the warm-up would evict the pages that
+    // clients read.
     if (!this.#versionSet.fitsInto(this.#options.warmupBytes)) return
     const levels = this.#versionSet.version.levels.filter((level) => !this.#seen.has(level))
     for (const level of levels) this.#seen.add(level)

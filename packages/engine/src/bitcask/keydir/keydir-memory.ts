@@ -1,12 +1,15 @@
 /** Number of 32-bit words in a *line*: a 64-byte cache line, which is the unit of allocation. */
 export const lineWords = 16
-/** Number of lines in a full-size chunk (4 MiB). */
+/** Number of 64-byte lines in a full-size memory chunk (4 MiB). */
 const chunkLines = 65_536
-/** Number of lines in the first chunk. Each further chunk doubles the total, until chunks reach full size. */
+/**
+ * Number of 64-byte lines in the first memory chunk. Each further chunk doubles the total, until chunks reach full
+ * size.
+ */
 const firstChunkLines = 256
 /**
- * Maximum lines of a hash table in a shared chunk. A larger table gets its own chunk, because it could leave much of a
- * shared one unused.
+ * Maximum size, in 64-byte lines, of a hash table that shares a memory chunk with other tables. A larger table gets its
+ * own chunk, because it could leave much of a shared one unused.
  */
 const sharedLinesMax = chunkLines / 4
 
@@ -15,7 +18,10 @@ export interface ChunkRun {
   first: number
   end: number
   lines: number
-  /** Whether the run uses a shared chunk. If not, it is a single large table with its own chunk. */
+  /**
+   * Whether the run consists of hash tables small enough to share a memory chunk. If not, it is a single large table
+   * with its own chunk.
+   */
   isShared: boolean
 }
 
@@ -38,7 +44,7 @@ export function* chunkRuns(lines: ArrayLike<number>): Generator<ChunkRun> {
 interface Chunk {
   words: Uint32Array
   lines: number
-  /** Number of lines that hash tables currently use. */
+  /** Number of the chunk's 64-byte lines that hash tables currently use. */
   live: number
 }
 
@@ -58,7 +64,7 @@ export class KeydirMemory {
   readonly #free: number[] = []
   #current = -1
   #next = 0
-  /** Size of the current chunk, in lines. */
+  /** Size of the chunk from which new hash tables are allocated, in 64-byte lines. */
   #end = 0
   #cleaning = -1
   /** Whether the current chunk is recycled memory, whose lines must be zeroed on allocation. */
@@ -77,14 +83,17 @@ export class KeydirMemory {
     return this.#totalLines * lineWords * 4
   }
 
-  /** Allocates contiguous, zeroed lines, and returns their position. */
+  /**
+   * Allocates contiguous, zeroed 64-byte lines. Returns their position, which encodes the chunk number and the first
+   * line's index.
+   */
   allocate(lines: number): number {
     if (lines > sharedLinesMax) return this.#addChunk(lines) * chunkLines
     if (this.#next + lines > this.#end) this.#beginChunk(lines)
     return this.#bumpAllocate(lines)
   }
 
-  /** Like `allocate`, for an entire run from `chunkRuns`. */
+  /** Like `allocate`, for an entire group of consecutive hash tables from `chunkRuns`. */
   allocateRun({ lines, isShared }: ChunkRun): number {
     if (!isShared) return this.allocate(lines)
     this.#beginChunk(lines)
@@ -109,8 +118,8 @@ export class KeydirMemory {
   }
 
   /**
-   * Returns the number of the chunk to clean, or -1 if none needs cleaning. The caller must move its live tables
-   * elsewhere and release them. The same chunk is returned until it is empty.
+   * Returns the number of the memory chunk to defragment, or -1 if none needs it. The caller must move the chunk's live
+   * hash tables elsewhere and release them. The same chunk is returned until it is empty.
    */
   chunkToClean(): number {
     if (this.#cleaning < 0) this.#cleaning = this.#mostDeadChunk()

@@ -86,8 +86,8 @@ const locationsOf = (locations: Iterable<KeyLocation>, slot: number) =>
     .map(({ hash, file, offset }) => asText(hash, file, offset))
     .sort()
 
-// Use few slots and few distinct hashes, including the smallest and largest, so that lines overflow and probes wrap
-// around.
+// Use few hash slots and few distinct hashes, including the smallest and largest, so that buckets overflow and probes
+// wrap around.
 const hash = fc.oneof(
   fc.integer({ min: 0, max: 2 ** 32 - 1 }),
   fc.integer({ min: 0, max: 3 }).map((i) => i * 2 ** 20),

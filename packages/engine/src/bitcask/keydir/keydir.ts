@@ -21,17 +21,24 @@ const loadMax = 0.8
 const loadMin = 0.4
 const growth = 1.25
 /**
- * Number of hash table lines that cleaning may move for each line that a resize releases. The chunk being cleaned has
- * at most six live lines per dead one, so this rate keeps up.
+ * Number of cache lines that defragmentation (`#clean`) may move for each line that a hash table resize releases. The
+ * chunk being emptied has at most six live lines per dead one, so at this rate memory is reclaimed as fast as resizes
+ * waste it.
  */
 const movedPerDeadLine = 8
 
 const linesFor = (entries: number) => Math.ceil(entries / (entriesPerLine * loadMax))
 const homeLine = (fingerprint: number, lines: number) => ((fingerprint * lines) / 2 ** fingerprintBits) | 0
 
-/** A copy-on-write copy of a slot's hash table, made before the first change after a read view was opened. */
+/**
+ * A saved copy of one hash slot's table, made before the first change after a read view (a snapshot of the keydir) was
+ * opened.
+ */
 interface SavedTable {
-  /** The newest read view that uses this copy. Older views use it too, unless an older copy covers them. */
+  /**
+   * Number of the newest read view (keydir snapshot) that uses this copy. Older views use it too, unless an older copy
+   * was saved for them.
+   */
   view: number
   words: Uint32Array
   lines: number
@@ -48,14 +55,17 @@ export interface TableSizes {
 }
 
 /**
- * Returns how many keys fit in a hash table with `lines` lines. One cell must stay free, because probing stops only at
- * a free cell.
+ * Returns how many keys fit in a hash table of `lines` cache lines. One cell must stay free, because probing stops only
+ * at a free cell.
  */
 export const tableCapacity = (lines: number) => Math.max(lines * entriesPerLine - 1, 0)
 
 export const tableBytes = (lines: number) => lines * lineWords * 4
 
-/** The entries of one slot, at two words each. Decode them with `entryFile`, `entryOffset` and `entryFingerprint`. */
+/**
+ * The keydir entries of one Redis hash slot, at two 32-bit words each. Decode them with `entryFile`, `entryOffset` and
+ * `entryFingerprint`.
+ */
 export type PackedEntries = Uint32Array
 
 /**
@@ -83,14 +93,15 @@ export type PackedEntries = Uint32Array
  */
 export class Keydir {
   /**
-   * Two words per slot: the position of its hash table in `#memory`, and the table's line count (0 if it has no table).
+   * Two words per Redis hash slot: the position of its hash table in `#memory`, and the table's size in cache lines (0
+   * if it has no table).
    */
   readonly #root = new Uint32Array(2 * slotCount)
   readonly #counts = new Uint32Array(slotCount)
   readonly #memory = new KeydirMemory()
   #size = 0
 
-  /** The slot at which `#clean` resumes. */
+  /** The hash slot at which `#clean` resumes moving tables out of a fragmented memory chunk. */
   #cleanNext = 0
 
   // Cursor state: the hash table and fingerprint of the last search, and the position of the entry that it found.
@@ -101,7 +112,7 @@ export class Keydir {
   #fingerprint = 0
   #at = 0
 
-  // The open read views, and the copy-on-write copies of hash tables that they need.
+  // The open read views (snapshots of the keydir), and the copy-on-write copies of hash tables that they need.
   #newestView = 0
   readonly #openViews = new Set<number>()
   readonly #saved = new Map<number, SavedTable[]>()
@@ -119,11 +130,11 @@ export class Keydir {
     return bytes
   }
 
-  // Lookup
+  // Finding a key's entry and reading its location
 
   /**
-   * Moves the cursor to the first entry with the key's fingerprint, and returns whether there is one. `view` is a read
-   * view from `openView`, or 0 for the current state.
+   * Moves the cursor to the first entry with the key's fingerprint (the upper bits of `hash`), and returns whether
+   * there is one. `view` is a snapshot from `openView`, or 0 for the current state.
    */
   find(slot: number, hash: number, view = 0): boolean {
     const saved = view === 0 ? undefined : this.#savedFor(slot, view)
@@ -184,7 +195,7 @@ export class Keydir {
     return entryOffset(this.#words, this.#at)
   }
 
-  // Changes
+  // Replacing, inserting and removing single entries
 
   /** Points the entry at the cursor to another record of the same key. */
   replace(file: number, offset: number): void {
@@ -219,8 +230,8 @@ export class Keydir {
   }
 
   /**
-   * Fills a vacated cell with the last entry of its line. If the line was full, an entry that overflowed from it moves
-   * back into the last cell, and the process repeats for that entry's old cell.
+   * Fills a vacated cell with the last entry of its bucket (one cache line). If the bucket was full, an entry that
+   * overflowed from it moves back into the last cell, and the process repeats for that entry's old cell.
    */
   #closeGap(from: number): void {
     const words = this.#words
@@ -239,7 +250,8 @@ export class Keydir {
   }
 
   /**
-   * Returns the position of an entry that was placed after `line` only because `line` was full, or -1 if there is none.
+   * Returns the position of an entry that overflowed past the bucket `line` because that bucket was full, or -1 if
+   * there is none.
    */
   #displacedBeyond(line: number): number {
     const words = this.#words
@@ -281,7 +293,7 @@ export class Keydir {
     this.#clean(oldLines * movedPerDeadLine)
   }
 
-  /** Moves about `linesMax` lines of hash tables out of the chunk that is being cleaned. */
+  /** Defragments memory by moving about `linesMax` cache lines of hash tables out of a chunk with much dead space. */
   #clean(linesMax: number): void {
     const chunk = this.#memory.chunkToClean()
     if (chunk < 0) return
@@ -304,11 +316,11 @@ export class Keydir {
     }
   }
 
-  // Operations on entire slots
+  // Listing, copying and loading all entries of a hash slot
 
   /**
-   * Returns the first slot from `slot` onwards that may have entries in `view` (0 for the current state). `step` is the
-   * direction, 1 or -1. If there is no such slot, the result is -1 or `slotCount`.
+   * Returns the first hash slot from `slot` onwards that may have entries in the snapshot `view` (0 for the current
+   * state). `step` is the direction, 1 or -1. If there is no such slot, the result is -1 or `slotCount`.
    */
   nextSlot(slot: number, step: number, view: number): number {
     const counts = this.#counts
@@ -385,8 +397,8 @@ export class Keydir {
   }
 
   /**
-   * Yields copies of all hash tables, in runs of up to 4 MiB (more if a single table is larger). The argument must be
-   * the current `tableSizes()`. Each run is valid until the next is requested.
+   * Yields copies of all hash tables, concatenated into arrays of up to 4 MiB (more if a single table is larger). The
+   * argument must be the current `tableSizes()`. Each array is valid until the next is requested.
    */
   *tables({ slots, lines }: TableSizes): Generator<Uint32Array> {
     let copy = new Uint32Array(0)
@@ -405,8 +417,8 @@ export class Keydir {
   }
 
   /**
-   * Fills an empty keydir with the runs that `tables` yielded for another keydir. `fill` must copy the next run into
-   * the given memory. If `fill` throws, the keydir is left empty.
+   * Fills an empty keydir with the arrays of hash tables that `tables` yielded for another keydir. `fill` must copy the
+   * next array into the given memory. If `fill` throws, the keydir is left empty.
    */
   restore({ slots, lines, counts }: TableSizes, fill: (words: Uint32Array) => void): void {
     try {
@@ -445,7 +457,7 @@ export class Keydir {
     this.#size = 0
   }
 
-  // Read views
+  // Read views: copy-on-write snapshots of the keydir
 
   /**
    * Opens a read view, a snapshot of the current state that `find` and `entries` can read until it is closed. Opening
@@ -495,7 +507,7 @@ export class Keydir {
   }
 }
 
-/** Returns the position of the first free cell at or after a fingerprint's home line. */
+/** Returns the position of the first free cell at or after the bucket (cache line) that a fingerprint maps to. */
 function freeCell(words: Uint32Array, base: number, lines: number, fingerprint: number): number {
   const end = base + lines * lineWords
   let at = base + homeLine(fingerprint, lines) * lineWords
@@ -506,7 +518,7 @@ function freeCell(words: Uint32Array, base: number, lines: number, fingerprint: 
   return at
 }
 
-/** Moves an entry within its line, and frees its old cell. */
+/** Moves an entry within its bucket, and frees its old cell. */
 function moveEntry(words: Uint32Array, from: number, to: number): void {
   const first = words[from]!
   const second = words[from + 1]!

@@ -20,11 +20,17 @@ export interface DataFileLocation {
 
 /** The result of verifying every frame of a data file during a repair. */
 export interface FileCheck extends DataFileLocation {
-  /** The file's salt, or `undefined` if it is lost. Without the salt, no checksum can be verified. */
+  /**
+   * The salt that seeds the file's checksums, or `undefined` if it is lost. Without the salt, no checksum can be
+   * verified.
+   */
   salt: number | undefined
   /** End offset of the unbroken series of valid frames at the start of the file. */
   end: number
-  /** Whether the file is known to be complete: it has a seal at `end`, or the manifest records that end offset. */
+  /**
+   * Whether the file is known to be complete: it has an end marker (seal) at `end`, or the manifest records that end
+   * offset.
+   */
   closed: boolean
   records: number
   largestSequence: number
@@ -69,7 +75,7 @@ export function checkFile(storage: Storage, location: DataFileLocation): FileChe
 
 /**
  * Reads a data file up to the end offset in its manifest entry, ignoring any later records. The result is zero-padded
- * to at least one page.
+ * to at least the size of the file header.
  */
 export function readFile(storage: Storage, { path, listed }: DataFileLocation): SegmentBytes {
   const file = storage.open(path)
@@ -84,8 +90,8 @@ export function readFile(storage: Storage, { path, listed }: DataFileLocation): 
 }
 
 /**
- * Finds a data file's salt, and reports any corruption in its header. The manifest and the hint also store the salt, so
- * frames can be read even if the header is corrupt.
+ * Finds the salt that seeds a data file's checksums, and reports any corruption in the file's header. The manifest and
+ * the hint file also store the salt, so records can be verified even if the header is corrupt.
  */
 function saltOf(
   storage: Storage,

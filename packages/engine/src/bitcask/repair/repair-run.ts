@@ -161,8 +161,8 @@ class BitcaskRepair {
   }
 
   /**
-   * Returns a sequence above that of any lost record, so that readers of `changes` get an error rather than a silent
-   * gap.
+   * Returns a sequence number above that of any lost record, for the repaired store to continue from. Readers of
+   * `changes` then get an error rather than silently missing those records.
    */
   #newestSequence(checks: readonly FileCheck[]): number {
     const newest = Math.max(this.#state.sequence, ...checks.map(({ largestSequence }) => largestSequence))

@@ -7,7 +7,10 @@ export interface CensusLimits {
   readonly tablesMax: number
   /** Total size of the blocks to sample, across all tables. */
   readonly sampledBytes: number
-  /** Total size of the tables that may be read in full when their sampled blocks contain too few keys in scope. */
+  /**
+   * Maximum total size of the tables that may be read in full, which happens when a table's sampled blocks contain too
+   * few of the keys being counted.
+   */
   readonly fullReadBytes: number
 }
 
@@ -18,15 +21,16 @@ export interface PlannedTable<Table> {
   /** Scale factor for the table's key count, which makes up for the tables that are not sampled. */
   readonly weight: number
   readonly sampledBytes: number
-  /** Whether the table may be read in full if its sampled blocks contain too few keys in scope. */
+  /** Whether the table may be read in full if its sampled blocks contain too few of the keys being counted. */
   readonly mayReadInFull: boolean
 }
 
 const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombstones
 
 /**
- * Chooses the tables that a census reads, by priority sampling, which favours tables with many records. A table's
- * priority does not depend on other tables, so each compaction changes the choice only slightly.
+ * Chooses the tables from which a census (a key count estimate) reads, by priority sampling, which favours tables with
+ * many records. A table's priority does not depend on other tables, so each compaction changes the choice only
+ * slightly.
  */
 export function planCensus<Table extends { readonly meta: TableMeta }>(
   tables: Iterable<Table>,

@@ -23,8 +23,8 @@ export const sampledKeyOf = ({ keyBytes, keyStart, keyEnd, sequence, expiresAt }
 })
 
 /**
- * Returns the sample for the record's database, creating it if needed. Returns `undefined` if the record is not a key
- * in scope.
+ * Returns the key sample for the record's Redis database, creating it if needed. Returns `undefined` if the record is
+ * not a user key that `scope` counts.
  */
 export function sampleFor(samples: KeySamples, record: RecordFields, scope: CensusScope): KeySample | undefined {
   if (record.kind !== kindPut || !tagIs.counted(record.tag) || (scope === 'expiring' && record.expiresAt === 0))

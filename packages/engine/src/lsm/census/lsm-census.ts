@@ -12,11 +12,14 @@ import type { KeySample, SampledKey } from './key-sample.js'
 import { MemtableSampler } from './memtable-sampler.js'
 import { sampleTable, type TableSamples } from './table-sampler.js'
 
-/** Budget of point lookups for one census, divided among all samples. */
+/**
+ * Budget of point lookups that one key count estimate may use to check whether sampled keys are live. It is divided
+ * among all key samples.
+ */
 const lookupsMax = 512
-/** Minimum lookup budget of each sample. */
+/** Minimum number of point lookups allotted to each key sample. */
 const lookupsMin = 4
-/** Reading this many value bytes counts as one additional lookup. */
+/** Reading this many value bytes is charged to the lookup budget as one additional lookup. */
 const bytesPerLookup = 8192
 
 interface WeightedSamples extends TableSamples {
@@ -24,7 +27,8 @@ interface WeightedSamples extends TableSamples {
 }
 
 /**
- * The progress of sampling one table. Concurrent censuses advance the same generator, so the table is read only once.
+ * The progress of sampling one table's keys. Concurrent key count estimates advance the same generator, so the table is
+ * read only once.
  */
 interface TableSampling {
   readonly steps: Steps<TableSamples>
@@ -32,8 +36,8 @@ interface TableSampling {
 }
 
 /**
- * Estimates the number of live keys in an LSM store without sorting or merging. `LsmStore` keeps one instance per scope
- * for `keyCensus`.
+ * Estimates the number of live keys in an LSM store without sorting or merging. For `keyCensus`, `LsmStore` keeps one
+ * instance that counts all keys and one that counts expiring keys.
  *
  * Every memtable and a subset of the tables each supply a key count and a key sample, which are cached between calls.
  * Point lookups then determine the fraction of each sample that has not been overwritten, deleted or expired.
@@ -46,10 +50,12 @@ export class LsmCensus {
   readonly #reads: () => LsmReads
   readonly #samplers = new WeakMap<Memtable, MemtableSampler>()
   readonly #plans = new WeakMap<Version, PlannedTable<LiveTable>[]>()
-  /** The cached sampling of each chosen table, keyed by the table's reader. */
+  /**
+   * The cached key samples, finished or in progress, of the tables chosen for sampling, keyed by each table's reader.
+   */
   #samplings = new WeakMap<object, TableSampling>()
 
-  /** `reads` throws once the store is closed. */
+  /** `reads` returns the store's read path, and throws once the store is closed. */
   constructor(scope: CensusScope, log: MemtableLog, versionSet: VersionSet, clock: StoreClock, reads: () => LsmReads) {
     this.#scope = scope
     this.#log = log
@@ -79,7 +85,10 @@ export class LsmCensus {
     }
   }
 
-  /** Returns the sampling of each table chosen in `version`, and evicts the cached samplings of all other tables. */
+  /**
+   * Returns the tables to sample in `version`, each with its cached or new sampling state. Evicts the cached state of
+   * all other tables.
+   */
   #samplingsOf(version: Version): [PlannedTable<LiveTable>, TableSampling][] {
     const plan = this.#plans.get(version) ?? planCensus(version.tables(), this.#scope, censusLimits)
     this.#plans.set(version, plan)
@@ -147,7 +156,7 @@ export class LsmCensus {
 function* finish(sampling: TableSampling): Steps<TableSamples> {
   while (sampling.result === undefined) {
     const step = sampling.steps.next()
-    // A generator that has thrown finishes without a value, so later censuses leave out a corrupt table.
+    // A generator that has thrown finishes without a value, so later key count estimates leave out a corrupt table.
     if (step.done) sampling.result = step.value ?? { samples: new Map() }
     else yield step.value
   }

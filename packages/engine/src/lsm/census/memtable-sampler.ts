@@ -10,8 +10,8 @@ import { type KeySamples, sampleFor } from './key-sample.js'
 const recordsPerPause = 1024
 
 /**
- * Samples the keys of one memtable for a census. It reads each record once, in log order, which keeps the sampling off
- * the write path.
+ * Samples the keys of one memtable for a key count estimate. It reads each record once, in log order and only on
+ * demand, which keeps the sampling off the write path.
  */
 export class MemtableSampler {
   readonly samples: KeySamples = new Map()

@@ -11,20 +11,23 @@ import type { LiveTable } from '../version/live-table.js'
 import type { PlannedTable } from './census-plan.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 
-/** Keys in scope count as rare in a table if they make up less than this fraction of the sampled records. */
+/**
+ * The keys being counted are considered rare in a table if they make up less than this fraction of its sampled records.
+ */
 const rareDensity = 1 / 16
 
 export interface TableSamples {
   readonly samples: KeySamples
   /**
-   * Expiry time of a key that exists according to the table's properties, but that sampling missed. If set, `samples`
-   * holds other keys, which stand in for that key.
+   * Set if the table's properties prove that some key has an expiry, but sampling found no such key. It is the table's
+   * earliest expiry time. `samples` then holds other keys of the table, whose liveness is used as an estimate for the
+   * missed key.
    */
   readonly unseenExpiry?: number
 }
 
 interface BlockSamples extends TableSamples {
-  /** Fraction of the sampled records that are keys in scope. */
+  /** Fraction of the sampled records that are among the keys being counted. */
   readonly density: number
   readonly hasSeenExpiry: boolean
 }

@@ -33,7 +33,10 @@ const choose = (levels: Record<number, PolicyTable[]>) => chooseCompaction(level
 describe('a large store', () => {
   const numbersOf = (...tables: PolicyTable[]) => tables.map(({ number }) => number)
   const young = Array.from({ length: 4 }, () => table(0, 99))
-  /** A last level of ten tables with ten keys each. Two tables together have the size of a slice. */
+  /**
+   * A last level of ten tables with ten keys each. Two tables together have the size of one independently compacted key
+   * range (slice).
+   */
   const last = Array.from({ length: 10 }, (_, i) => table(10 * i, 10 * i + 9, 25))
   const splitKeysAt = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
   const stacked = (...sizes: number[]) => Object.fromEntries(sizes.map((size, i) => [i + 1, [table(0, 19, size)]]))

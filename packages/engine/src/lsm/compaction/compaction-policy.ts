@@ -49,20 +49,23 @@ const runBytesMax = (levels: Levels, options: PolicyOptions): number =>
   runShareMax(levels, options) * bytesOf(levels.at(-1)!)
 
 /**
- * Target maximum number of slices. Each slice has a table in every run, so more slices would create too many small
- * files.
+ * Target maximum number of slices (independently compacted key ranges). Each slice has a table in every sorted run, so
+ * more slices would create too many small files.
  */
 const slicesMax = 64
 
-/** Whether the store is large enough to have sorted runs above its last level, and therefore slices. */
+/**
+ * Whether the store is large enough to have sorted runs above its last level. Such a store is divided into
+ * independently compacted key ranges (slices).
+ */
 export const isSliced = (levels: Levels, options: PolicyOptions): boolean => runShareMax(levels, options) > 0
 
 export const sliceBytesOf = (levels: Levels, { baseBytes }: PolicyOptions): number =>
   Math.max(baseBytes / 2, bytesOf(levels.at(-1)!) / slicesMax)
 
 /**
- * Returns the compaction debt in bytes: level 0 if it is due, plus the larger of level 1 and the amount by which the
- * sorted runs exceed their limit.
+ * Returns the compaction debt in bytes. It is the size of level 0 if that is due for compaction, plus the larger of two
+ * amounts: the size of level 1, and the bytes by which the sorted runs above the last level exceed their limit.
  */
 export const compactionDebt = (levels: Levels, options: PolicyOptions): number =>
   debtOfSizes(levels, levels.map(bytesOf), options)
@@ -109,21 +112,23 @@ export function chooseCompaction(
 }
 
 /**
- * Chooses a merge of small tables below level 0. One small table per run in each slice is normal and causes no merge.
+ * Chooses a merge of small tables below level 0. Each independently compacted key range (slice) normally has one small
+ * table per sorted run, so up to that number cause no merge.
  */
 export function chooseSmallBelowLevel0(
   levels: Levels,
   quarantined: ReadonlySet<number>,
   options: PolicyOptions,
 ): CompactionChoice | undefined {
-  // Estimate the maximum number of slices. A slice has between half and twice the size given by `sliceBytesOf`.
+  // Estimate the maximum number of slices (independently compacted key ranges). A slice has between half and twice the
+  // size given by `sliceBytesOf`.
   const slices = isSliced(levels, options) ? (2 * bytesOf(levels.at(-1)!)) / sliceBytesOf(levels, options) : 1
   return chooseSmallTables(levels, quarantined, options, slices * (levels.length - 2))
 }
 
 /**
- * Chooses a compaction that reduces the debt. Emptying level 1 comes first, followed by level 0 or the sorted runs,
- * whichever is further above its limit.
+ * Chooses a compaction that reduces the compaction debt. Emptying level 1, which receives the next sorted run, comes
+ * first. Then comes level 0 or the sorted runs above the last level, whichever is further above its limit.
  */
 function chooseForDebt(
   levels: Levels,
@@ -142,11 +147,12 @@ function chooseForDebt(
   const runs = () => (runsScore > 1 ? chooseFullestSlice(slices, quarantined, share) : undefined)
   if (options.isTableByTable) return level0()
   return (
-    // At twice its limit, level 0 goes first: writers are about to be throttled, and a store from an earlier release
-    // may have many tables to split.
+    // At twice its limit, level 0 goes first, because writers are about to be throttled. It must not wait for the table
+    // splits below, of which a store from an earlier release may need many.
     (level0Score >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
     chooseTableSplit(slices, quarantined, sliceBytes) ??
-    // Slices are merged in rotation, so the fullest slice has about twice the average ratio of runs to last level.
+    // The key ranges (slices) are merged into the last level in rotation, so just before its merge, a slice's sorted
+    // runs reach about twice their average share.
     chooseRunMerge(slices, quarantined, 2 * share) ??
     (level0Score >= runsScore ? (level0() ?? runs()) : (runs() ?? level0()))
   )
@@ -181,7 +187,10 @@ function chooseLevel0(
   )
 }
 
-/** Chooses a step that moves quarantined tables down, uppermost first, to free the upper levels for newer records. */
+/**
+ * Chooses a step that moves quarantined (corrupt) tables down, uppermost first, to free the upper levels for newer
+ * records.
+ */
 function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>): CompactionChoice | undefined {
   const stuck = new Set<PolicyTable>()
   /** Returns the next step towards moving one of `tables` out of `level`. */
@@ -212,8 +221,8 @@ function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>)
 }
 
 /**
- * Chooses one intact table to compact in a slice that has a quarantined table. Such a slice cannot be merged in a
- * single job.
+ * Chooses one intact table to compact in a slice (an independently compacted key range) that contains a corrupt table.
+ * Such a slice cannot be merged in a single job, because the job could not read that table.
  */
 function chooseInQuarantinedSlices(
   levels: Levels,
@@ -230,8 +239,8 @@ function chooseInQuarantinedSlices(
 }
 
 /**
- * Chooses one table to merge into the next level: from the deepest run if the runs exceed their size limit, and
- * otherwise from level 1.
+ * Chooses one table to merge into the next level. If the sorted runs above the last level exceed their size limit, the
+ * table comes from the deepest run, and otherwise from level 1.
  */
 function chooseOneTable(
   levels: Levels,
@@ -281,7 +290,7 @@ function chooseTombstoneDense(
  * write less than they drop.
  *
  * If older records lie below the table, its expired records are still needed as tombstones, so the table waits until
- * its slice is merged.
+ * its key range is merged into the last level.
  */
 function chooseHalfExpired(
   levels: Levels,
@@ -365,8 +374,8 @@ export function nextExpiry(levels: Levels, now: number): number {
 }
 
 /**
- * In a large store, compacts as much of level 0 into a new run as free disk space allows. Otherwise the wide key ranges
- * of level 0 tables would pull every slice into `chooseManualCompaction`.
+ * In a large store, compacts as much of level 0 into a new sorted run as free disk space allows. Level 0 tables span
+ * wide key ranges, so `chooseManualCompaction` would otherwise have to rewrite the entire store in one compaction.
  */
 export function chooseLevel0ForManualCompaction(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (levels[0]!.length === 0 || !isSliced(levels, options)) return undefined

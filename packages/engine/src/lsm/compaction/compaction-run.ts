@@ -81,7 +81,7 @@ export function runCompaction(
   }
 }
 
-/** Merges the inputs in JavaScript. This is the fallback for `mergeInKernel`. */
+/** Merges the inputs in JavaScript. This is the fallback for the WebAssembly version, `mergeInKernel`. */
 function writeMerged(
   { job, tables, rangeTombstones, maySkipDamaged, droppableSequenceMax, throwIfAborted }: Compaction,
   output: TableOutput,

@@ -17,11 +17,11 @@ import { RangeTombstones } from '../range/range-tombstones.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
-/** The state of a running flush job, with its segment open. */
+/** The state of a running flush job, with the log segment that holds the memtable open. */
 export interface Flush {
   readonly job: FlushJob
   readonly segment: SegmentBytes
-  /** Ascending offsets of the records to flush. Their frames have been verified. */
+  /** Ascending offsets of the records to flush. Their checksums have been verified. */
   readonly offsets: Uint32Array
   readonly rangeTombstones: RangeTombstones
 }
@@ -29,17 +29,17 @@ export interface Flush {
 /** The steps of a flush that can run in the WebAssembly kernel. */
 export interface FlushSteps {
   /**
-   * Fast checksum verification of all frames. If it fails or is absent, only the frames with records to flush are
-   * verified, one by one.
+   * Quickly verifies the checksums of all frames (writes or batches) in the log segment. If this returns false or is
+   * absent, only the frames with records to flush are verified, one by one.
    */
   areFramesValid?(segment: SegmentBytes, salt: number, end: number): boolean
   write(flush: Flush, output: TableOutput): void
 }
 
 /**
- * Runs a flush job: writes a sealed segment as one table, keeping the newest record of each key and any older versions
- * visible to snapshots. The records are read from the segment file and their frame checksums are verified, because the
- * segment is deleted afterwards.
+ * Runs a flush job: writes a sealed log segment, which is also a memtable, as one table. It keeps the newest record of
+ * each key and any older versions visible to snapshots. The records are read from the segment file and their checksums
+ * are verified, because the segment is deleted afterwards.
  */
 export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { write: writeSorted }): WrittenTable[] {
   const file = (job.salvageSalt === undefined ? storage : forSalvage(storage)).openSegment(job.segment)
@@ -66,7 +66,7 @@ export function runFlush(storage: Storage, job: FlushJob, steps: FlushSteps = { 
   }
 }
 
-/** Sorts and writes the records in JavaScript. This is the fallback for `kernelFlush`. */
+/** Sorts and writes the records in JavaScript. This is the fallback for the WebAssembly version, `kernelFlush`. */
 function writeSorted({ job, segment, offsets, rangeTombstones }: Flush, output: TableOutput): void {
   sortRecords(segment, offsets)
   const cursor = new RunCursor(new SortedRun(segment, offsets))

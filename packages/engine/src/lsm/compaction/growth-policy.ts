@@ -15,8 +15,8 @@ export interface GrowthOptions {
 export const memtableBytesMaxFor = (memoryBytes: number): number => Math.min(256 << 20, Math.floor(memoryBytes / 32))
 
 /**
- * Returns the compaction policy for a memtable size. With a small memtable, sorted runs start earlier: as soon as the
- * last level is larger than a full level 0.
+ * Returns the compaction policy for a memtable size. With a small memtable, the store starts keeping sorted runs above
+ * its last level earlier: as soon as that level is larger than a full level 0.
  */
 export const policyFor = (memtableBytes: number): PolicyOptions => ({
   ...defaultPolicy,
@@ -24,8 +24,8 @@ export const policyFor = (memtableBytes: number): PolicyOptions => ({
 })
 
 /**
- * Scales the memtable size and `baseBytes` with the total size of the tables. A memtable four times as large causes a
- * quarter of the level 0 compactions, and leaves a quarter of the runs to merge.
+ * Scales the memtable size and the compaction policy's `baseBytes` with the total size of the tables. A memtable four
+ * times as large needs a quarter as many level 0 compactions, which leaves a quarter as many sorted runs to merge.
  */
 export function sizesFor(
   tablesBytes: number,

@@ -2,8 +2,8 @@ import { Buffer } from 'node:buffer'
 import type { TableContents } from '../table/table-cursor.js'
 
 /**
- * Maximum number of input dictionaries that each output table tries. One try takes about as long as processing a
- * thousand records.
+ * Maximum number of the input tables' compression dictionaries that each output table tests for reuse. One test takes
+ * about as long as processing a thousand records.
  */
 const dictionariesMax = 4
 

@@ -20,11 +20,11 @@ export function independentRanges(levels: Levels, options: PolicyOptions): KeyIn
 
 /**
  * Plans the compactions that rewrite key ranges into the last level, for `LsmBackground.compactRanges`. A large store
- * is rewritten slice by slice, so only one slice needs temporary disk space, and regular compactions can run between
- * the steps.
+ * is rewritten one slice (independently compacted key range) at a time, so only one slice needs temporary disk space,
+ * and regular compactions can run between the steps.
  */
 export class ManualCompaction {
-  /** Total size of the inputs of all steps so far. */
+  /** Total input size of all compactions that `next` has returned so far. */
   chosenBytes = 0
   /** The key ranges that remain to be compacted, in key order. */
   #remaining: TableSpan[]
@@ -42,7 +42,7 @@ export class ManualCompaction {
     return bytesOf(levels.flat().filter((table) => this.#needsCompaction(table, this.#remaining)))
   }
 
-  /** Returns the next step, or `undefined` at the end. */
+  /** Returns the next compaction to run, or `undefined` once all requested ranges are compacted. */
   next(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
     const choice =
       this.#drainLevel0(levels, options) ??
@@ -67,8 +67,8 @@ export class ManualCompaction {
   }
 
   /**
-   * Chooses the next adjacent slices to compact, up to `bytesMax` in total. Level 0 is left out, because its remaining
-   * records in the range are all newer.
+   * Chooses the next adjacent slices (independently compacted key ranges) to rewrite, up to `bytesMax` in total. Level
+   * 0 is left out, because its remaining records in the range are newer than the start of this manual compaction.
    */
   #nextSlices(levels: Levels, bytesMax: number): CompactionChoice | undefined {
     const slices = slicesOf(levels).map((slice) => slice.levels.flat())

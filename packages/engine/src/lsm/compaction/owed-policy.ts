@@ -14,8 +14,8 @@ import {
 import { chooseIntraLevel0, smallLevel0Tables } from './small-table-policy.js'
 
 /**
- * `open` waits for the flushes if it has replayed at least this many memtables. A writer at full speed has at most
- * three.
+ * `open` waits for the replayed memtables to be flushed if there are at least this many. Even a writer at full speed
+ * has at most three memtables.
  */
 const owedMemtables = 4
 
@@ -26,8 +26,7 @@ const owedMemtables = 4
 export const owesFlushes = (replayed: number, wasIdle: boolean): boolean => replayed >= (wasIdle ? 1 : owedMemtables)
 
 /**
- * `open` stops waiting for further compactions once they have written this many bytes. The next open continues the
- * work.
+ * `open` waits for overdue compactions only until they have written this many bytes. The next open continues the work.
  */
 export const owedBytesMax: number = 256 << 20
 
@@ -40,7 +39,7 @@ const countSmall = (level0: readonly PolicyTable[], options: PolicyOptions): num
   level0.filter((table) => isSmall(table, options)).length
 
 /**
- * Whether level 0 has so many small tables that even a server's `open` waits for a compaction. That happens when
+ * Whether level 0 has so many small tables that `open` waits for a compaction even in a server. That happens when
  * several processes in a row exit before compacting level 0.
  */
 export const hasManySmallTables = (levels: Levels, options: PolicyOptions): boolean =>

@@ -34,11 +34,14 @@ export interface PolicyOptions {
    */
   level0InputsMax?: number
   /**
-   * Maximum free disk space that one job may use. It limits the size of a new run, whereas a merge into the last level
-   * is split into subcompactions.
+   * Maximum free disk space that one compaction job may use. It limits how much of level 0 goes into a new sorted run.
+   * A larger merge into the last level is instead split into subcompactions.
    */
   jobBytesMax?: number
-  /** Compact one table at a time, because the disk may have too little free space to merge an entire slice. */
+  /**
+   * Whether to compact one table at a time, because the disk may have too little free space to merge all tables of a
+   * key range together.
+   */
   isTableByTable?: boolean
   /** Target size of a compaction's output tables. If absent, small tables below level 0 are not merged. */
   tableBytes?: number

@@ -6,11 +6,15 @@ import { SeededRandom } from '../../testing/seeded-random.js'
 
 const keys = 20_000
 const keyOf = (number: number) => Buffer.from(String(number).padStart(6, '0'))
-// Disable compression: the dictionary sample is larger than these tables, and would make their sizes uneven.
+// Disable compression: the records buffered for choosing a dictionary exceed the size of these tables, and would make
+// their sizes uneven.
 const tables = { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } as const
 const options = { tables, tableBytes: 8 << 10, policy: { level0Tables: 4, baseBytes: 64 << 10, growth: 4 } }
 
-/** Opens a store with about twenty slices, and returns it with its expected contents. */
+/**
+ * Opens a store with about twenty independently compacted key ranges (slices), and returns it with its expected
+ * contents.
+ */
 async function filled(seed: number) {
   const random = new SeededRandom(seed)
   const store = await openInline(new PowerCutStorage({ mapped: true }), options)

@@ -44,12 +44,15 @@ export function slicesOf(levels: Levels): Slice[] {
 const lastBytesOf = ({ levels }: Slice): number => bytesOf(levels.at(-1)!)
 
 /**
- * Returns the size of a slice's runs relative to its last level. The higher this ratio, the lower the write
- * amplification of merging the slice.
+ * Returns the size of the sorted runs in a key range (slice) relative to the range's last level. The higher this ratio,
+ * the lower the write amplification of merging the slice.
  */
 const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastBytesOf(slice)
 
-/** Whether a slice exceeds twice the target size. Tables from an earlier release or from an ingest can cause that. */
+/**
+ * Whether a slice (an independently compacted key range) exceeds twice the target size. Tables from an earlier release
+ * or from an ingest can cause that.
+ */
 const isTooLarge = (slice: Slice, sliceBytes: number): boolean => lastBytesOf(slice) > 2 * sliceBytes
 
 /** Groups adjacent extents up to `bytesMax` per group, and returns the start key of every group except the first. */
@@ -67,8 +70,8 @@ function groupStarts(extents: readonly { start: Uint8Array; bytes: number }[], b
 }
 
 /**
- * Returns the keys at which new runs are split: between slices, and within an oversized slice between its last-level
- * tables.
+ * Returns the keys at which new sorted runs are split into tables: between slices (independently compacted key ranges),
+ * and within an oversized slice between its last-level tables.
  */
 export function splitKeysOf(slices: readonly Slice[], sliceBytes: number): Uint8Array[] {
   const extents = slices.flatMap((slice) =>
@@ -99,7 +102,10 @@ export function chooseTrivialMoves(levels: Levels): CompactionChoice | undefined
   return undefined
 }
 
-/** Chooses a table to split within its level, so that an oversized slice breaks up into smaller slices. */
+/**
+ * Chooses a table to split within its level, so that an oversized slice (an independently compacted key range) breaks
+ * up into smaller slices.
+ */
 export function chooseTableSplit(
   slices: readonly Slice[],
   quarantined: ReadonlySet<number>,
@@ -121,16 +127,16 @@ function mergeDownTo({ levels }: Slice, outputLevel: number): CompactionChoice {
   return { inputs: numbersOf(levels.slice(0, outputLevel + 1).flat()), outputLevel, isBottommost, isTrivialMove: false }
 }
 
-/** Returns the deepest level above all quarantined tables of the slice. */
+/** Returns the deepest level that lies above all quarantined (corrupt) tables in the slice's key range. */
 function deepestCompactableLevel({ levels }: Slice, quarantined: ReadonlySet<number>): number {
   const first = levels.findIndex((tables) => tables.some(({ number }) => quarantined.has(number)))
   return (first === -1 ? levels.length : first) - 1
 }
 
 /**
- * Chooses a merge that empties level 1 of one slice for the next run. It takes the slice's two newest runs, plus each
- * further run that is no larger than all newer runs together. If the runs have reached `share` of the slice's last
- * level, the entire slice is merged instead.
+ * Chooses a merge that empties level 1 in one slice (an independently compacted key range), to make room for the next
+ * sorted run. It takes the slice's two newest runs, plus each further run that is no larger than all newer runs
+ * together. If the runs have reached `share` of the slice's last level, the entire slice is merged instead.
  */
 export function chooseRunMerge(
   slices: readonly Slice[],
@@ -149,8 +155,8 @@ export function chooseRunMerge(
 }
 
 /**
- * Chooses the slice whose runs are largest relative to its last level, to be merged into that level. The ratio must
- * exceed `share`.
+ * Chooses the slice (independently compacted key range) whose sorted runs are largest relative to its last level, to be
+ * merged into that level. The ratio must exceed `share`.
  */
 export function chooseFullestSlice(
   slices: readonly Slice[],

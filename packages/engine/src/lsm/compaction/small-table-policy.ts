@@ -49,9 +49,9 @@ export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: Po
 /**
  * Chooses an intra-level-0 compaction, as in RocksDB, which merges the newest tables into one.
  *
- * Level 0 is ordered by each table's largest sequence, so the inputs must be consecutive in age, also relative to the
- * memtables. A memtable that is older than an ingested input would be ordered behind the output when flushed, although
- * it is newer than the other inputs.
+ * Level 0 is ordered by each table's largest sequence, so no unflushed memtable may be older than an input, as can
+ * happen after an ingest. Once flushed, such a memtable would be ordered behind the output, although it is newer than
+ * the other inputs.
  */
 export function chooseIntraLevel0(
   level0: readonly PolicyTable[],
@@ -63,8 +63,8 @@ export function chooseIntraLevel0(
 }
 
 /**
- * Chooses a merge of small tables below level 0. The runs may hold up to `runTablesMax` small tables without being
- * merged.
+ * Chooses a merge of small tables below level 0. The sorted runs above the last level may hold up to `runTablesMax`
+ * small tables without being merged.
  */
 export function chooseSmallTables(
   levels: Levels,
@@ -74,7 +74,8 @@ export function chooseSmallTables(
 ): CompactionChoice | undefined {
   if (options.isTableByTable) return undefined
   const smallBytes = Math.min(options.tableBytes ?? 0, options.baseBytes / 8) / 4
-  // A table must also be small before compression, or the tables of a large ingest would be rewritten.
+  // A table counts as small only if it is small before compression too. Otherwise the well-compressed tables of a large
+  // ingest would be rewritten.
   const isSmall = ({ number, fileBytes, valueBytes = 0 }: PolicyTable): boolean =>
     Math.max(fileBytes, valueBytes) < smallBytes && !quarantined.has(number)
   const fits = (tables: readonly PolicyTable[]): boolean =>

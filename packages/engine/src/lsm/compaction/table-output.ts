@@ -174,8 +174,8 @@ export class TableOutput {
   }
 
   /**
-   * Returns the split key of the next table, given its first key. The last output file has none, because it must take
-   * all remaining records.
+   * Returns the key before which the next table must end, given its first key. The last reserved output file has no
+   * such limit, because it must take all remaining records.
    */
   #nextSplitKey(key: Uint8Array): Uint8Array | undefined {
     return this.#started + 1 < this.#files.length

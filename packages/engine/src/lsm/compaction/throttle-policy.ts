@@ -4,8 +4,8 @@ export interface WriteDebt {
   memtables: number
   level0Tables: number
   /**
-   * Whether a compaction is running. False while level 0 is stuck, for example on a corrupt table, in which case longer
-   * write delays would not shrink it.
+   * Whether a compaction is running. False while level 0 cannot be compacted, for example because of a corrupt table.
+   * Longer write delays would not shrink level 0 in that case.
    */
   isCompacting: boolean
 }

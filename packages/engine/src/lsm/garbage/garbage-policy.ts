@@ -22,8 +22,8 @@ export interface SizedRange extends KeyInterval {
 const garbageShareMin = 1 / 3
 
 /**
- * Each dead key that a scan skips counts as this many bytes of garbage. Compacting three times as many bytes takes
- * about as much CPU time as the skip.
+ * Each deleted or expired key that a scan skips counts as this many bytes of garbage. A range is compacted at one third
+ * garbage, and compacting three times this many bytes takes about as much CPU time as one skip.
  */
 export const bytesPerSkippedKey = 8
 
@@ -31,16 +31,16 @@ export const garbageBytesOf = (samples: readonly GarbageSample[]): number =>
   samples.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /**
- * Returns the number of records to sample in a table. A slice gets at least 64 samples, so the standard error of its
- * garbage fraction is at most 0.06.
+ * Returns the number of records to sample in a table. Each slice (independently compacted key range) gets at least 64
+ * samples, so the standard error of its garbage fraction is at most 0.06.
  */
 export function sampleCountFor(tableBytes: number, storeBytes: number): number {
   return Math.min(Math.max(Math.ceil((8192 * tableBytes) / storeBytes), 4), 64)
 }
 
 /**
- * Returns the interval between two checks of all samples, chosen so that a store averages fewer than 500 sample lookups
- * per second.
+ * Returns how often to check whether the sampled records have become garbage. The interval is chosen so that a store
+ * averages fewer than 500 such lookups per second.
  */
 export const secondsBetweenChecks = (samples: number): number => 5 + Math.floor(samples / 500)
 
@@ -61,7 +61,7 @@ export function chooseGarbageRanges(
 }
 
 /**
- * Returns the leading ranges of `due` whose compaction `open` waits for. Ranges are added until their total size
+ * Returns the leading ranges of `due`, which `open` compacts before it returns. Ranges are added until their total size
  * reaches `owedBytesMax`.
  */
 export function owedRanges(due: readonly SizedRange[]): SizedRange[] {

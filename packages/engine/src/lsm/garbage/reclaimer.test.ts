@@ -245,6 +245,6 @@ test('a Bitcask store merges without further writes', async () => {
   for (const i of all) store.deleteSync(key(i))
   expect(storage.usedBytes).toBeGreaterThan(2_000_000)
   storage.passSecond()
-  // The limit allows for the 1 MiB reserve file.
+  // The limit allows for the 1 MiB file that the store keeps as spare space for a full disk.
   await expect.poll(() => storage.usedBytes).toBeLessThan(1_400_000)
 })

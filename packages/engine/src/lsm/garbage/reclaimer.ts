@@ -24,7 +24,8 @@ export interface ReclaimerDeps extends TableGarbageDeps {
 
 const secondsAfterFailure = 30
 /**
- * `open` does not sample a store with more tables than this, because that would take seconds with a cold page cache.
+ * `open` does not sample records for garbage in a store with more tables than this, because that would take seconds
+ * with a cold page cache.
  */
 const sampledTablesMax = 24
 
@@ -33,12 +34,13 @@ const sampledTablesMax = 24
  * from the tables (`TableGarbage`) and from scans (`SkippedKeys`), then flushes the memtables and compacts the ranges
  * that `chooseGarbageRanges` selects.
  *
- * `LsmStore` calls `tick` once per second and `finishOwed` during the open. At most one pass runs at a time.
+ * `LsmStore` calls `tick` once per second and `finishOwed` during the open. At most one round of this work runs at a
+ * time.
  */
 export class Reclaimer {
   /** Number of ranges compacted so far. */
   count = 0
-  /** The pass in progress, if any. This promise never rejects. */
+  /** The garbage check or compaction in progress, if any. This promise never rejects. */
   running: Promise<void> | undefined
   readonly #deps: ReclaimerDeps
   readonly #tableGarbage: TableGarbage
@@ -51,7 +53,7 @@ export class Reclaimer {
     this.#tableGarbage = new TableGarbage(deps)
   }
 
-  /** Starts a pass unless one is in progress. Call this once per second. */
+  /** Starts checking for garbage and compacting it, unless that is already in progress. Call this once per second. */
   tick(): void {
     this.running ??= this.#run().finally(() => {
       this.running = undefined
@@ -85,7 +87,8 @@ export class Reclaimer {
     let due = this.#dueRanges(estimateGarbage(metasByLevel, rangeTombstones.fragments, bytesIn, clock()))
     const hasFewTables = metasByLevel.flat().length <= sampledTablesMax
     if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tableGarbage.isCheckDue) {
-      // Sampling also corrects the estimate, which counts tombstones for keys that never reached a table.
+      // Sampling also corrects the estimate from metadata, which is too high if tombstones delete keys that never
+      // reached a table.
       await this.#tableGarbage.check(signal, true)
       due = this.#dueRanges(this.#tableGarbage.samples)
     }

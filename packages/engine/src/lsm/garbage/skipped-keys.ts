@@ -3,7 +3,7 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { bytesPerSkippedKey, type GarbageSample } from './garbage-policy.js'
 
-/** Maximum number of samples. The oldest are discarded first. */
+/** Maximum number of skipped keys that are kept as samples. The oldest are discarded first. */
 const samplesMax = 4096
 
 /**

@@ -24,15 +24,17 @@ export interface TableGarbageDeps {
   readonly loader: Pick<RecordLoader, 'load'>
   readonly sampler: JobRunner
   readonly clock: () => number
-  /** See `OpenOptions.softDeletes`. */
+  /**
+   * Whether the application deletes records by overwriting them with much smaller ones. See `OpenOptions.softDeletes`.
+   */
   readonly softDeletes?: boolean
   readonly isSpaceShort: () => boolean
 }
 
 /**
  * Returns the factor by which an overwrite must shrink a record to count as a deletion. Like deletions, such writes are
- * too small to trigger regular compactions. A soft delete hardly shrinks a small value, but counts when the disk is
- * nearly full.
+ * too small to trigger regular compactions. With `softDeletes`, the application overwrites records with its own
+ * tombstones, which hardly shrinks small values. On a nearly full disk, any shrinking then counts.
  */
 function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
   if (softDeletes !== true) return 16
@@ -40,7 +42,7 @@ function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): numbe
 }
 
 interface TableSamples {
-  /** The samples that were not garbage at the last check. */
+  /** The sampled records that were still live when they were last looked up. */
   live: readonly SampledRecord[]
   readonly garbage: SampledRecord[]
 }
@@ -53,7 +55,7 @@ export class TableGarbage {
   readonly #deps: TableGarbageDeps
   readonly #tables = new Map<number, TableSamples>()
   readonly #foundRecord = new RecordView()
-  /** The value of `#state` at the start of the last complete check. */
+  /** The fingerprint of the store (`#state`) at the start of the last complete garbage check. */
   #checkedState = ''
   /** Earliest expiry of a live sample. */
   #nextExpiry = Infinity
@@ -72,7 +74,10 @@ export class TableGarbage {
     return [...this.#tables.values()].flatMap(({ garbage }) => garbage)
   }
 
-  /** Whether a check could find new garbage. Never true in a store without deletions and expired records. */
+  /**
+   * Whether looking up the sampled records again could find new garbage. Unless `softDeletes` is set, it is never true
+   * in a store without deletions and expired records.
+   */
   get isCheckDue(): boolean {
     const { log, versionSet, clock } = this.#deps
     const now = clock()
@@ -94,8 +99,8 @@ export class TableGarbage {
   }
 
   /**
-   * Checks the samples of all tables, one table per event loop turn. With `isAwaited`, which the open passes, sampling
-   * starts no worker thread.
+   * Checks which sampled records have become garbage, one table per event loop turn. The open passes `isAwaited`, which
+   * makes sampling start no worker thread.
    */
   async check(signal: AbortSignal, isAwaited = false): Promise<void> {
     const { versionSet } = this.#deps

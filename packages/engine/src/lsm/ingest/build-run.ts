@@ -20,7 +20,7 @@ export function runBuild(storage: Storage, job: BuildJob, write: typeof writeBat
   }
 }
 
-/** Writes the batch in JavaScript. This is the fallback for `buildInKernel`. */
+/** Writes the batch in JavaScript. This is the fallback for the WebAssembly version, `buildInKernel`. */
 function writeBatch({ records }: BuildJob, output: TableOutput): void {
   for (const record of batchRecords(records))
     output.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))

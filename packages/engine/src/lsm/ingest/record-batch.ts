@@ -23,7 +23,10 @@ export const batchRecordBytes = (view: DataView, at: number): number =>
 /** Encodes the records of an ingest into shared memory, from which a worker thread builds a table. */
 export class RecordBatch {
   #shared: Uint8Array = new Uint8Array(0)
-  /** The batch offset at which the staging buffer starts. Always a multiple of `sharedAlignment`. */
+  /**
+   * The offset in the shared buffer to which the private staging buffer will be copied. Always a multiple of
+   * `sharedAlignment`.
+   */
   #stageStart = 0
   readonly #stage = new Uint8Array(stageBytes)
   readonly #view = viewOf(this.#stage)

@@ -7,10 +7,14 @@ import { noRangeTombstones } from '../range/range-tombstones.js'
 import { largeValueBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
-/** Each window copied into the kernel holds the next record plus this many bytes of the following records. */
+/**
+ * An ingest batch is copied into WebAssembly memory in windows. Each holds the next record plus this many bytes of the
+ * following records.
+ */
 const windowBytes = 64 << 10
 /**
- * Upper bound on the size of a record whose value is below `largeValueBytesMin`. Larger values are not copied in full.
+ * Upper bound on the size of a record whose value is below `largeValueBytesMin`. Larger values are not copied into
+ * WebAssembly memory in full.
  */
 const recordBytesMax = largeValueBytesMin + (128 << 10)
 

@@ -10,7 +10,10 @@ import { largeValueBytesMin } from '../table/table-builder.js'
 import { type KernelInput, KernelOutput } from './kernel-output.js'
 import { bytesAfterKeys, sortInKernel } from './kernel-sort.js'
 
-/** Maximum number of records copied into the kernel at a time. A window ends earlier once it holds `windowBytes`. */
+/**
+ * Maximum number of records copied into WebAssembly memory at a time. Fewer are copied if they already total
+ * `windowBytes`.
+ */
 const windowRecords = 64
 const windowBytes = 64 << 10
 
@@ -24,8 +27,8 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
     const host = new KernelOutput(kernel, output, job.tables, rules)
     const records = new SegmentRun(kernel, flush)
     host.inputs.push(records)
-    // The kernel's sort reads past the end of each key. The segment's seal normally provides those bytes, so only a
-    // truncated segment must be sorted in JavaScript.
+    // The WebAssembly sort reads past the end of each key. The log segment's end marker (seal) normally provides those
+    // bytes after the last key, so only a truncated segment must be sorted in JavaScript.
     if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
       sortRecords(segment, offsets)
     else sortInKernel(kernel, segment, offsets)
@@ -35,14 +38,14 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
 })
 
 /**
- * Copies a segment's sorted records into the kernel a few at a time, so that a flush needs no second copy of the
- * memtable.
+ * Copies a log segment's sorted records into WebAssembly memory a few at a time, so that a flush needs no second copy
+ * of the memtable.
  */
 class SegmentRun implements KernelInput {
   readonly #kernel: Kernel
   readonly #flush: Flush
   readonly #window: number
-  /** Index in `offsets` of the window's first record. */
+  /** Index in `offsets` of the first record that is currently in WebAssembly memory. */
   #first = 0
   #prefetched = 0
 
@@ -54,8 +57,8 @@ class SegmentRun implements KernelInput {
   }
 
   /**
-   * Copies one window of records, starting at index `first`, and has the kernel write them. Returns the index of the
-   * next record.
+   * Copies the next few records, starting at index `first`, into WebAssembly memory, and has the kernel write them to
+   * the output table. Returns the index of the next record.
    */
   addFrom(first: number): number {
     const { segment, offsets } = this.#flush
@@ -106,7 +109,10 @@ class SegmentRun implements KernelInput {
     return new CorruptionError(this.#flush.job.segment, this.#offsetOf(at), reason)
   }
 
-  /** Converts an address in the window to a segment offset. The address must not be the first byte of a record. */
+  /**
+   * Converts the WebAssembly address of a copied record byte to its offset in the log segment. The address must not be
+   * the first byte of a record.
+   */
   #offsetOf(at: number): number {
     const { view } = this.#kernel
     let index = this.#first

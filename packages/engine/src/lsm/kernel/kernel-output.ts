@@ -10,8 +10,8 @@ import { chooseDictionary } from '../table/value-dictionary.js'
 import { checkInKernel } from './table-run.js'
 
 /**
- * A source of records for the kernel. The methods serve `readBlocks`, `noteLongValue` and `refuse` of `KernelHost`,
- * which documents the arguments.
+ * A source of records for the WebAssembly kernel. Its methods implement the `KernelHost` callbacks `readBlocks`,
+ * `noteLongValue` and `refuse`, in that order. `KernelHost` documents the arguments.
  */
 export interface KernelInput {
   readBlocks(): boolean
@@ -19,7 +19,7 @@ export interface KernelInput {
   damaged(at: number, reason: string): Error
 }
 
-/** The inputs that decide which record versions the kernel keeps. */
+/** The inputs that decide which record versions a flush or compaction in the WebAssembly kernel keeps. */
 export interface VersionRules {
   readonly snapshots: readonly number[]
   readonly rangeTombstones: RangeTombstones
@@ -51,12 +51,12 @@ const countFields = [
 ] as const
 
 /**
- * Implements the kernel's callbacks for one flush, compaction or build job. It forwards input requests to `inputs`, and
- * writes the blocks that the kernel encodes to the tables of a `TableOutput`. The constructor installs it as the
- * kernel's host.
+ * Implements the WebAssembly kernel's callbacks for one flush, compaction or ingest job. It forwards requests for
+ * records to `inputs`, and writes the blocks that the kernel encodes to the tables of a `TableOutput`. The constructor
+ * registers the instance with the kernel.
  */
 export class KernelOutput implements KernelHost {
-  /** The job's record sources, indexed by run number. */
+  /** The job's record sources, one per sorted run, indexed by the kernel's number for that run. */
   readonly inputs: KernelInput[] = []
   readonly #kernel: Kernel
   readonly #output: TableOutput

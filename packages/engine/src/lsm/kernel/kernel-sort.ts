@@ -3,7 +3,7 @@ import type { Kernel } from '../../kernel/kernel.js'
 import { keyLengthAt, recordHeaderBytes } from '../../log/segment-format.js'
 import { recordKeyStart, type SegmentBytes } from '../../log/segment-record.js'
 
-// Layout of a sort item. See packages/engine/kernel/sort.ts.
+// Layout of a sort item, which holds a record's next key bytes and its offset. See packages/engine/kernel/sort.ts.
 const itemBytes = 12
 const offsetAt = 8
 const wordBytes = 7
@@ -50,11 +50,14 @@ function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataVi
   }
 }
 
-/** Masks for the key bytes in the upper and lower half of a sort word, indexed by the number of remaining key bytes. */
+/**
+ * Masks that keep only the real key bytes in the upper and lower 32 bits of a 64-bit sort word, indexed by the number
+ * of bytes left in the key.
+ */
 const upperMasks = Int32Array.of(0, -1 << 24, -1 << 16, -1 << 8, -1, -1, -1, -1, -1)
 const lowerMasks = Int32Array.of(0, 0, 0, 0, 0, -1 << 24, -1 << 16, -1 << 8, -1 << 8)
 
-/** Stores the next key bytes, starting at `depth`, in the sort word of each item. */
+/** Loads each record's next key bytes, starting at `depth`, into the 64-bit word by which its sort item is compared. */
 function storeWords(segment: DataView, depth: number, memory: DataView, start: number, end: number): void {
   for (let item = start; item < end; item += itemBytes) {
     const record = memory.getInt32(item + offsetAt, true)

@@ -10,15 +10,15 @@ import { largeValueBytesMin } from '../table/table-builder.js'
 import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
 
 /**
- * Number of table bytes copied into the kernel at a time. The windows of all runs should fit into the L2 cache
- * together.
+ * Number of table bytes copied into WebAssembly memory at a time. These buffers, one per sorted input run, should fit
+ * into the L2 cache together.
  */
 const windowBytes = 64 << 10
 
 /**
- * Copies a window of blocks into the kernel, and returns the number of the block after the last intact one. A result of
- * `first` means that this block is corrupt or larger than a window. The caller then reads it in JavaScript, which
- * reports any corruption in detail.
+ * Copies up to `windowBytes` of blocks into WebAssembly memory, and returns the number of the block after the last
+ * intact one. A result of `first` means that this block is corrupt or larger than `windowBytes`. The caller then reads
+ * it in JavaScript, which reports any corruption in detail.
  */
 function copyWindow(
   kernel: Kernel,
@@ -34,7 +34,7 @@ function copyWindow(
 }
 
 /**
- * Verifies every block of a table in the kernel, and throws `CorruptionError` on failure. Before each read,
+ * Verifies every block of a table in the WebAssembly kernel, and throws `CorruptionError` on failure. Before each read,
  * `beforeRead` receives the file offset up to which that read may extend.
  */
 export function checkInKernel(
@@ -54,8 +54,8 @@ export function checkInKernel(
 }
 
 /**
- * The `KernelInput` of a compaction: a sorted run of non-overlapping tables. Only fully verified blocks are passed to
- * the merge.
+ * One input of a compaction in the WebAssembly kernel: a sorted run of non-overlapping tables. Only fully verified
+ * blocks are passed to the merge.
  */
 export class TableRun {
   readonly #kernel: Kernel
@@ -64,11 +64,14 @@ export class TableRun {
   readonly #dictionaryId: (dictionary: Uint8Array) => number
   readonly #window: KernelBuffer
   readonly #dictionary: KernelBuffer
-  /** The last block that was read in JavaScript rather than as part of a window. */
+  /**
+   * The last block that was read on its own in JavaScript, rather than copied into WebAssembly memory with its
+   * neighbours.
+   */
   readonly #blockRef = newBlockRef()
   #table: TableContents | undefined
   #scratch!: BlockScratch
-  /** The kernel holds blocks `[#first, #end)` of the current table at address `#at`. */
+  /** WebAssembly memory holds blocks `[#first, #end)` of the current table at address `#at`. */
   #first = 0
   #end = 0
   #at = 0
@@ -118,8 +121,8 @@ export class TableRun {
   }
 
   /**
-   * Reads one block in JavaScript and copies it into the kernel. Returns false if the block is corrupt but may be
-   * skipped.
+   * Reads one block in JavaScript and copies it into WebAssembly memory. Returns false if the block is corrupt but may
+   * be skipped.
    */
   #copySingleBlock(table: TableContents, block: number): boolean {
     const blockRef = this.#blockRef

@@ -5,15 +5,15 @@ import { RunSet } from './run-set.js'
 import type { SortedRun } from './sorted-run.js'
 
 /**
- * Keeps a memtable's secondary index entries sorted. They are only ever read in order, so the writer sorts them as they
- * arrive. They have their own runs, so that an index query need not sort the other records.
+ * Keeps a memtable's secondary index entries sorted. They are only ever read in order, so puts sort them as they
+ * arrive. They have their own sorted runs, so that an index query need not sort the other records.
  */
 export class IndexEntryOrder {
   readonly sorted: RunSet
   /** Number of entries that are not yet in a sorted run. */
   unsorted = 0
   readonly #segment: MemtableBytes
-  /** Segment offsets of index entries, ascending. The last `unsorted` elements are not yet in a run. */
+  /** Log segment offsets of index entries, ascending. The last `unsorted` elements are not yet in a sorted run. */
   #offsets: number[] = []
   #cached: { readonly runs: readonly SortedRun[]; readonly cursors: readonly RunCursor[] } | undefined
 
@@ -27,13 +27,16 @@ export class IndexEntryOrder {
     this.unsorted++
   }
 
-  /** Removes the newest entry, which must be in the open frame. */
+  /** Removes the newest entry, which must belong to the uncommitted atomic batch. */
   rollBack(): void {
     this.#offsets.pop()
     this.unsorted--
   }
 
-  /** Like `MemtableOrder.sort`, for the index entries. */
+  /**
+   * Adds up to `count` more index entries to the sorted runs, and returns whether it has caught up. See
+   * `MemtableOrder.sort`.
+   */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const { view, verifier } = this.#segment
     const offsets = this.#offsets

@@ -39,7 +39,9 @@ export class MemtableIndex {
     return this.#cells.byteLength
   }
 
-  /** The raw cells. After the last insert, any thread may pass them to `newestOffsets`. */
+  /**
+   * The hash table's array of hash and offset pairs. After the last insert, any thread may pass it to `newestOffsets`.
+   */
   get cells(): Uint32Array {
     return this.#cells
   }
@@ -131,8 +133,8 @@ export class MemtableIndex {
 }
 
 /**
- * The cell array for the next growth, allocated in advance. Each insert before the growth prefaults a few of its pages.
- * A page fault takes about 10 µs, so a single put that faulted in 2,048 pages would take 25 ms.
+ * The larger array into which the hash index will grow, allocated in advance. Each insert before the growth prefaults a
+ * few of its pages. A page fault takes about 10 µs, so a single put that faulted in 2,048 pages would take 25 ms.
  */
 class PreallocatedCells {
   readonly cells: Uint32Array
@@ -156,8 +158,8 @@ class PreallocatedCells {
 const clearedPerStep = 1 << 18
 
 /**
- * Keeps the index cells of a flushed memtable for reuse by the next one. A new array would stall the writer: either the
- * allocator zeroes it all up front, or each early put takes a page fault.
+ * Keeps the hash index array of a flushed memtable for reuse by the next memtable. A new array would stall the writer:
+ * either the allocator zeroes it all up front, or each early put takes a page fault.
  */
 export class PooledCells {
   #cells: Uint32Array | undefined
@@ -186,7 +188,7 @@ export class PooledCells {
   }
 }
 
-/** The smallest page size, in 32-bit words. */
+/** The smallest OS memory page size, in 32-bit words. */
 const pageWords = 4096 / 4
 
 /** Returns the offset of each key's newest record, in no particular order. */
@@ -199,8 +201,8 @@ export function newestOffsets(cells: Uint32Array): Uint32Array {
 
 const capacityMin = 4096
 /**
- * An index whose cell array has at most this many words grows at most eightfold, because the key estimate is still
- * rough at that point.
+ * A hash index whose array has at most this many words grows at most eightfold, because the memtable's final key count
+ * cannot be estimated well from so few keys.
  */
 const roughEstimateLengthMax = 2 * 4096
 /** Returns how many keys an index with `capacity` cells holds before it grows. */
@@ -216,8 +218,8 @@ function capacityFor(keys: number): number {
 const newCells = (capacity: number) => new Uint32Array(new SharedArrayBuffer(capacity * 8))
 const freeCell = 0
 /**
- * Stored instead of an offset when a key's record was rolled back. No record has offset 1, because the header page
- * comes first.
+ * Stored instead of an offset when a key's record was rolled back. No record has offset 1, because the log segment
+ * starts with its header.
  */
 const rolledBack = 1
 const recordAt = (offset: number) => (offset === rolledBack ? 0 : offset)

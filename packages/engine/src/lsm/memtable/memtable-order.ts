@@ -12,8 +12,8 @@ export class MemtableOrder {
   readonly sorted: RunSet
   readonly #segment: MemtableBytes
   /**
-   * Offset of the first record that is not yet in a run. If it has reached `#frameEnd`, that record is in the next
-   * frame.
+   * Offset of the first record that is not yet in a sorted run. If the offset has reached `#frameEnd`, that record is
+   * in the log's next frame (checksummed write or batch).
    */
   #next = framesStart
   #frameEnd = framesStart

@@ -5,9 +5,12 @@ import type { SortedRun } from './sorted-run.js'
 
 /** Ranges shorter than this are insertion-sorted. */
 const shortRange = 16
-/** Key bytes per sort word. Six bytes plus a three-bit length are exactly representable in a double. */
+/**
+ * Number of key bytes that the sort packs into one number (a sort word) for comparison. Six bytes plus a three-bit
+ * length are exactly representable in a double.
+ */
 const wordBytes = 6
-/** The length code in a sort word that means the key continues beyond the word. */
+/** The value of the three length bits in a sort word (six packed key bytes) that means the key has further bytes. */
 const moreBytes = 7
 
 /**

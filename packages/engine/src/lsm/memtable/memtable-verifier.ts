@@ -14,8 +14,9 @@ export interface MemtableBytes extends SegmentBytes {
  * Verifies a memtable's records as they are read. A memtable is a mapped file, so it reflects any corruption by the
  * disk or another program.
  *
- * A record with its own frame is checked against the frame's checksum. A batch's frame may be large, so it is verified
- * only once. Its records then get individual in-memory checksums for later reads.
+ * The log stores one checksum per frame, which is a single write or a batch. A single write is checked against that
+ * checksum. A batch's frame may be large, so it is verified only once. Its records then get individual in-memory
+ * checksums for later reads.
  */
 export class MemtableVerifier {
   readonly #segment: SegmentWriter
@@ -42,7 +43,7 @@ export class MemtableVerifier {
   /** Throws `CorruptionError` unless the record at `offset` matches its checksum. */
   verifyRecord(offset: number): void {
     const { view, committedEnd } = this.#segment
-    // The open frame has no checksum yet.
+    // Records of an uncommitted batch have no checksum yet.
     if (offset >= committedEnd) return
     const end = recordEnd(view, offset)
     if (end <= offset || end > committedEnd) this.#fail(offset)

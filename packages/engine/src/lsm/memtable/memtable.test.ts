@@ -194,7 +194,8 @@ test('header and watermark are read as they were written, and damage to them is 
     expect(readWatermark(view, file.bytes, salt)).toEqual({ generation: i, syncedEnd: memtable.end })
   }
   const [older, newest] = [memtable.end - 40, memtable.end]
-  // Corrupt the newest watermark copy. The previous copy must then be used.
+  // Corrupt the newest copy of the watermark, the fsynced offset in the segment header. The previous copy must then be
+  // used.
   file.bytes[64 + 64 * (5 & 1)]! ^= 1
   const { generation, syncedEnd } = readWatermark(view, file.bytes, salt)
   expect(generation).toBe(4)

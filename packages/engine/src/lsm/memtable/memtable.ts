@@ -44,21 +44,27 @@ export class Memtable extends SegmentWriter {
   readonly #index: MemtableIndex
   readonly #order: MemtableOrder = new MemtableOrder(this)
   readonly indexEntries: IndexEntryOrder = new IndexEntryOrder(this)
-  /** One flag per key space, set to 1 once the memtable has received a record in that space. */
+  /**
+   * One flag per key space (a Redis database or a kind of internal record), set to 1 once the memtable has received a
+   * record in that space.
+   */
   readonly #spaces = new Uint8Array(256)
   #rangeTombstones = noRangeTombstones
   #smallestSequence = 0
   #largestSequence = 0
-  /** The smallest and largest sequence before the open frame, which a rollback restores. */
+  /** The smallest and largest sequence before the uncommitted atomic batch, which a rollback restores. */
   #sequencesBefore: readonly [smallest: number, largest: number] = [0, 0]
   /**
-   * Rollback state for each range deletion in the open frame: its record index within the frame, and the range
-   * tombstones before it.
+   * Rollback state for each range deletion in the uncommitted atomic batch: its record index within the batch, and the
+   * range tombstones before it.
    */
   #rangeTombstonesBefore: { record: number; rangeTombstones: RangeTombstones }[] = []
   /** The running estimate behind `liveKeys`, which ignores range tombstones. */
   #liveKeys = 0
-  /** Offsets of the frames with several records. It stays empty for a replayed segment. */
+  /**
+   * Offsets of the log frames that hold a batch of several records. It stays empty for a segment that was replayed
+   * during recovery.
+   */
   readonly #batches: number[] = []
   verifier: MemtableVerifier = new MemtableVerifier(this, this.#batches)
   #verifiesPlainReads = false
@@ -102,7 +108,10 @@ export class Memtable extends SegmentWriter {
     return { memtable, walk }
   }
 
-  /** Makes plain reads verify checksums too, and reports any corruption to `onDamage`. */
+  /**
+   * Makes every read verify checksums, including the client lookups (plain reads) that normally skip them. Any
+   * corruption is reported to `onDamage`.
+   */
   verifyReads(onDamage: (error: Error) => void): void {
     this.verifier.onDamage = onDamage
     this.#verifiesPlainReads = true
@@ -115,8 +124,8 @@ export class Memtable extends SegmentWriter {
 
   /**
    * Estimates this memtable's contribution to the store's live key count. The result is negative if it deletes more
-   * older keys than it adds. A small memtable with range tombstones counts its live keys instead, because the error
-   * would be significant and counting is cheap.
+   * older keys than it adds. The estimate ignores range tombstones, so a small memtable that has any counts its live
+   * keys exactly instead.
    */
   get liveKeys(): number {
     const { size } = this.#index
@@ -133,7 +142,7 @@ export class Memtable extends SegmentWriter {
     return this.#index.cells
   }
 
-  /** The memtable's range tombstones, including those of the open frame. */
+  /** The memtable's range tombstones, including those of an uncommitted atomic batch. */
   get rangeTombstones(): RangeTombstones {
     return this.#rangeTombstones
   }
@@ -287,8 +296,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Whether the memtable may have records in a key space. If not, scans within that space can skip sorting it. Space 0
-   * stands for any other scan, and always gives true.
+   * Whether the memtable may have records in a key space, such as the key range of secondary index entries. If not,
+   * scans within that space can skip sorting the memtable. Space 0 stands for any other scan, and always gives true.
    */
   mayHaveSpace(space: number): boolean {
     return space === 0 || this.#spaces[space] === 1
@@ -368,7 +377,7 @@ export class Memtable extends SegmentWriter {
     if (openRecordCount > 1) this.#batches.push(openFrameStart)
   }
 
-  /** Rolls back all but the first `keptCount` records of the open frame. */
+  /** Rolls back all but the first `keptCount` records of the uncommitted atomic batch. */
   rollBack(keptCount: number): void {
     const records = this.openRecords()
     for (const offset of records.splice(keptCount).reverse()) {
@@ -423,8 +432,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Returns cursors that together cover every record up to `sequenceMax` in one key space, or in all if `space` is 0.
-   * Later puts do not affect the cursors.
+   * Returns cursors that together cover every record up to `sequenceMax`. A nonzero `space` requires only the records
+   * of that internal key range (see `hiddenSpace`). Later puts do not affect the cursors.
    */
   cursors(sequenceMax = Infinity, space = 0): RunCursor[] {
     const cursors = this.#runs(sequenceMax, space).map((run) => new RunCursor(run))
@@ -432,7 +441,10 @@ export class Memtable extends SegmentWriter {
     return cursors
   }
 
-  /** Returns a cursor over a copy of the open frame, whose records may still be rolled back and overwritten. */
+  /**
+   * Returns a cursor over a copy of the uncommitted atomic batch. The copy is needed because the batch's records may
+   * still be rolled back and overwritten.
+   */
   #openCursor(): RunCursor {
     const bytes = this.bytes.slice(this.openFrameStart, this.end)
     const copy = { bytes, view: viewOf(bytes) }

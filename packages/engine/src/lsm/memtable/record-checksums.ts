@@ -2,13 +2,16 @@ import { isProcessDedicated } from '../../dedicated-process.js'
 
 /** Each chunk holds the checksums for 256 KiB of a segment. */
 const chunkShift = 18
-/** There is one cell per 16 segment bytes. Records start at least 20 bytes apart, so no two share a cell. */
+/**
+ * There is one checksum cell per 16 bytes of the log segment. Records start at least 20 bytes apart, so no two share a
+ * cell.
+ */
 const cellShift = 4
 const chunkCells = 1 << (chunkShift - cellShift)
 
 /**
- * Free chunks, which a server process reuses because V8 starts a full garbage collection for every 64 MiB of new
- * buffers.
+ * Free checksum arrays. A server process reuses them, because V8 starts a full garbage collection for every 64 MiB of
+ * new buffers.
  */
 const pooledChunks: Uint16Array[] = []
 

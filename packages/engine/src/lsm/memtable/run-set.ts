@@ -3,8 +3,8 @@ import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
 /**
- * The merge budget of one `add` call, in records: a fixed amount, plus an amount per new record. A record takes part in
- * fewer than `mergedPerRecord` merges, so merging keeps up.
+ * How many records one `add` call may move while merging sorted runs: a fixed amount, plus an amount per new record. A
+ * record takes part in fewer than `mergedPerRecord` merges, so merging keeps up with new records.
  */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
 /** Cost of searching one extra run, expressed as the number of records that could be merged in the same time. */
@@ -59,8 +59,8 @@ export class RunSet {
   }
 
   /**
-   * Accounts for one search. During a read-only period, the last two runs are merged regardless of size once searching
-   * extra runs has cost as much as that merge.
+   * Adds up the cost of searching several sorted runs instead of one. Once that cost, since the last new record, equals
+   * the cost of merging the last two runs, they are merged regardless of their sizes.
    */
   recordSearch(): void {
     const items = this.#items

@@ -4,21 +4,21 @@ import { compareRecordKey, recordKeyStart } from '../../log/segment-record.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 
 /**
- * Minimum distance between the keys that are sampled for a run's search layers. Long runs use a larger stride, to stay
- * within `samplesMax` keys, whose layers take about 1 ms to build.
+ * Minimum distance, in records, between the keys that are sampled for a sorted run's search index (`KeyLayers`). Long
+ * runs use a larger stride to stay within `samplesMax` keys, which take about 1 ms to index.
  */
 const strideMin = 4
 const samplesMax = 8192
 /**
- * A run builds its search layers after about one search per this many sampled keys, when the slower searches have cost
- * about as much as the build. Most runs are merged before that.
+ * A sorted run builds its search index (`KeyLayers`) after about one search per this many sampled keys. By then,
+ * searching without the index has cost about as much as building it. Most runs are merged before that.
  */
 const samplesPerSearch = 8
 const searchesMin = 32
 
 /**
- * An immutable list of a segment's record offsets, in the order of `sortRecords`. A frequently searched run builds
- * `KeyLayers` over a sample of its keys to speed up seeks.
+ * An immutable list of a log segment's record offsets, in the order of `sortRecords`. A frequently searched run builds
+ * a search index (`KeyLayers`) over a sample of its keys to speed up seeks.
  */
 export class SortedRun {
   readonly segment: MemtableBytes
@@ -51,8 +51,8 @@ export class SortedRun {
       const low = Math.max(0, (less - 1) * this.#stride)
       const high = Math.min(length, (less + layers.tied) * this.#stride + 1)
       const position = this.#search(low, high, source, start, end)
-      // A result on the edge of the narrowed range means that the layers were built from a corrupt key. Fall back to a
-      // full search in that case.
+      // A result on the edge of the narrowed range means that the search index (`KeyLayers`) was built from a corrupt
+      // key. Fall back to a full search in that case.
       if ((position > low || low === 0) && (position < high || high === length)) return position
     }
     return this.#search(0, length, source, start, end)

@@ -41,7 +41,10 @@ export function nextEmptyRange(
   return ranges[reverse ? firstAbove(ranges, 'lower', key, 0, length) - 1 : firstAbove(ranges, 'upper', key, 0, length)]
 }
 
-/** Tracks the leading part of a paused scan's key range that has received no put since the scan first paused. */
+/**
+ * Tracks how much of a scan's key range, from its start, has received no put since the scan first paused to let other
+ * work run. Only in that part can the scan still report ranges as empty.
+ */
 export class UnwrittenKeys {
   #lower: Uint8Array | undefined
   #upper: Uint8Array | undefined
@@ -89,11 +92,11 @@ export class EmptyRanges {
    * that have expired since.
    */
   #now = 0
-  /** Minimum number of dead keys in a cached range. Stepping over fewer keys is cheap. */
+  /** Minimum number of deleted or expired keys in a cached range. Stepping over fewer keys is cheap. */
   readonly keysMin: number
   /**
-   * Tracks the puts that happen while one scan is paused among dead keys. That scan may add an empty range only where
-   * nothing was put meanwhile.
+   * Tracks the puts that happen while one scan has paused in the middle of skipping deleted or expired keys. That scan
+   * may add an empty range only where nothing was put meanwhile.
    */
   unwritten: UnwrittenKeys | undefined
 
@@ -144,8 +147,9 @@ export class EmptyRanges {
   }
 
   /**
-   * Replaces the cached ranges. Above `rangesMax`, it evicts the quarter with the fewest keys and decays the estimates
-   * of the rest, since compactions remove their keys. Without decay, old ranges would keep new ones out permanently.
+   * Replaces the cached ranges. Above `rangesMax` ranges, it evicts the quarter with the fewest deleted keys. It also
+   * lowers the key counts of the other ranges, since compactions gradually remove those keys. Otherwise old ranges
+   * would keep new ones out permanently.
    */
   #replace(ranges: readonly EmptyRange[]): void {
     this.#ranges = ranges

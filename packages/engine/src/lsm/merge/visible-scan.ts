@@ -33,16 +33,19 @@ export interface VisibleScanOptions<T extends object> {
   /** Ranges, in key order, that are known to contain no visible record. The scan seeks past them. */
   empty: readonly EmptyRange[]
   /**
-   * Called for each range in which the scan found only invisible keys, if it skipped at least `emptyKeysMin` keys or
-   * two ranges of `empty` there.
+   * Called for each key range in which the scan found no visible key, so that later scans can seek past it. A range is
+   * reported only if the scan skipped at least `emptyKeysMin` keys in it, or two of the known ranges in `empty`.
    */
   onEmpty: (range: EmptyRange) => void
   emptyKeysMin: number
   /** Receives each deleted or expired key that the scan steps over. */
   skipped?: { add(key: Uint8Array, length: number): void }
-  /** Called when `prepareStep` returns false. */
+  /** Called when `prepareStep` reaches its limit of skipped records and returns false, so that the caller can yield. */
   onPause?: () => void
-  /** Whether the scan skips the `derivedKeys` range, which holds history and index entries. */
+  /**
+   * Whether the scan skips the `derivedKeys` range, which holds the internal change history and secondary index
+   * entries.
+   */
   hidesDerived?: boolean
 }
 
@@ -105,7 +108,9 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   /** Number of invisible keys skipped since the last visible key. `#skippedFrom` is the first of them. */
   #skipped = 0
   #skippedFrom: Uint8Array = noBytes
-  /** Number of empty ranges that the scan has jumped over since the last visible key. */
+  /**
+   * Number of known empty ranges (`options.empty`) that the scan has skipped with a seek since the last visible key.
+   */
   #jumps = 0
   /**
    * The closest range of `options.empty` that may still lie ahead, or `undefined` if none does. It is updated lazily,
@@ -126,7 +131,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#pending = paused
     if (entry === undefined) return this.return()
     this.#remaining--
-    // A borrowed record is the same object at each step, so the result object can be reused too.
+    // `mapRecord` may return the same reused object at each step, in which case the result object can be reused too.
     if (this.#result.value !== entry) this.#result = { done: false, value: entry }
     return this.#result
   }
@@ -233,7 +238,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   #skip(): void {
     const { reverse, hidesDerived } = this.#options
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
-      // Do not report the derived keys as an empty range, because other scans read them.
+      // Seek past the internal history and index records, which this scan hides. Reset the counts so that their range
+      // is not cached as empty, which would make scans that need those records skip them too.
       this.#skipped = 0
       this.#jumps = 0
       this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
@@ -265,7 +271,10 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     return compareSlices(this.#key, 0, this.#keyLength, bound, 0, bound.length) < 0 === reverse
   }
 
-  /** Reports the keys that were skipped since the last visible key as an empty range. */
+  /**
+   * Reports the keys that were skipped since the last visible key to `onEmpty`, so that later scans can seek past their
+   * range.
+   */
   #reportEmptyRange(): void {
     const keys = this.#skipped
     if (keys === 0) return
@@ -273,8 +282,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#skipped = 0
     this.#jumps = 0
     const { reverse, onEmpty, emptyKeysMin } = this.#options
-    // Also report a short range that spans two known empty ranges. That rejoins a range that a put had split, once the
-    // key is deleted again.
+    // Report even a short range if it spans two known empty ranges. A put splits a cached empty range in two, and this
+    // rejoins the halves once that key is deleted again.
     if (keys < emptyKeysMin && jumps < 2) return
     const from = keptCopy(this.#skippedFrom, 0, this.#skippedFrom.length)
     const to = keptCopy(this.#key, 0, this.#keyLength)

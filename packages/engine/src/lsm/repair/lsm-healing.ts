@@ -26,7 +26,7 @@ export interface LsmHealingDeps {
   readonly mayLoseRecords: () => void
 }
 
-/** A file that was live when a check began. */
+/** A table or log segment to verify, which was part of the store when the verification began. */
 interface LiveFile {
   readonly number: number
   readonly bytes: number
@@ -91,7 +91,8 @@ export class LsmHealing implements StoreHealing {
       const damage = await this.#damageOf(file, this.#deps.runners.onDemand)
       // Do not report a table that has been replaced meanwhile, as happens when a read hits the same corruption.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
-        // Force reverification, because plain reads skip the checksums of mapped blocks that were verified earlier.
+        // Force reverification. Lookups for clients (plain reads) would otherwise keep trusting mapped blocks that were
+        // verified earlier.
         this.#deps.versionSet.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }
@@ -106,7 +107,7 @@ export class LsmHealing implements StoreHealing {
     for (const file of this.#liveFiles())
       if (file.job.tables.length > 0 && (await this.#damageOf(file, healer)) !== undefined)
         await this.#replace(file.number)
-    // Set this flag first: the next step may drop log records of any key and then fail.
+    // Mark all keys as possibly affected first, because `discardDamagedLog` may drop records of any key and then fail.
     this.#hasUnboundedDamage = true
     await this.discardDamagedLog()
     this.#clearDamage()
@@ -115,7 +116,7 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
     const { live, checkOpen, mayLoseRecords } = this.#deps
     checkOpen()
-    // The loop also visits tables that are reported while it runs.
+    // The loop also visits tables that are reported as corrupt while it runs.
     for (const number of this.#damagedTables) {
       mayLoseRecords()
       await this.#replace(number)
@@ -177,8 +178,9 @@ export class LsmHealing implements StoreHealing {
   }
 
   /**
-   * Verifies one file, and returns its first corruption error. Skips a file that has become obsolete, since a flush or
-   * compaction has read it. Unlike `verify`, this defers file deletions only while this one file is checked.
+   * Verifies one file, and returns its first corruption error. Skips a file that has become obsolete, since the flush
+   * or compaction that replaced it has read it. File deletions are deferred only while this one file is checked,
+   * whereas `verify` defers them for its entire run.
    */
   async #damageOf({ isLive, job }: LiveFile, runner: JobRunner): Promise<Error | undefined> {
     const { live, checkOpen } = this.#deps

@@ -119,7 +119,7 @@ class Repair {
     return { number, path: tablePath(this.#directory, number) }
   }
 
-  // Tables
+  // Verifying tables and replacing the corrupt ones
 
   async #repairTables(): Promise<TableMeta[]> {
     const listed = this.#state.tables
@@ -228,7 +228,7 @@ class Repair {
       })
   }
 
-  // Segments
+  // Verifying log segments and rewriting the corrupt ones
 
   #repairSegments() {
     const listed = this.#state.segments
@@ -242,7 +242,8 @@ class Repair {
     const found = this.#withoutDuplicateSegments(
       numbers.map((number) => this.#checkSegment(number)).filter((segment) => segment !== undefined),
     )
-    // Also rewrite from the first unsealed segment, because the next open would drop all segments after it.
+    // Also rewrite all segments from the first one without an end marker (seal), because the next open would drop the
+    // segments after it.
     const torn = found.findIndex(({ sealed }, i) => !sealed && i < found.length - 1)
     const damaged = found.findIndex(({ damaged }) => damaged)
     const first = Math.min(torn === -1 ? found.length : torn, damaged === -1 ? found.length : damaged)
@@ -322,7 +323,10 @@ class Repair {
     }
   }
 
-  /** Copies the readable frames of a segment to a new one. Each frame stays atomic. */
+  /**
+   * Copies the readable frames (checksummed writes or batches) of a log segment to a new segment. Each batch stays
+   * atomic.
+   */
   #rewriteSegment(number: number, salt: number) {
     const source = this.#storage.openSegment(segmentPath(this.#directory, number))
     const newNumber = this.#state.nextFile++

@@ -77,14 +77,17 @@ function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }:
   const { bytes, commonPrefix, separatorStarts, separatorEnds, flags } = index
   const separator = (block: number): Uint8Array =>
     Buffer.concat([commonPrefix, bytes.subarray(separatorStarts[block], separatorEnds[block])])
-  // The range includes the next separator, because the versions of one key may lie on both sides of it.
+  // The range includes the next block's index separator key, because the versions of that key may lie in both blocks.
   return {
     gte: new Uint8Array(block === 0 ? smallestKey : separator(block)),
     lte: new Uint8Array(block + 1 === flags.length ? largestKey : separator(block + 1)),
   }
 }
 
-/** Decodes the records of the intact blocks. Without `baseStamp`, the records lose their write times and versions. */
+/**
+ * Decodes the records of the intact blocks. Write times and versions are stored as deltas from `baseStamp`, so the
+ * records lose them if it is unknown.
+ */
 function* recordsOf(
   blocks: Iterable<Uint8Array | undefined>,
   dictionary: Uint8Array | undefined,

@@ -20,7 +20,10 @@ export class BlockBuilder {
   #offsets = new Uint32Array(256)
   #fingerprints = new Uint8Array(256)
   #baseSequence = 0
-  /** The table's first stamp, from which all its stamps are stored as deltas. It persists across blocks. */
+  /**
+   * The table's first stamp (a record's version or write time), from which all its stamps are stored as deltas. It
+   * persists across blocks.
+   */
   #baseStamp = 0
   /** Start of the last added key in `#records`. */
   #keyStart = 0
@@ -38,7 +41,7 @@ export class BlockBuilder {
     return finishedBytes(this.count + 1, this.#recordsLength + recordHeaderBytesMax + keyBytes + valueBytes)
   }
 
-  /** The table's first stamp, or 0 if no record has had a stamp yet. */
+  /** The first stamp (record version or write time) in the table, or 0 if no record has had one yet. */
   get baseStamp(): number {
     return this.#baseStamp
   }

@@ -63,8 +63,8 @@ export class BlockCache {
   }
 
   /**
-   * Returns a file's array from block number to cell, for `find` and `insert`. Every call for a file returns the same
-   * array.
+   * Returns the array that maps a file's block numbers to their cache entries, for `find` and `insert`. Every call for
+   * a file returns the same array.
    */
   file(fileNumber: number, blocks: number): Int32Array {
     let file = this.#files.get(fileNumber)

@@ -17,8 +17,8 @@ function indexOf(separators: readonly Uint8Array[], continues: ReadonlySet<numbe
 }
 
 /**
- * Linear search for the last block whose separator is less than the key, or equal if the block does not continue the
- * one before.
+ * Linear search for the last block whose separator is less than the key. An equal separator also counts, unless the
+ * key's versions start in the previous block.
  */
 function located(separators: readonly Uint8Array[], continues: ReadonlySet<number>, key: Uint8Array): number {
   const before = separators.filter((separator) => compareBytes(separator, key) < 0).length

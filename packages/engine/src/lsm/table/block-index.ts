@@ -10,7 +10,7 @@ import { blockContinues, type IndexColumns } from './index-section.js'
  */
 export interface BuiltIndex extends Pick<IndexColumns, 'commonPrefix' | 'separatorStarts' | 'separatorEnds'> {
   readonly entries: Uint32Array
-  /** Search layers over the separators, starting with block 1. Block 0 has no separator. */
+  /** A search index over the blocks' separator keys, starting with block 1. Block 0 has no separator. */
   readonly layers: BuiltLayers
 }
 
@@ -25,7 +25,8 @@ export function buildIndex(columns: IndexColumns): BuiltIndex {
 export class BlockIndex {
   readonly blocks: number
   /**
-   * Each block's offset and flags, in the format of `blockEntries`. `TableBlocks` also stores its verified flag here.
+   * Each block's offset and flags, in the format of `blockEntries`. `TableBlocks` also flags here which blocks have had
+   * their checksums verified.
    */
   readonly entries: Uint32Array
   readonly #bytes: Uint8Array
@@ -60,7 +61,10 @@ export class BlockIndex {
     return tied === 0 ? block : this.#locateAmong(block, block + tied, source, at, end)
   }
 
-  /** Returns the group of index entries that `locate` would search for this key. */
+  /**
+   * Does the first part of `locate`: narrows the search for this key to one group of adjacent index entries, and
+   * returns that group's number.
+   */
   groupOf(source: Uint8Array, start: number, end: number): number {
     return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
   }

@@ -24,7 +24,8 @@ const metaStamp = 1 << 6
 const metaCompressed = 1 << 7
 
 /**
- * Returns a key's in-block fingerprint: the low byte of its hash. The Bloom filter selects its line with the high bits.
+ * Returns the one-byte fingerprint by which a block finds a key's record: the low byte of the key's hash. The Bloom
+ * filter uses the high bits to select its cache line.
  */
 export function fingerprintOf(hash: number): number {
   return hash & 0xff

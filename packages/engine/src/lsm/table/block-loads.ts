@@ -1,6 +1,7 @@
 /**
- * Maximum number of loads that run concurrently. Each occupies one of libuv's four threads, which also fsync the log.
- * Queued loads still make progress, because the OS started reading each block when it was found missing.
+ * Maximum number of block loads that run concurrently. Each occupies one of libuv's four threads, and the others must
+ * stay free to fsync the log. Queued loads still make progress, because the OS started reading each block when it was
+ * found missing.
  */
 const runningMax = 2
 /** Minimum number of recently loaded blocks that `begin` remembers. */
@@ -24,8 +25,9 @@ export class BlockLoads {
   }
 
   /**
-   * Starts loading a block. Returns `undefined` instead if it was loaded recently: it may have been evicted again or be
-   * unreadable, and a caller that retries after each load would loop forever. The caller's read then blocks.
+   * Starts loading a block, unless it was loaded recently, in which case it returns `undefined` and the caller does a
+   * blocking read. Such a block may be unreadable or have been evicted again, so a caller that retries after each load
+   * could otherwise loop forever.
    */
   begin(block: number, load: () => Promise<void>): Promise<void> | undefined {
     if (this.#loaded.has(block) || this.#loadedBefore.has(block)) return undefined

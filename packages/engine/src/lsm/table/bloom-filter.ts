@@ -8,7 +8,9 @@
  */
 export const filterLineBytes = 64
 const bitIndexBits = 9
-/** Maximum number of lines, which keeps `hash * lines` below 2^53 and therefore exact in a double. */
+/**
+ * Maximum number of 64-byte lines in a filter, which keeps `hash * lines` below 2^53 and therefore exact in a double.
+ */
 const linesMax = 2 ** 21
 const goldenRatio = 0x9e3779b9
 
@@ -19,8 +21,8 @@ export function filterBytes(count: number, bitsPerKey: number): number {
 }
 
 /**
- * Returns the number of bits to set per key. Lines fill unevenly, so the optimum is slightly below the classic
- * `ln 2 * bitsPerKey`.
+ * Returns the number of bits to set per key. The filter's 64-byte lines fill unevenly, so the optimum is slightly below
+ * the classic `ln 2 * bitsPerKey`.
  */
 export function filterProbes(bitsPerKey: number): number {
   return Math.min(12, Math.max(1, Math.round(bitsPerKey * 0.6)))
@@ -65,8 +67,8 @@ export function filterLine(filter: Uint8Array, hash: number): number {
 }
 
 /**
- * In-memory checksums for each line of a mapped filter. A bit flip in the file could hide a record, and the checksum of
- * the entire filter is too slow to verify on each lookup.
+ * In-memory checksums for each 64-byte line of a mapped Bloom filter. A bit flip in the file could hide a record, and
+ * the checksum of the entire filter is too slow to verify on each lookup.
  */
 export class FilterChecksums {
   readonly #view: DataView
@@ -97,7 +99,7 @@ function lineChecksum(view: DataView, line: number): number {
   return (checksum ^ (checksum >>> 16)) & 0xffff
 }
 
-/** Returns the offset of the line's first byte. The hash may be signed. */
+/** Returns the byte offset of the 64-byte filter line that a hash selects. The hash may be signed. */
 function lineOf(hash: number, lines: number): number {
   return Math.floor(((hash >>> 0) * lines) / 2 ** 32) * filterLineBytes
 }

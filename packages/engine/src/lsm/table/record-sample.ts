@@ -23,7 +23,10 @@ export class RecordSample {
     return last?.fields.keyBytes
   }
 
-  /** Buffers a copy of the record. `hash` and `order` are stored for `forEach`. */
+  /**
+   * Buffers a copy of the record. `hash` and `order` (0 if the key repeats the previous record's) are passed on to
+   * `forEach`.
+   */
   add(fields: RecordFields, hash: number, order: number): void {
     const copy = new RecordView()
     copy.keyBytes = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)

@@ -68,11 +68,12 @@ export class BlockScratch {
 
 /**
  * Reads and verifies the data blocks of an open table, either from its mapping or from the file. `TableReader` owns it,
- * and cursors, compactions and the warm-up use it too.
+ * and cursors, compactions and `Warmup` use it too.
  *
  * A block's checksum and structure are both checked before any of its records is used. A mapped block's structure is
- * checked once, and its checksum on every read, except that plain reads (see plain-reads.ts) trust an earlier check. An
- * unmapped block is checked each time it is read from the file. A block that the disk cannot read counts as corrupt.
+ * checked once, and its checksum on every read, except that lookups for clients (see plain-reads.ts) trust an earlier
+ * check. An unmapped block is checked each time it is read from the file. A block that the disk cannot read counts as
+ * corrupt.
  */
 export class TableBlocks {
   readonly #file: ReadFile
@@ -86,12 +87,13 @@ export class TableBlocks {
   readonly #mapping: Uint8Array | undefined
   readonly #mappingView: DataView | undefined
   /**
-   * The `BlockScratch.advisedTo` of the latest scan. The next scan often resumes there, and can reuse its readahead.
+   * File offset up to which the latest scan has requested readahead. The next scan often resumes there, and can reuse
+   * that readahead.
    */
   #advisedTo = 0
   /**
-   * Whether a warm-up is in progress. Any suspected corruption clears the flag, so that the warm-up's result is
-   * ignored.
+   * Whether a background thread is prefaulting and verifying the table (`Warmup`). Any suspected corruption clears the
+   * flag, so that the thread's result does not mark the blocks as verified.
    */
   #isWarming = false
 
@@ -160,7 +162,8 @@ export class TableBlocks {
    */
   load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
     const isMapped = this.#mapping !== undefined
-    // Treat a warm-up like memory pressure: it evicts small pages, and will read the neighbouring blocks anyway.
+    // Treat a running `Warmup` like memory pressure: it evicts small pages to replace them with huge pages, and will
+    // read the neighbouring blocks anyway.
     const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unverifiedCount > 0)
     if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, verifiedFlag) : this.#cache.has(this.#cached, block))
       return undefined
@@ -287,8 +290,8 @@ export class TableBlocks {
   }
 
   /**
-   * Marks all mapped blocks as verified, so that plain reads trust them. Call it only if another reader in this process
-   * has verified them.
+   * Marks all mapped blocks as verified, so that lookups for clients (plain reads) skip their checksums. Call it only
+   * if another reader in this process has verified them.
    */
   markVerified(): void {
     if (this.#mapping === undefined) return
@@ -296,15 +299,18 @@ export class TableBlocks {
     this.#unverifiedCount = 0
   }
 
-  /** Marks the start of a warm-up, and returns the mapped pages for another thread to load. */
+  /**
+   * Marks the start of a warm-up, in which another thread prefaults and verifies the table. Returns the mapped pages
+   * for that thread to load.
+   */
   beginWarmup(): MappedPages | undefined {
     this.#isWarming = true
     return this.#file.pages
   }
 
   /**
-   * Ends a warm-up. If `isIntact`, all blocks are marked as loaded and verified, unless corruption was found since
-   * `beginWarmup`.
+   * Ends the background prefaulting of the table. If `isIntact`, all blocks are marked as loaded and verified, unless
+   * corruption was found since `beginWarmup`.
    */
   endWarmup(isIntact: boolean): void {
     if (isIntact && this.#isWarming) {
@@ -415,7 +421,7 @@ export class TableBlocks {
 
   damaged(block: number, reason: string): CorruptionError {
     this.#isWarming = false
-    // Clear the verified flag, so that plain reads stop trusting the block too.
+    // Clear the verified flag, or lookups for clients (plain reads) would keep skipping this block's checksum.
     if (hasFlag(this.#entries, block, verifiedFlag)) this.#unverifiedCount++
     clearFlag(this.#entries, block, verifiedFlag)
     const error = new CorruptionError(this.#file.path, this.offsetOf(block), reason)

@@ -46,16 +46,19 @@ export class TableBuilder {
   #lastKey: Uint8Array = new Uint8Array(0)
   #lastSequence = 0
   #olderVersions = 0
-  /** Number of history and index records, minus their tombstones. */
+  /** Number of internal change history and secondary index records in the table, minus their tombstones. */
   derivedKeys = 0
-  /** Number of records added. Unlike `properties.entries`, it includes those still buffered in the sample. */
+  /**
+   * Number of records added. Unlike `properties.entries`, it includes those still buffered for choosing the compression
+   * dictionary.
+   */
   #entries = 0
   #finished = false
   readonly #properties: TableProperties
 
   /**
-   * `dictionaries` are those of other tables. The builder reuses the first one that compresses its values well enough,
-   * if any.
+   * `dictionaries` are the compression dictionaries of other tables. The builder reuses the first one that compresses
+   * its values well enough, if any.
    */
   constructor(file: AppendFile, options: TableOptions, fileNumber: number, dictionaries: readonly Uint8Array[] = []) {
     this.#dictionaries = dictionaries

@@ -99,7 +99,10 @@ export class TableFile {
     return this.#checksum.begin(partBlock, this.#offset)
   }
 
-  /** Appends an encoded block and its index entry. index-section.ts explains `separator` and `continues`. */
+  /**
+   * Appends an encoded block and its index entry. `separator` is the block's key in the index. `continues` means that
+   * the block starts with an older version of the previous block's last key. See index-section.ts.
+   */
   addBlock(
     block: Uint8Array,
     separator: Uint8Array,

@@ -44,8 +44,8 @@ export interface TableProperties extends TableSummary {
   dictionaryBytes: number
   filterProbes: number
   /**
-   * The table's first stamp (see `hybrid-time.ts`), or 0 if it has none. All stamps are stored as deltas from this
-   * base.
+   * The table's first stamp (a record's version or write time, see `hybrid-time.ts`), or 0 if it has none. All stamps
+   * are stored as deltas from this base.
    */
   baseStamp: number
   rangeTombstones: RangeTombstones

@@ -51,11 +51,14 @@ export class TableReader {
   /** Whether the versions of any key span a block boundary. */
   readonly #anyContinues: boolean
   /**
-   * Whether the table is closed. Every read checks this, because the filter of an unmapped file would make every key
-   * look absent.
+   * Whether the table is closed. Every read checks this, because once the file has been unmapped, its Bloom filter
+   * would silently report every key as absent.
    */
   #closed = false
-  /** A sink for prefetch reads, which the compiler would eliminate if their results were not stored. */
+  /**
+   * Accumulates the bytes that prefetches read. The compiler would eliminate those reads if their results were not
+   * stored.
+   */
   #touched = 0
 
   /**
@@ -150,7 +153,10 @@ export class TableReader {
     return this.findInBlock(this.#blockRef, hash, source, start, end, Infinity, scratchRecord) >= 0
   }
 
-  /** See `TableBlocks.peek`. */
+  /**
+   * Points `blockRef` at a block if it is mapped and already verified, and returns whether it is. See
+   * `TableBlocks.peek`.
+   */
   peek(block: number, blockRef: BlockRef): boolean {
     return this.#blocks.peek(block, blockRef)
   }
@@ -184,8 +190,8 @@ export class TableReader {
   }
 
   /**
-   * Like `find` in a plain read, for a key that is probably in the table. It skips the filter if the block is mapped
-   * and verified.
+   * Like `find`, for a key that is probably in the table: it skips the Bloom filter if the key's block is mapped and
+   * verified. Use it only for client lookups (plain reads), which trust earlier checksum checks.
    */
   findLikely(
     hash: number,
@@ -230,8 +236,8 @@ export class TableReader {
   }
 
   /**
-   * Verifies the filter line for `hash`. A corrupt filter is disabled and reads continue without it, leaving a
-   * compaction or file verification to report the corruption.
+   * Verifies the 64-byte line of the Bloom filter that `hash` selects. A corrupt filter is disabled and reads continue
+   * without it, leaving a compaction or file verification to report the corruption.
    */
   #isFilterIntact(hash: number): boolean {
     if (this.#filterChecksums?.isIntact(hash) === false) this.#filterProbes = 0
@@ -239,8 +245,8 @@ export class TableReader {
   }
 
   /**
-   * Like `find`, within one block and without decompressing. Returns -1 if there is no match, and otherwise the result
-   * of `decodeRecord`.
+   * Like `find`, within one block and without decompressing. Returns -1 if there is no match, 0 if the value is not
+   * compressed, and otherwise its uncompressed size.
    */
   findInBlock(
     { bytes, view, start: blockStart, length }: BlockRef,
@@ -325,7 +331,8 @@ export class TableReader {
    * afterwards.
    */
   builtIndex(): BuiltIndex {
-    // The verified flags are stored in the index, and must not carry over to the next reader.
+    // The index also records which blocks are verified. Clear those flags, so that they do not carry over to the next
+    // reader.
     this.distrust()
     return this.#built
   }

@@ -149,7 +149,8 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
             const isRepeated = at > 0 && compareBytes(model[at - 1]!.key, model[at]!.key) === 0
             expect(cursor.repeatsKey()).toBe(isRepeated)
             expect(ownedAt(cursor)).toEqual(model[at])
-            // Only a `random` cursor exposes values directly. The other patterns leave them compressed.
+            // Only a cursor with the `random` access pattern decompresses each value immediately. The other patterns
+            // leave values compressed.
             if (pattern === 'random') expect(owned(cursor)).toEqual(model[at])
           }
         },

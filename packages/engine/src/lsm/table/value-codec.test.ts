@@ -71,7 +71,8 @@ test('the decoder reads LZ4 blocks as lz4-napi writes them', () => {
 })
 
 test('the kernel decodes and refuses the same long values as JavaScript', () => {
-  // A thread decodes its first values in JavaScript, so use up that allowance.
+  // A thread decodes its first 256 KiB of long values in JavaScript, so decode more than that to make it switch to
+  // WebAssembly.
   const zeros = Buffer.alloc(compressedValueBytesMax)
   const first = new ValueCompressor(none)
   const length = first.compress(zeros, 0, zeros.length)

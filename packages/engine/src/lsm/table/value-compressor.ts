@@ -58,8 +58,8 @@ export class ValueCompressor {
     const windowEnd = base + size
     const epoch = this.#epoch - base
     const lastMatch = windowEnd - matchMin
-    // Accelerate more slowly in long values. Otherwise an incompressible stretch would cause much of the following data
-    // to be skipped.
+    // In long values, increase the search step more slowly while no match is found. Otherwise an incompressible stretch
+    // would cause much of the following data to be skipped.
     const skipShift = size <= 256 ? 4 : 6
     let literals = base
     let to = 0

@@ -9,8 +9,8 @@ import type { RecordFields } from '../../log/record.js'
  */
 export const kernelValueBytesMin = 512
 /**
- * Bytes of large values that this thread still decodes in JavaScript. A process that does only a few reads thus avoids
- * the kernel's startup cost.
+ * Number of bytes of large values that this thread will still decode in JavaScript before it switches to WebAssembly. A
+ * process that does only a few reads thus avoids the WebAssembly startup cost.
  */
 let bytesUntilKernel = 256 << 10
 
@@ -20,8 +20,8 @@ let bytesUntilKernel = 256 << 10
  */
 export class ValueDecoder {
   /**
-   * The dictionary and output buffer. It must not be a `Buffer`: it would be the only one at the call sites that copy
-   * values, which slows a get by 60 ns.
+   * The dictionary and output buffer. It must be a plain `Uint8Array` like all other arrays at the call sites that copy
+   * values. Mixing in a `Buffer` there slows a get by 60 ns.
    */
   bytes: Uint8Array
   view: DataView

@@ -22,8 +22,8 @@ export const makeDictionary = (values: readonly Uint8Array[]): Uint8Array => sam
 export function chooseDictionary(values: readonly Uint8Array[], candidates: readonly Uint8Array[]): Uint8Array {
   const { dictionary, others } = sampleFragments(values)
   if (candidates.length === 0) return dictionary
-  // Compare only on values that are not in the new dictionary. The others would make it look better than it will be on
-  // the rest of the table.
+  // Compare only on values that are not part of the new dictionary. It compresses its own values unusually well, so
+  // they would make it look better than it will be on the rest of the table.
   const bytesMax = reuseRatioMax * storedBytes(others, dictionary)
   return candidates.find((each) => storedBytes(others, each) <= bytesMax) ?? dictionary
 }

@@ -6,8 +6,8 @@ import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
 /**
- * Number of readers whose memory use each `memoryBytes` call refreshes. A reader's memory grows slightly as it serves
- * reads.
+ * Number of table readers whose memory use each `memoryBytes` call measures again. A reader's memory grows slightly as
+ * it serves reads.
  */
 const recountedMax = 16
 
@@ -40,7 +40,9 @@ export class Level {
   readonly #memory: number[] = []
   #memoryBytes = 0
   #recounted = 0
-  /** `anyCold` has found all tables from this index onwards to be warm, and does not check them again. */
+  /**
+   * `anyCold` has found all tables from this index onwards to be mapped and mostly read, and does not check them again.
+   */
   #warmFrom: number
   #references = 0
 

@@ -5,8 +5,8 @@ import { buildLayers, KeyLayers } from '../../bytes/key-layers.js'
 /** Maximum number of tables that one lookup adds to the search structure while it is being built. */
 const tablesPerStep = 128
 /**
- * Number of leading bytes of each bound that the search layers store. Keys that tie on this prefix are compared in
- * full.
+ * Number of leading bytes of each table's largest key that the search index (`KeyLayers`) stores. Keys that tie on this
+ * prefix are compared in full.
  */
 const prefixBytes = 128
 
@@ -25,7 +25,10 @@ interface Table<Reader = unknown> {
 export class TableSearch<Reader> {
   readonly #level0: readonly Reader[]
   readonly #runs: readonly (readonly Table<Reader>[])[]
-  /** The tables of all runs, ordered by their largest key, which serves as an interval's upper bound. */
+  /**
+   * The tables below level 0, ordered by their largest key. Each of those keys is the upper bound of one interval of
+   * the key space.
+   */
   readonly #bounds: Table[] = []
   /**
    * The candidate tables of each interval: one list per entry of `#bounds`, plus one for keys beyond the last bound.
@@ -57,8 +60,8 @@ export class TableSearch<Reader> {
   }
 
   /**
-   * Returns the readers of all level 0 tables, and of the table at each run's position unless that table starts after
-   * `key`.
+   * Returns the readers of all level 0 tables, plus one per deeper level: the table at that level's index in
+   * `positions`, unless it starts after `key`.
    */
   #readersAt(positions: readonly number[], key: Uint8Array): readonly Reader[] {
     const readers = this.#level0.slice()
@@ -70,7 +73,7 @@ export class TableSearch<Reader> {
     return readers.slice()
   }
 
-  /** Returns the run whose current table has the smallest upper bound. */
+  /** Returns the sorted run (a level below level 0) whose table at `positions` has the smallest upper bound. */
   #nextRun(positions: readonly number[]): number {
     let next = 0
     let smallest: Uint8Array | undefined

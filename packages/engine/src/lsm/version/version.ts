@@ -46,7 +46,7 @@ export class Version {
   readonly anyUnmapped: boolean
   readonly bytes: number
   readonly largestSequence: number
-  /** The levels that `anyCold` has not yet found to be warm. */
+  /** The levels that may still have a cold (unmapped or not yet read) table. `anyCold` removes the others. */
   readonly #cold: Level[]
   #cachedCursors: readonly RecordCursor[] | undefined
   #references = 1
@@ -109,8 +109,8 @@ export class Version {
 
   /**
    * Finds a key's newest record up to `sequenceMax`, including point tombstones. Searches level 0 from newest to
-   * oldest, then one table per deeper level. The caller must check range tombstones. `skipsOldestFilter` is for plain
-   * reads only.
+   * oldest, then one table per deeper level. The caller must check range tombstones. `skipsOldestFilter` bypasses the
+   * oldest candidate table's Bloom filter, and is only for client lookups (plain reads).
    */
   find(
     hash: number,
@@ -134,7 +134,10 @@ export class Version {
     return cold.length > 0
   }
 
-  /** Whether a cold table may contain the key. The filters and indexes of warm tables are not read. */
+  /**
+   * Whether a cold (unmapped or not yet read) table may contain the key. The filters and indexes of the other tables
+   * are not read.
+   */
   mayBeCold(source: Uint8Array, start: number, end: number): boolean {
     const tables = this.search.candidates(source, start, end)
     let hash = -1
