@@ -124,7 +124,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
 
   /**
    * Sorts a few hundred of the records up to `sequenceMax`, and returns whether sorting is complete. A nonzero `space`
-   * names a key range of internal records (see `hiddenSpace`), and memtables with no records in that range are skipped.
+   * names a key space (a Redis database or a kind of internal record), and memtables with no records in it are skipped.
    */
   sortSome(sequenceMax: number, space = 0): boolean {
     const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax, space)

@@ -432,8 +432,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Returns cursors that together cover every record up to `sequenceMax`. A nonzero `space` requires only the records
-   * of that internal key range (see `hiddenSpace`). Later puts do not affect the cursors.
+   * Returns cursors that together cover every record up to `sequenceMax`. With a nonzero `space`, they need cover only
+   * that key space (a Redis database or a kind of internal record). Later puts do not affect the cursors.
    */
   cursors(sequenceMax = Infinity, space = 0): RunCursor[] {
     const cursors = this.#runs(sequenceMax, space).map((run) => new RunCursor(run))
