@@ -3,19 +3,19 @@ export type KeyValue = string | null
 
 /** A command on one key. The comment on each variant gives its result. */
 export type KeyCommand =
-  /** Returns the value. */
+  /** Reads the key. The result is its value. */
   | { readonly kind: 'get' }
-  /** Returns true. */
+  /** Sets the key. The result is always true. */
   | { readonly kind: 'set'; readonly value: string }
   /** Sets the key only if it is absent, and returns whether it did. */
   | { readonly kind: 'setIfAbsent'; readonly value: string }
-  /** Sets the key to `to` only if its value is `from`, and returns whether it did. */
+  /** Sets the key to `to` only if its value is `from`. The result is whether the key was set. */
   | { readonly kind: 'compareAndSet'; readonly from: KeyValue; readonly to: string }
-  /** Returns whether the key existed. */
+  /** Deletes the key. The result is whether the key existed. */
   | { readonly kind: 'delete' }
-  /** Returns the new value, or null if the old or the new value is not a safe integer. */
+  /** Adds `by` to the value. The result is the new value, or null if the old or the new value is not a safe integer. */
   | { readonly kind: 'increment'; readonly by: number }
-  /** Returns the new length of the value. */
+  /** Appends to the value. The result is the value's new length. */
   | { readonly kind: 'append'; readonly value: string }
 
 export type CommandResult = string | number | boolean | null

@@ -4,8 +4,8 @@ import { OrderSearch, type Verdict } from './order-search.js'
 
 export interface LinearizabilityResult {
   /**
-   * The outcome of the check. `undecided` means that no violation was found, but the search hit `statesMax` for at
-   * least one key.
+   * The outcome of the linearizability check. `undecided` means that no violation was found, but for at least one key
+   * the search for a valid order gave up after `statesMax` states.
    */
   readonly verdict: Verdict
   /** The key with the violation, or all undecided keys. Empty if the verdict is `ok`. */
@@ -50,8 +50,8 @@ export function checkLinearizability(
 }
 
 /**
- * Finds a short time window around `stuckAt` whose results contradict each other, and drops the operations that the
- * contradiction does not need.
+ * Finds a small set of operations whose results contradict each other. It widens a time window around `stuckAt`, the
+ * first response that no order explains, and then drops the operations that the contradiction does not need.
  */
 function findConflict(operations: readonly KeyOperation[], stuckAt: number, mayRepeat: boolean): AnsweredOperation[] {
   const answerTimes = operations

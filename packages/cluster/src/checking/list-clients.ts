@@ -61,8 +61,8 @@ export interface ListCluster {
 export const patienceMs = 4000
 
 /**
- * Clients stop after generating this many values, because responses contain entire lists and all are kept for the
- * check.
+ * Clients stop after generating this many values. This bounds the recorded history, in which every response contains
+ * entire lists and is kept for the final serializability check.
  */
 const valuesMax = 2000
 

@@ -13,17 +13,23 @@ export type Verdict = 'ok' | 'violation' | 'undecided'
 
 type PossibleValue = KeyValue | typeof anyValue
 
-/** A group of identical commands whose outcome is unknown. */
+/** A group of identical commands that got no response, so that each may or may not have taken effect. */
 interface UnansweredGroup {
   readonly command: KeyCommand
   /** Invocation times of the commands, in ascending order. */
   readonly invokedAt: number[]
 }
 
-/** The key's value after some operations, with the assumptions that led to it. */
+/**
+ * A possible value of the key after some operations, together with the unanswered commands that must have taken effect
+ * to produce it.
+ */
 interface AssumedValue {
   readonly value: PossibleValue
-  /** The unanswered commands that are assumed to have taken effect, as ascending group indexes. */
+  /**
+   * The unanswered commands that are assumed to have taken effect, as ascending indexes into the list of
+   * `UnansweredGroup`s.
+   */
   readonly assumed: readonly number[]
 }
 
@@ -143,7 +149,7 @@ export class OrderSearch {
       const { command, result } = this.#answered[i]!
       const next = this.#next(value, command, result)
       if (next === undefined) continue
-      // Skip assumptions that do not change the resulting value.
+      // Skip this operation if it leaves the same value without the assumed unanswered commands.
       if (value !== state.value && next === this.#next(state.value, command, result)) continue
       this.#add({ first: state.first, ahead: [...state.ahead, i], value: next, assumed })
     }
@@ -156,7 +162,7 @@ export class OrderSearch {
     const known = new Map<PossibleValue, (readonly number[])[]>([[state.value, [state.assumed]]])
     for (const from of reached)
       for (const [group, { command, invokedAt }] of this.#unanswered.entries()) {
-        // `set` and `delete` overwrite the value, so other assumptions before them are pointless.
+        // `set` and `delete` overwrite the value, so assuming other unanswered commands before them is pointless.
         if (from !== state && (command.kind === 'set' || command.kind === 'delete')) continue
         const count = from.assumed.filter((other) => other === group).length
         if (!(invokedAt[count]! <= time)) continue
@@ -172,8 +178,8 @@ export class OrderSearch {
   }
 
   /**
-   * Pushes a state after linearizing every in-flight read that its value explains. Doing so eagerly never rules out a
-   * valid order.
+   * Pushes a search state, after first linearizing every in-flight read whose result matches the state's value.
+   * Linearizing such reads early never rules out a valid order.
    */
   #add({ first, ahead, value, assumed }: SearchState): void {
     const linearized = new Set(ahead)
@@ -204,8 +210,8 @@ function groupUnanswered(operations: readonly KeyOperation[]): UnansweredGroup[]
 }
 
 /**
- * Returns a function that maps all written values that were never read or compared to one value, because they are
- * interchangeable. The mapping is off if any command increments or appends.
+ * Returns a function that replaces every written value that no operation read or compared with one representative,
+ * because such values are interchangeable. Nothing is replaced if any command increments or appends.
  */
 function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCommand) => KeyCommand {
   if (operations.some(({ command: { kind } }) => kind === 'increment' || kind === 'append')) return (command) => command
@@ -223,7 +229,8 @@ function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCo
 }
 
 /**
- * Whether `key` was already reached with a subset of these assumptions. If not, the assumptions are added to `known`.
+ * Whether the search has already reached `key` with a subset of the `assumed` unanswered commands, which makes this
+ * visit redundant. If not, `assumed` is added to `known`.
  */
 function isCovered<T>(known: Map<T, (readonly number[])[]>, key: T, assumed: readonly number[]): boolean {
   const others = known.get(key)

@@ -76,7 +76,8 @@ export function findAnomaly(
 const newNode = (transaction: ListTransaction | undefined): GraphNode => ({ transaction, next: new Set() })
 
 /**
- * Orders each transaction after all that completed before it began. The edges run through a chain of response nodes.
+ * Adds graph edges that order each transaction after all transactions that completed before it began. The edges run
+ * through a chain of extra nodes, one per response.
  */
 function addRealTimeEdges(nodes: ReadonlyMap<ListTransaction, GraphNode>): void {
   const answered = [...nodes.keys()].filter(({ answeredAt }) => answeredAt !== undefined)

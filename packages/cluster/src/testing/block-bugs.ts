@@ -38,8 +38,8 @@ export const blockBugs: Record<string, StrongBug> = {
 }
 
 /**
- * Returns a history with block replication enabled, in which member 1 leads in a settled configuration and all
- * followers are caught up. The partition is thus idle, and no node has it scheduled for processing.
+ * Returns a scripted test cluster with batched replication (blocks) enabled. Member 1 is the established leader and all
+ * followers are caught up, so the partition is idle and no node has it scheduled for processing.
  */
 export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
   const history = new StrongHistory(options)
@@ -62,7 +62,7 @@ function withoutMajority(modules: StrongModules | undefined, then: (history: Str
   history.work(300, [3, 4, 5])
 }
 
-/** Scripted histories that expose the bugs in `blockBugs`, keyed by the bug's name. See `strongHistories`. */
+/** Scripted test scenarios that expose the bugs in `blockBugs`, keyed by the bug's name. See `strongHistories`. */
 export const blockHistories: Record<string, (modules?: StrongModules) => void> = {
   'the answer to a block of an earlier process counts'(modules) {
     const history = withBlocks({ modules })

@@ -30,10 +30,10 @@ interface CommittedEntry {
 }
 
 /**
- * The test oracle for one strong partition. It plays the topology by keeping the partition's configurations, and
- * records the committed entries and the clients' operations.
+ * The test oracle for one strong partition. It stands in for the cluster topology by keeping the partition's
+ * configurations, and records the committed entries and the clients' operations.
  *
- * `StrongCluster` reports every applied entry, reply and loss to it. It throws a `Violation` if replicas apply
+ * `StrongCluster` reports every applied entry, reply and data loss to it. It throws a `Violation` if replicas apply
  * different entries, a reply is not linearizable, or a loss is reported without cause.
  */
 export class CheckedPartition {
@@ -69,7 +69,7 @@ export class CheckedPartition {
     this.#isValidNextReplicaSet = isValidNextReplicaSet
   }
 
-  // The topology
+  // Changes to the partition's configurations, in place of the cluster topology
 
   /** Appends a configuration with the next term. Does nothing if the replica change is invalid (rule 6). */
   addConfig(leader: MemberNumber, owners: readonly MemberNumber[]): void {
@@ -92,7 +92,7 @@ export class CheckedPartition {
     this.addConfig(better, owners)
   }
 
-  // Clients
+  // Recording of client operations, and checks of their replies
 
   /** Returns the key as stored: prefixed with the partition number. */
   keyOf(key: string): Uint8Array {
@@ -174,7 +174,7 @@ export class CheckedPartition {
     )
   }
 
-  // Applied entries
+  // Checks of the entries that replicas apply, and of reported data loss
 
   checkApplied(member: MemberNumber, number: number, entry: Entry): void {
     if (this.#isUncheckable || this.#losses.some(({ term, end }) => number > end && entry.term < term)) return
@@ -255,7 +255,7 @@ export class CheckedPartition {
     const other = isDamaged ? this.#committed.findIndex(isOther) : -1
     const kept = other === -1 ? end : other - 1
     this.#committed.length = Math.min(this.#committed.length, kept + 1)
-    // Corruption can also destroy timestamp reservations, so timestamps may go back.
+    // Corruption can also destroy the persisted upper bound on issued timestamps, so timestamps may go back.
     if (isDamaged) this.#time = this.#committed.at(-1)?.time ?? 0
     // The leader has kept the trailing empty entries, so they count as committed.
     if (kept === end)
@@ -273,7 +273,7 @@ export class CheckedPartition {
    */
   #resetToLeaderRecords(term: number, number: number, records: Record<string, string>): void {
     this.#losses.push({ term, end: 0 })
-    // Timestamp reservations may be lost too.
+    // Timestamps may go back too, because their persisted upper bound may be lost.
     this.#time = 0
     this.#committed.length = 0
     this.#committed[number] = { term, time: this.#time, values: new Map(Object.entries(records)) }

@@ -87,9 +87,9 @@ class ClockCluster {
 }
 
 /**
- * Runs a random history in which the clocks of a minority jump several times in a row, before or after the peers have
- * responded about the previous jump. Throws a `Violation` if a node uses a wrong time, or if the health checks do not
- * flag exactly the wrong clocks.
+ * Runs a random scenario in which the wall clocks of a minority of nodes jump several times in a row, before or after
+ * the peers have responded about the previous jump. Throws a `Violation` if a node uses a wrong time, or if the health
+ * checks do not flag exactly the wrong clocks.
  */
 export function runClockHistory(seed: number, modules: ClockModules = { ClusterClock, Health }): void {
   const random = new SeededRandom(seed)

@@ -3,7 +3,10 @@ import type { PlacementMember } from '../placement/ring.js'
 import { type Claim, loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 
-/** Formats a claim as text: one line per member with its number of partitions, then the replicas of all partitions. */
+/**
+ * Formats a replica placement (`Claim`) as text: one line per member with its number of partitions, then the replicas
+ * of all partitions.
+ */
 export function describeClaim(members: readonly PlacementMember[], claim: Claim): string {
   const loads = loadsOf(claim)
   const total = [...loads.values()].reduce((sum, load) => sum + load, 0)

@@ -4,7 +4,7 @@ import type { StrongModules } from './strong-cluster.js'
 
 interface DoubleFault {
   readonly run: (seed: number, modules?: StrongModules) => void
-  /** Deliberate bugs that these histories must find. */
+  /** Deliberate bugs that the random scenarios of `run` must detect. */
   readonly bugs: Record<string, StrongBug>
 }
 

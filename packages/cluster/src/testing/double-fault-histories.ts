@@ -5,7 +5,7 @@ import { RepairHistory } from './repair-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory } from './strong-history.js'
 
-/* Random histories with two or more faults of one kind. Each throws a `Violation` if a guarantee is broken. */
+/* Random test scenarios with two or more faults of one kind. Each throws a `Violation` if a guarantee is broken. */
 
 const replicasOf = (count: number) => ({
   rates: new Array<number>(count).fill(1),
@@ -96,9 +96,9 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
 }
 
 /**
- * Takes a minority of the replicas down, one after another. The backlogs that the other replicas keep for them get
- * gaps: a chunk in the middle is corrupted, or nothing is retained for a while. All replicas must still end with the
- * same records.
+ * Takes a minority of the replicas down, one after another, and puts gaps into the backlogs (log entries that the
+ * others keep on disk for absent replicas). Either a chunk in the middle is corrupted, or nothing is retained for a
+ * while. All replicas must still end with the same records.
  */
 export function runBacklogGaps(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)

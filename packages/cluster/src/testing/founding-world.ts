@@ -26,10 +26,10 @@ interface Cluster {
 interface Process {
   readonly id: NodeId
   nodeInfo: NewNodeInfo
-  /** The discovery results of the current round. */
+  /** The responses that this process has collected in its current round of querying the other nodes. */
   answers: DiscoveryResult[]
   undiscovered: number[]
-  /** The step that was decided but is not yet persisted. */
+  /** The bootstrap action that this process has decided on, but not yet persisted. */
   step: StartStep | undefined
 }
 

@@ -8,8 +8,8 @@ import { StrongHistory, type StrongHistoryOptions } from './strong-history.js'
 export const healedKeys: readonly string[] = Array.from({ length: 100 }, (_, i) => `key${100 + i}`)
 
 /**
- * A scripted history for corruption tests. The replicas, by default members 1 to 3, start with 100 records, and a store
- * scan reads one record per turn.
+ * A scripted test cluster for corruption tests. The replicas, by default members 1 to 3, start with 100 records, and a
+ * store scan reads one record per event loop turn.
  */
 export class HealingHistory extends StrongHistory {
   /** Bytes of records and entries that were sent during `run`. */

@@ -2,7 +2,7 @@ import { inFile, type StrongBug } from './strong-bugs.js'
 
 const view = inFile('command-view.js')
 
-/** Deliberate bugs that make an index differ from a full scan. */
+/** Deliberate bugs that make a secondary index return other results than a full scan. */
 export const indexBugs = {
   'a deletion leaves its entries': view('this.#derived?.delete(source, start, end);', ';'),
   'the old record is read past the writes that are not committed': view(

@@ -3,8 +3,8 @@ import type { BacklogChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 
 /**
- * An in-memory `BacklogStorage` for tests. Each entry counts as one byte, and a sync completes on the second call of
- * `sync`.
+ * An in-memory `BacklogStorage` for tests, which keeps log entries for absent replicas. Each entry counts as one byte,
+ * and a sync completes on the second call of `sync`.
  */
 export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY

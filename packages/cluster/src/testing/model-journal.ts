@@ -67,7 +67,7 @@ export class ModelJournalStorage implements JournalStorage {
   isFull = false
   wasDamaged = false
   version = 1
-  /** The backlog on the same disk. */
+  /** The log entries kept for absent replicas, on the same simulated disk as the journal. */
   readonly backlog: ModelBacklog = new ModelBacklog()
   #syncing = 0
   #changes: Change[] = []
@@ -296,8 +296,8 @@ export class ModelStrongStore implements StrongStore {
   damage: string | undefined
   willHeal = true
   /**
-   * Number of partitions in the cluster, used to hash hidden keys and keys that begin with a hash tag. Other keys begin
-   * with their partition number.
+   * Number of partitions in the cluster, used to hash the keys of internal (hidden) records and keys that begin with a
+   * hash tag. Other keys begin with their partition number.
    */
   partitions = 1
   /** Whether any record was ever corrupted, including records that were overwritten since. */
@@ -488,8 +488,8 @@ export class ModelStrongStore implements StrongStore {
   *#scan(options?: ScanOptions): Iterable<BorrowedEntry> {
     for (const record of rangeOf(this.#records, options)) {
       if (this.#corruptKeys.size > 0) this.#read(textOf(record.keyBytes))
-      // Do not count lock records, because a partition's few locks are all read before its first command. Do not count
-      // history and listing pages either, because they have their own limits.
+      // Do not count transaction lock records, because a partition's few locks are all read before its first command.
+      // Do not count reads of the change history or of paginated key scans either, because they have their own limits.
       const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
       if (isCounted) this.scanned.records++
       yield this.#lend(record)
@@ -568,7 +568,9 @@ export class ModelStrongStore implements StrongStore {
     this.#undo = []
   }
 
-  /** Returns the keys of hidden records without expiry: the locks and outcomes of unfinished transactions. */
+  /**
+   * Returns the keys of internal (hidden) records without expiry: the locks and outcomes of unfinished transactions.
+   */
   openRecords(): string[] {
     return [...this.#records]
       .filter(([, { tag, expiresAt }]) => tag === valueTag.hidden && expiresAt === 0)

@@ -35,7 +35,10 @@ interface Undo {
 export class ModelReplicaStore implements ReplicaStore {
   /** If true, the disk is completely full, and all writes throw CASKADE_DISK_FULL. Reads still work. */
   full = false
-  /** Simulates a nearly full disk. At `margin`, `refusesValues` is true. At `reserve`, `put` also throws. */
+  /**
+   * Simulates a nearly full disk. With `'margin'`, `refusesValues` is true but all writes succeed. With `'reserve'`,
+   * `put` also throws CASKADE_DISK_FULL.
+   */
   shortage: 'margin' | 'reserve' | undefined
   /** If true, `sync` does not make writes durable until the test calls `becomeDurable`. */
   slow = false
@@ -48,9 +51,11 @@ export class ModelReplicaStore implements ReplicaStore {
   loadLater: ((end: () => void) => void) | undefined
   /** Number of `borrow` calls that would have blocked on the disk, because the record was not loaded first. */
   blockingReads = 0
-  /** Number of calls of `prepareScan` until the store is sorted. */
+  /** Number of `prepareScan` calls left until the store counts as sorted, so that a scan would not block. */
   sortStepsLeft = 0
-  /** Number of scans that began before the store was sorted. */
+  /**
+   * Number of scans that would have blocked, because they began before `prepareScan` had finished sorting the store.
+   */
   blockingScans = 0
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined

@@ -5,8 +5,8 @@ import { Violation } from './checked-partition.js'
 import type { ModelStrongStore } from './model-journal.js'
 
 /**
- * Stores the lists of `ListClients` as collections with tiny pages, so that transaction tests exercise multi-page
- * values.
+ * Stores the lists of `ListClients` as collections with tiny B-tree pages, so that transaction tests exercise values
+ * that span several pages.
  */
 export class PagedLists {
   readonly #partitions: number
@@ -17,8 +17,8 @@ export class PagedLists {
   }
 
   /**
-   * Returns the stored key. A list's key gets a hash tag that maps to the partition in its first byte, because pages
-   * are stored in the hash slot of their head record.
+   * Returns the stored key. A list's key gets a hash tag that maps to the partition named by the key's first byte,
+   * because a collection's B-tree pages are stored in the hash slot of its root record.
    */
   keyOf(key: Uint8Array): Uint8Array {
     for (let tag = 0; Buffer.from(key).includes('list'); tag++) {
@@ -35,7 +35,7 @@ export class PagedLists {
     return new Collection(place, key, 'list', store.borrow(key, 0, key.length))
   }
 
-  /** Reads a paged list, and returns the text that a single-record list would contain. */
+  /** Reads a list that is stored as a B-tree, and returns the text that a single-record list would contain. */
   read(store: RecordView, plainKey: Uint8Array): Pick<Entry, 'value'> | undefined {
     const key = this.keyOf(plainKey)
     if (key === plainKey) return store.getEntry(key)
@@ -47,8 +47,8 @@ export class PagedLists {
   }
 
   /**
-   * Wraps a store for `runListCommand`, so that lists are paged. A write also pops the last elements and pushes them
-   * again, so that pages are freed and allocated.
+   * Wraps a store for `runListCommand`, so that lists are stored as B-trees. A write also pops the last elements and
+   * pushes them again, so that B-tree pages are freed and allocated.
    */
   over(store: CommandStore): CommandStore {
     const putSync = (plainKey: Uint8Array, text: Uint8Array) => {
@@ -66,7 +66,8 @@ export class PagedLists {
   }
 
   /**
-   * Checks that the partition has no orphaned pages: the store must hold exactly as many as the heads of `keys` reach.
+   * Checks that the partition has no orphaned B-tree pages: the store must hold exactly as many as are reachable from
+   * the root records of `keys`.
    */
   checkPages({ records }: ModelStrongStore, partition: number, keys: readonly Uint8Array[]): void {
     const heads = keys.filter((key) => key[0] === partition && this.keyOf(key) !== key)

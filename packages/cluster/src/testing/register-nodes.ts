@@ -18,7 +18,9 @@ export interface Outcome {
 
 const nodes = [0, 1, 2].map((i) => ({ id: String(i).padStart(16, '0'), host: `${i}`, zone: '', address: '' }))
 const randomId = () => randomBytes(8).toString('hex')
-/** A clock that runs five times as fast as real time, which shortens the registers' pauses. */
+/**
+ * A clock that runs five times as fast as real time, which shortens the waits in the consensus registers under test.
+ */
 const now = () => ({ monotonicMs: 5 * performance.now(), wallMs: 0 })
 
 /** Returns a unique topology for the next epoch. */

@@ -6,8 +6,8 @@ import type { StrongModules } from './strong-cluster.js'
 import type { StrongHistoryOptions } from './strong-history.js'
 
 /**
- * A `HealingHistory` with range repair enabled (protocol 8 and later). The entries that wrote the 100 records are
- * already trimmed from the journals.
+ * A scripted test cluster (`HealingHistory`) that repairs only the corrupt key ranges, as in protocol 8 and later. The
+ * entries that wrote the initial 100 records are already trimmed from the journals.
  */
 export class RepairHistory extends HealingHistory {
   constructor(options: StrongHistoryOptions = {}) {

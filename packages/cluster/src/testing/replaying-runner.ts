@@ -7,7 +7,7 @@ import { type LargeRules, runLarge } from '../strong/transactions/large-store.js
 export interface ReplayingOptions extends Pick<LargeRunner, 'keysOf'> {
   readonly rules: LargeRules
   run(store: PartitionStore, job: LargeJob): Uint8Array
-  /** Schedules `action` after the simulated duration of a run. */
+  /** Schedules `action` after the simulated time that one execution of the command takes. */
   later(action: () => void): void
   committed?(): void
 }
@@ -16,8 +16,9 @@ const nameIn = ({ kind }: RecordRequest, key: Uint8Array): string => `${kind} ${
 const stopped = Symbol('the run waits for records')
 
 /**
- * Creates a `LargeRunner` for single-threaded simulations. Where a worker thread would block for records, the run is
- * aborted, and is replayed from the start once the records have arrived.
+ * Creates a `LargeRunner`, which normally executes expensive commands on a worker thread, for single-threaded
+ * simulations. Where the thread would block to fetch records, the execution is aborted, and is replayed from the start
+ * once the records have arrived.
  */
 export const replayingRunner = ({
   keysOf,
@@ -28,9 +29,9 @@ export const replayingRunner = ({
 }: ReplayingOptions): LargeRunner => ({
   keysOf,
   begin(job, onEvent) {
-    /** The records fetched so far, by key, each encoded as a write list. */
+    /** The records fetched so far, by key, each encoded as a list with one put. */
     const known = new Map<string, Uint8Array>()
-    /** The listing pages fetched so far, by key range. */
+    /** The pages of range scan results fetched so far, by key range. */
     const pages = new Map<string, RecordResponse>()
     const builder = new WriteListBuilder()
     let missed: RecordRequest | undefined

@@ -63,7 +63,8 @@ export class SinglePartition {
 
   /** Ends the event loop turn, which commits all writes. */
   endTurn(): void {
-    // After a clock jump, the commit takes extra turns, because the new timestamps must first be reserved on disk.
+    // After a clock jump, the commit takes extra event loop turns, because a higher upper bound on timestamps must
+    // first be persisted.
     for (let turns = 0; turns < 3 && this.#answered !== this.#id; turns++) this.#tick(20)
     if (this.#answered !== this.#id) throw new Error(`${this.#id - this.#answered} commands have no answer`)
   }

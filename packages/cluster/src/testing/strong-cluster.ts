@@ -52,7 +52,7 @@ export interface Member {
 
 /**
  * Base class for protocol tests of strong partitions: a few `StrongNode`s with in-memory disks and virtual clocks. A
- * `CheckedPartition` per partition plays the topology, and checks every reply and applied entry.
+ * `CheckedPartition` per partition stands in for the cluster topology, and checks every reply and applied entry.
  *
  * Subclasses supply the network: `StrongHistory` for scripted steps, and `StrongWorld` for random faults.
  */
@@ -165,13 +165,19 @@ export abstract class StrongCluster {
       member.node.adopt(partition, partitionConfigs, learners, this.clock(member))
   }
 
-  /** Enables block replication on all members, including after restarts. */
+  /**
+   * Enables batched replication (one block of entries per follower and event loop turn) on all members, including after
+   * restarts.
+   */
   enableBlocks(): void {
     this.#hasBlocks = true
     for (const { node } of this.members) node.enableBlocks()
   }
 
-  /** Enables range repair, the backlog and the saving of last copies on all members, as in protocol 9. */
+  /**
+   * Enables the recovery features of protocol 9 on all members: repair of corrupt key ranges, retention of log entries
+   * for absent replicas (`backlog`), and a checkpoint before a replica erases what may be the last copy of a write.
+   */
   beginRepairs(): void {
     this.#hasRepairs = true
     for (const { node } of this.members) {
@@ -190,7 +196,7 @@ export abstract class StrongCluster {
     store.crash(keptOfStore)
   }
 
-  // The topology
+  // Delivery of topology changes to members
 
   /** Gives the member the topology as it was when the current partition had `count` configurations. */
   syncTopology(member: Member, count = this.partitionConfigs.length): void {
@@ -204,7 +210,7 @@ export abstract class StrongCluster {
     member.node.adopt(number, known.partitionConfigs, learners, this.clock(member))
   }
 
-  // Clients
+  // Simulated client operations
 
   /**
    * Runs a client operation at the member: it reads the key and, if `write` is set, writes a unique value. `path`

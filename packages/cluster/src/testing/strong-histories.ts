@@ -4,8 +4,8 @@ import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory } from './strong-history.js'
 
 /**
- * Returns a history in which only members 1 and `other` have an acknowledged write. All three members have journals of
- * format version 2.
+ * Returns a scripted test cluster in which only members 1 and `other` have an acknowledged write. All three members
+ * have journals of format version 2.
  */
 function withWriteAt(other: number, modules: StrongModules | undefined): StrongHistory {
   const history = new StrongHistory({ modules })
@@ -16,7 +16,7 @@ function withWriteAt(other: number, modules: StrongModules | undefined): StrongH
 }
 
 /**
- * Scripted histories that random testing seldom finds. Each passes on the real code, but breaks a guarantee if the
+ * Scripted test scenarios that random testing seldom finds. Each passes on the real code, but breaks a guarantee if the
  * deliberate bug of the same name is injected. See `strongBugs`.
  */
 export const strongHistories: Record<string, (modules?: StrongModules) => void> = {
@@ -260,7 +260,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.write(1)
       history.work(5, [1, 2])
     }
-    // Give the leader more turns, so that it reads its records faster than member 3 deletes its old ones.
+    // Give the leader more event loop turns, so that it reads its records for the snapshot faster than member 3 deletes
+    // its old ones.
     history.work(200, [1, 1, 1, 1, 1, 1, 1, 1, 2, 3])
     history.appoint(3)
     history.work(150, [1, 2, 3])
@@ -516,8 +517,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
 }
 
 /**
- * Returns a history with conflicting journal tails. Members 1 and 2 have entries 2 to 5 of term 1, and member 3 has
- * only those up to 3. Member 3 has been appointed twice, so its entries 4 and 5 will be different.
+ * Returns a scripted test cluster with conflicting journal tails. Members 1 and 2 have entries 2 to 5 of term 1, and
+ * member 3 has only those up to 3. Member 3 has been appointed leader twice, so its entries 4 and 5 will be different.
  */
 function withConflictingTail(modules: StrongModules | undefined): StrongHistory {
   const history = new StrongHistory({ modules, rates: [1, 1, 1, 1, 1], messageBytes: 1 })

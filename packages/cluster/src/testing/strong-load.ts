@@ -16,7 +16,7 @@ interface Replica {
 }
 
 const partitions = 64
-/** Number of operations per turn. */
+/** Number of operations per simulated event loop turn. */
 const batch = 64
 const keys = 100_000
 const keyLength = 16
@@ -74,7 +74,7 @@ export class StrongLoad {
       .length
   }
 
-  /** The nodes' virtual time. A turn takes one millisecond. */
+  /** The nodes' virtual time, which advances by one millisecond per simulated event loop turn. */
   #nowMs = 1_800_000_000_000
 
   get #now() {
@@ -125,7 +125,7 @@ export class StrongLoad {
     this.#replicas[to - 1]!.inbox.push({ from, bytes: this.#writer.copy() })
   }
 
-  /** Delivers the member's pending messages, and ends its turn. */
+  /** Delivers the member's pending messages, and ends its simulated event loop turn. */
   #run(member: number): void {
     const { node, inbox } = this.#replicas[member - 1]!
     const now = this.#now
@@ -168,7 +168,7 @@ export class StrongLoad {
     }
   }
 
-  /** Runs one batch of writes. Their replies follow in the next turn. */
+  /** Runs one batch of writes. Their replies follow in the next simulated event loop turn. */
   #puts(): void {
     this.#receive()
     this.#operate(true)

@@ -9,7 +9,7 @@ export interface StrongWorldOptions {
   readonly seed: number
   readonly modules?: StrongModules
   readonly hasBlocks?: boolean
-  /** Whether to enable range repair (see `beginRepairs`). Such histories also get more corruption. */
+  /** Whether replicas repair only their corrupt key ranges (see `beginRepairs`). Such runs also get more corruption. */
   readonly hasRepairs?: boolean
 }
 
@@ -56,10 +56,10 @@ export class StrongWorld extends StrongCluster {
   readonly #syncChance: number
   /** Links on which messages are lost, as `from * 10 + to`. */
   readonly #cutLinks = new Set<number>()
-  /** The member that is cut off from the topology, or 0 for none. */
+  /** The member that receives no topology updates, or 0 for none. */
   #withoutTopology: MemberNumber = 0
   readonly #repeatPercent: number
-  /** The member that will crash after receiving its next message, before its turn ends, or 0 for none. */
+  /** The member that will crash after receiving its next message, before its event loop turn ends, or 0 for none. */
   #crashingMember: MemberNumber = 0
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
@@ -111,7 +111,7 @@ export class StrongWorld extends StrongCluster {
     for (const member of this.members) this.#syncTopology(member)
   }
 
-  // The network
+  // The simulated network, which drops, duplicates and delays messages
 
   protected send(from: MemberNumber, to: MemberNumber, messages: readonly StrongMessage[]): void {
     const { random } = this
@@ -123,7 +123,7 @@ export class StrongWorld extends StrongCluster {
     }
   }
 
-  // The topology
+  // Random leader and replica changes, and their delivery to members
 
   /** Appoints a random leader, and may also change the replicas and learners. */
   #appoint(): void {
@@ -166,7 +166,7 @@ export class StrongWorld extends StrongCluster {
     return this.members.map(({ number }) => number)
   }
 
-  /** Cuts the member off from the topology and from `others`, in one direction or both. */
+  /** Stops the member's topology updates, and cuts its links to `others` in one direction or both. */
   #isolate(member: MemberNumber, others: readonly MemberNumber[]): void {
     this.#withoutTopology = member
     const direction = this.random.below(3)
@@ -198,7 +198,7 @@ export class StrongWorld extends StrongCluster {
     this.operate(member, this.random.pick(keys), write, paths[this.operations % paths.length])
   }
 
-  // Time
+  // Restarts, power losses and the passing of virtual time
 
   #restart(member: Member): void {
     this.#crashingMember = 0
@@ -218,7 +218,7 @@ export class StrongWorld extends StrongCluster {
     this.#restart(member)
   }
 
-  /** Advances time by `ms` milliseconds. Each node that is not paused gets one turn per millisecond. */
+  /** Advances time by `ms` milliseconds. Each node that is not paused gets one event loop turn per millisecond. */
   run(ms = 1): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs++
@@ -295,7 +295,7 @@ export class StrongWorld extends StrongCluster {
 
   /**
    * Ends all faults, and checks that writes are soon acknowledged again. Then checks the same after a failover in which
-   * the old leader still reaches other replicas, but neither the topology nor its successor.
+   * the old leader still reaches other replicas, but gets no topology updates and cannot reach its successor.
    */
   heal(): void {
     for (const { storage } of this.members) storage.isFull = false
@@ -309,7 +309,8 @@ export class StrongWorld extends StrongCluster {
       // Complete any sync that was in flight.
       store.completeSync()
     }
-    // Detect all remaining corruption. A node that cannot heal online, such as a sole replica, is repaired offline.
+    // Detect all remaining corruption. A node that cannot repair itself online, such as a sole replica, is repaired
+    // offline.
     for (const member of this.members.filter(({ store }) => store.wasDamaged)) {
       member.store.scrub()
       if (member.node.isHealing) continue
@@ -327,7 +328,7 @@ export class StrongWorld extends StrongCluster {
     this.#expectProgress('everything works again')
     const last = this.partitionConfigs.at(-1)!
     this.#expectReads(last.leader)
-    // Wait for healing, because the restarts in `#expectReads` may have found a corrupt journal.
+    // Wait for online repair to finish, because the restarts in `#expectReads` may have found a corrupt journal.
     for (let ms = 0; ms < 500 && this.members.some(({ node }) => node.damagedPartitions > 0); ms++) this.run()
     const caughtUp = last.owners.filter((replica) => this.partition.isCaughtUp(this.member(replica)))
     if (caughtUp.length < majorityOf(last.owners))
@@ -391,7 +392,7 @@ export class StrongWorld extends StrongCluster {
   }
 }
 
-/** Runs one random history. Throws a `Violation` if a guarantee is broken. */
+/** Runs one random fault scenario on strong partitions. Throws a `Violation` if a guarantee is broken. */
 export function runStrongHistory(options: StrongWorldOptions, steps = 300): StrongWorld {
   const world = new StrongWorld(options)
   for (let i = 0; i < steps; i++) world.step()

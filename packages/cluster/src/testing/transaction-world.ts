@@ -64,8 +64,8 @@ const partitionOf = (key: string) => key.charCodeAt(0)
 /** Time after the last fault within which all abandoned transactions must be resolved. */
 const lockedMaxMs = 5000
 /**
- * Replaces `lockedMaxMs` in runs with large commands. A large command waits 10 s for a lost step, and other commands
- * queue behind it.
+ * Replaces `lockedMaxMs` in runs in which some commands are offloaded from the leader to a worker thread. Such a
+ * command waits 10 s if a request to a leader is lost, and other commands queue behind it.
  */
 const largeMaxMs = 30_000
 /**
@@ -73,14 +73,20 @@ const largeMaxMs = 30_000
  * docs/cluster/transactions.md).
  */
 const sweepMs = 100
-/** How long a keepalive that is not withdrawn pauses the timeouts of waiting commands (rule 16). */
+/**
+ * How long a keepalive from a long transaction's coordinator pauses the timeouts of waiting commands, unless it is
+ * withdrawn (rule 16 of docs/cluster/transactions.md).
+ */
 const keepaliveTtlMs = 2000 + sweepMs
 /**
- * Time within which a finished transaction's outcome record is removed (rule 6), plus the five sweeps in which a leader
- * visits all its partitions.
+ * Time within which a finished transaction's outcome record is removed (rule 6), plus the five timer intervals
+ * (`sweepMs`) that a leader needs to visit all its partitions.
  */
 const outcomeRemovalMs = 1500 + 5 * sweepMs
-/** Age at which a leader resolves an outcome record without the coordinator (rule 7). */
+/**
+ * Age of a transaction's stored outcome at which a leader resends the transaction's writes itself, without waiting for
+ * the coordinator (rule 7).
+ */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
 const bytesOf = (key: string) => Buffer.from(key, 'latin1')
@@ -92,8 +98,8 @@ function isWithdrawal(keepalive: Uint8Array): boolean {
 }
 
 /**
- * Lists all keys of the transaction's home partition, which locks them. If the listing and the records disagree, it
- * writes an invalid value instead of throwing, because only a run that commits must be consistent.
+ * Scans all keys of the partition that executes the transaction (`home`), which locks them. If the scan and point reads
+ * disagree, it writes an invalid value instead of throwing, because only an execution that commits must be consistent.
  */
 function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
   const listed = Array.from(storedKeys(records, {}), ({ key }) => Buffer.from(key).toString('latin1'))
@@ -126,7 +132,10 @@ export class TransactionWorld implements ListCluster {
   readonly #cut = new Set<MemberNumber>()
   #delayMaxMs: number
   #isHealed = false
-  /** Number of keepalive withdrawals (rule 16) that were sent, but are lost or still in flight. */
+  /**
+   * Number of messages that withdraw a keepalive (rule 16 of docs/cluster/transactions.md), and that were sent but are
+   * lost or still in flight.
+   */
   #undeliveredWithdrawals = 0
   /** For each partition, the time of the last leader change in the topology. */
   readonly #appointedAtMs: number[] = new Array(partitionCount).fill(0)
@@ -138,9 +147,12 @@ export class TransactionWorld implements ListCluster {
   /** Amount of journal that nodes retain. A replica that is further behind gets a snapshot. */
   readonly #keptBytes: number
 
-  /** Whether some commands run as large commands, which are offloaded from the leader. */
+  /**
+   * Whether some commands are treated as large, so that they are offloaded from the leader to a simulated worker
+   * thread.
+   */
   readonly #hasLarge: boolean
-  /** Stores the lists as paged collections. If `undefined`, each list is a single record. */
+  /** Stores the lists as B-trees that span several records. If `undefined`, each list is a single record. */
   readonly #paged: PagedLists | undefined
 
   constructor(seed: number, modules: TransactionModules, hasPages = false) {
@@ -239,8 +251,9 @@ export class TransactionWorld implements ListCluster {
   }
 
   /**
-   * Creates a runner for large commands that knows only each command's first key in advance. Its limits are so high
-   * that no pages are staged, because no page collector runs in this test.
+   * Creates the simulated worker thread for offloaded commands, which knows only each command's first key in advance.
+   * Its size limits are so high that no B-tree pages are written ahead of the commit, because nothing in this test
+   * deletes orphaned pages.
    */
   #largeRunner({ store }: TransactionMember): LargeRunner {
     const sizes = { stagedBatchBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
@@ -271,7 +284,7 @@ export class TransactionWorld implements ListCluster {
     this.#net.push({ from, to, atMs, arrive })
   }
 
-  // The topology
+  // Topology changes: proposals from nodes, leader changes and partition moves
 
   #propose(change: Parameters<Propose>[0], ended: () => void): void {
     this.#net.push({
@@ -303,7 +316,7 @@ export class TransactionWorld implements ListCluster {
     this.#change(applyConfigSteps(this.#topology, [{ partition, term, leader: next }]))
   }
 
-  /** Gives the partition a random new target placement. */
+  /** Picks random desired replicas for the partition, so that it moves to them. */
   #move(partition: number): void {
     const target = [...this.#topology.target]
     const members = this.random.shuffled(this.members).map(({ number }) => number)
@@ -325,7 +338,7 @@ export class TransactionWorld implements ListCluster {
     this.after(forMs + this.random.below(500), () => this.#appoint(partition, leader))
   }
 
-  // Faults
+  // Random fault injection, and recovery from the faults
 
   #fail(): void {
     const { random } = this
@@ -383,7 +396,7 @@ export class TransactionWorld implements ListCluster {
     }
   }
 
-  // Time
+  // Running the simulation in virtual time, and its final checks
 
   run(ms: number): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
@@ -452,8 +465,8 @@ export class TransactionWorld implements ListCluster {
     if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
 
     if (openRecords().length > 0) this.run(outcomeRemovalMs)
-    // Count from the last leader change, because a new leader restarts the age of an outcome record. Leader balancing
-    // can change leaders even after the faults.
+    // Measure the deadline from the last leader change, because a new leader restarts the timer after which it resolves
+    // a transaction's outcome record. Leader balancing can change leaders even after the faults.
     const appointedAtMs = Math.max(0, ...openRecords().map((key) => this.#appointedAtMs[partitionOf(key)]!))
     this.#runUntil(() => openRecords().length === 0, appointedAtMs + outcomeAgeMs + outcomeRemovalMs)
     expectNone(openRecords())
@@ -468,7 +481,7 @@ export class TransactionWorld implements ListCluster {
     if (failure !== undefined) throw new Violation(failure)
   }
 
-  // Clients
+  // Submitting client commands, and checking that clients see their own writes
 
   ask(command: ListCommand, token: string, timeoutMs: number, ended: Parameters<ListCluster['ask']>[3]): void {
     const member = this.random.pick(this.members.filter((each) => this.#isUp(each)))
@@ -529,7 +542,7 @@ export class TransactionWorld implements ListCluster {
     }
   }
 
-  /** Checks that a listing includes the writes acknowledged before it, and no unknown keys. */
+  /** Checks that a cluster-wide key scan includes the writes acknowledged before it, and no unknown keys. */
   #list({ keys, appends }: ListCommand): void {
     const member = this.random.pick(this.members)
     const now = this.clock(member)
@@ -564,7 +577,7 @@ export class TransactionWorld implements ListCluster {
   }
 }
 
-/** Runs one random history. Throws a `Violation` if a guarantee is broken. */
+/** Runs one random fault scenario with transactions. Throws a `Violation` if a guarantee is broken. */
 export function runTransactionHistory(seed: number, modules: TransactionModules, ms = 1000): TransactionWorld {
   const world = new TransactionWorld(seed, modules)
   world.play(ms)

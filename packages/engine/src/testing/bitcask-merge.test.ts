@@ -144,7 +144,8 @@ test('a merge does not read the log, which another job may shorten at the same m
   store.putSync(bytes('later'), bytes('value'))
   await flushed
   await merged(store, 1)
-  // Only the job that finalizes the file with the second values has opened a segment.
+  // Only one log segment was opened, by the job that finalizes the data file with the `second` values. The merge has
+  // opened none.
   expect(opened).toHaveLength(1)
   await store.close()
 })

@@ -7,7 +7,7 @@ import { PowerCutStorage } from './power-cut-storage.js'
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array) => Buffer.from(value).toString()
 
-/** Hash tags. The last two have the same slot. */
+/** Redis Cluster hash tags. The last two map to the same hash slot. */
 const tags = ['{user1}', '{user2}', '{a}', '{exj}']
 
 async function filled() {

@@ -18,7 +18,7 @@ async function halfInstalled() {
     policy: { level0Tables: 4, baseBytes: 1 << 30, growth: 4 },
   }
   const store = await openInline(storage, options)
-  // A batch is always in one segment, which becomes one table.
+  // Write a single batch, because a batch always stays in one log segment, and so is flushed to one table.
   store.writeSync(values.map((value, i) => ({ type: 'put', key: keyOf(i), value })))
   await store.flush()
   const tables = () => disk.list(storeDirectory).filter((name) => name.endsWith('.sst'))

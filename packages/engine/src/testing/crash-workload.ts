@@ -121,7 +121,7 @@ async function write(store: Store, acknowledged: boolean, apply: () => unknown):
   if (acknowledged) await store.durable()
 }
 
-/** Returns the stamp for write `i`, alternating between none, a write time and a version. */
+/** Returns the write time or version to store with write `i`, or 0 for neither. The three cases alternate. */
 function stampFor(i: number): number {
   const writtenAt = 1_790_000_000_000 + 1000 * i
   return i % 2 === 0 ? 0 : i % 4 === 1 ? writtenAt : hybridTimeOf(writtenAt) + i

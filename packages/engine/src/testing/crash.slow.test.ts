@@ -211,7 +211,7 @@ const everyCase: { name: string; backend: Backend; mapped: boolean; durability: 
 )
 /** Short runs use four cases, which still cover every pair of settings. */
 const cases = everyCase.filter((_, i) => rounds(1, 0) === 1 || [0, 3, 5, 6].includes(i))
-// Without koffi, files are not mapped.
+// Add the encrypted cases. With the `node:crypto` cipher instead of the koffi FFI library, files are not memory-mapped.
 for (const [i, durability] of (['os', 'sync'] as const).entries())
   for (const mapped of rounds(1, 0) === 1 ? [true, false] : [i === 0]) {
     const backend = encryptedLsm(mapped ? 'koffi' : 'node:crypto')
@@ -241,7 +241,8 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     const random = new SeededRandom(seed)
     let recoveries = 0
-    // The intervals are odd, so that the selection rotates through the four kinds of crash.
+    // Crash at every `every`-th opportunity. The number is odd, so that the selection rotates through the four kinds of
+    // crash.
     const every = rounds(249, 25)
     let crashes = random.below(every)
     const shouldCrash = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0

@@ -75,7 +75,7 @@ test('records under ever newer keys leave no tables behind when they expire', as
     await store.flush()
     if (round >= 8) tablesMax = Math.max(tablesMax, tables())
   }
-  // Five rounds are unexpired, each about 40 KiB in tables of 16 KiB.
+  // The records of the last five rounds are unexpired, and each round takes about 40 KiB in tables of 16 KiB.
   expect(tablesMax).toBeLessThan(30)
   expect([...store.scan()]).toHaveLength(499)
   // Each record is written by one flush, and by one compaction at most.

@@ -280,7 +280,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
     test('failed attempts of background work leave no files behind', async () => {
       const { storage, store, disk } = await faulty()
       for (let i = 0; i < 20; i++) store.putSync(bytes(`key ${i}`), bytes('value '.repeat(50)))
-      // Allow the manifest edit that adds the next segment, but fail the edit that adds the sealed segment's output.
+      // Allow the manifest edit that adds the next log segment, but fail the edit that adds the table or hint file
+      // built from the full segment.
       let edits = 0
       storage.rule = ({ operation, kind }) =>
         operation === 'append' && kind === 'manifest' && edits++ > 0 ? 'ENOSPC' : undefined

@@ -128,7 +128,8 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
       pasts.push({ disk: disk.processCrashClone(), directory, isDamaged: true })
       write()
       await store.close()
-      // Only the time distinguishes two copies of a cleanly closed store, so test this only with an advancing clock.
+      // Only the wall clock distinguishes the versions issued by two copies of a cleanly closed store, so test such
+      // copies only with an advancing clock.
       if (stepMs > 0 && restart === 0) pasts.push({ disk, directory }, { disk, directory })
     }
   })

@@ -1,8 +1,8 @@
 import { WorkerPool } from '../jobs/worker-pool.js'
 
 /**
- * Holds back all warm-up jobs of this thread until the result is disposed, simulating a very slow disk. Dispose the
- * result before closing the store.
+ * Holds back all of this thread's warm-up jobs, which read table files in the background, until the result is disposed.
+ * This simulates a very slow disk. Dispose the result before closing the store.
  */
 export function holdWarmup(): Disposable {
   const { enqueue } = WorkerPool.prototype

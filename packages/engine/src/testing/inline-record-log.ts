@@ -18,8 +18,8 @@ export function openUnwrappedRecordLog(
 }
 
 /**
- * Like `openUnwrappedRecordLog`, but each call to the log overwrites the borrowed bytes that the previous call
- * returned.
+ * Like `openUnwrappedRecordLog`, but each call to the log overwrites the bytes that the previous call returned, so that
+ * code which keeps such a temporary view fails its tests.
  */
 export const openInlineRecordLog: typeof openUnwrappedRecordLog = async (...parameters) =>
   lendingLog(await openUnwrappedRecordLog(...parameters))

@@ -49,7 +49,7 @@ export async function makeIntact(
   store = await open(crashed, { ...salted, segmentBytes: 16 << 10 }, () => {})
   for (let i = 2; i < 60; i += 7) await put(i, 3)
   const afterCrash = crashed.processCrashClone()
-  // Omit the reserve file, which holds no data, so corrupting it would go undetected.
+  // Omit the file that reserves space for a full disk. It holds no data, so corrupting it would go undetected.
   const names = afterCrash.list('/store').filter((name) => name !== reserveName)
   const files = new Map(names.map((name) => [name, afterCrash.contentOf(`/store/${name}`).slice()]))
   return { disk: afterCrash, model, history, files }

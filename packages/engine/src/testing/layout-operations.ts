@@ -8,9 +8,9 @@ const keyAt = (index: number): string => `key ${String(index).padStart(3, '0')}`
 export const layoutKeys: readonly string[] = Array.from({ length: keyCount }, (_, index) => keyAt(index))
 
 /**
- * Generates operations that give a small LSM store the layout of a large one: slices with several sorted runs,
- * tombstones above the records that they delete, and narrow, partly overlapping tables in level 0. Each write burst,
- * ingest and compaction has its own key range.
+ * Generates operations that give a small LSM store the layout of a large one: independently compacted key ranges with
+ * several sorted runs, tombstones above the records that they delete, and narrow, partly overlapping tables in level 0.
+ * Each write burst, ingest and compaction has its own key range.
  */
 export function* layoutOperations(random: SeededRandom, steps: number): Generator<Operation> {
   // Random text does not compress, so the sizes of tables are predictable.

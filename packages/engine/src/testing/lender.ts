@@ -1,8 +1,8 @@
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
 
 /**
- * Detects use of borrowed bytes after their lifetime. It hands out copies, and `reclaim` overwrites them, so code that
- * keeps a reference fails its tests.
+ * Detects use of borrowed bytes (views that are valid only temporarily) after their lifetime. It hands out copies, and
+ * `reclaim` overwrites them, so code that keeps a reference fails its tests.
  */
 export class Lender {
   #lent: Uint8Array[] = []
@@ -19,7 +19,10 @@ export class Lender {
   }
 }
 
-/** Wraps a log so that each call overwrites the borrowed bytes that the previous call returned. */
+/**
+ * Wraps a log so that each call overwrites the bytes that the previous call returned. Code that keeps such a temporary
+ * view then fails its tests.
+ */
 export function lendingLog(log: RecordLog): RecordLog {
   const lender = new Lender()
   /** Copies a record with one extra byte before it, so that `start` is never 0. */

@@ -124,7 +124,7 @@ test('random operations on four stores that share one thread have the same resul
   )
 })
 
-// A cache of only eight blocks, which evicts constantly.
+// A block cache with room for only eight blocks, which evicts constantly.
 const smallCache = { cacheBytes: 4096, tables: { blockBytes: 300, bloomBitsPerKey: 10, compression: 'lz4' } } as const
 
 const lsms: Subject[] = [
@@ -162,7 +162,8 @@ const lsms: Subject[] = [
 ]
 
 const never = { deadRatioMax: 2, totalDeadRatioMax: 2, deadRatioMin: 2, smallFiles: Infinity }
-// The ratios are above 0, or else a file without dead bytes would be merged forever.
+// A policy that merges as often as possible. The ratios stay above 0, or else a file without dead bytes would be merged
+// forever.
 const always = { deadRatioMax: 0.01, totalDeadRatioMax: 0.01, deadRatioMin: 0.01, smallFiles: 2 }
 
 const bitcasks: Subject[] = [

@@ -52,7 +52,7 @@ export class PowerCutFile {
     return new PowerCutFile(this.content.slice(), this.#durable)
   }
 
-  /** Returns the file as it would be after a power loss. Each unsynced page survives with probability `p`. */
+  /** Returns the file as it would be after a power loss. Each unsynced 4 KiB page survives with probability `p`. */
   powerCutClone(p: number, random: SeededRandom): PowerCutFile {
     const { content } = this
     const durable = this.#durable

@@ -52,7 +52,10 @@ export interface PowerCutOptions {
   later?: (run: () => void) => void
 }
 
-/** Counter for witness ids. It is global, so that ids are unique even across clones. */
+/**
+ * Counter for the ids of simulated shared memory cells that hold a log's end position (witnesses). It is global, so
+ * that ids are unique even across cloned disks.
+ */
 let witnessCount = 0
 
 /**
@@ -113,8 +116,8 @@ export class PowerCutStorage implements Storage {
 
   /**
    * Returns the disk as it would be after a power loss. Each unsynced page and directory change survives with
-   * probability `p`. With `isSameBoot`, only the file system fails and the machine keeps running, so the witnesses in
-   * shared memory survive.
+   * probability `p`. With `isSameBoot`, only the file system fails and the machine keeps running, so the log end
+   * positions kept in shared memory survive.
    */
   crashClone(p: number, seed: number, isSameBoot = false): PowerCutStorage {
     const random = new SeededRandom(seed)
@@ -307,7 +310,8 @@ export class PowerCutStorage implements Storage {
     const file = this.#createFile(path)
     file.allocated = allocated
     file.resize(capacity)
-    // Avoid copying the reserve file in clones, because it is larger than all other files of a small store together.
+    // Let cloned disks share the all-zero file that reserves space for a full disk, because it is larger than all other
+    // files of a small store together.
     file.isBlank = basename(path) === reserveName
     this.onChange('createSegment', path)
     return new PowerCutSegmentFile(this, path, file, this.mapped ? file.content : new Uint8Array(capacity), allocated)

@@ -17,7 +17,7 @@ const contentOf = (log: RecordLog): Content =>
     Buffer.from(bytes.subarray(start, end)).toString(),
   ])
 
-/** The workload's own record of what it has done to the log. */
+/** What the test workload has appended, committed and dropped, against which the recovered log is checked. */
 interface WorkloadState {
   /** Every record that was appended since the log was created. */
   appended: Content
@@ -326,7 +326,8 @@ describe('a full disk', () => {
     for (let round = 0; round < 4; round++) {
       add(100)
       log.commit()
-      // Fail every call that needs disk space until the log has removed its reserve file.
+      // Fail every call that needs disk space until the log has freed its emergency space by removing the `RESERVE`
+      // file.
       storage.rule = ({ operation }) =>
         ['createSegment', 'allocate', 'create', 'append'].includes(operation) &&
         disk.list('/records').includes('RESERVE')

@@ -86,7 +86,8 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
           const lost = missed(await contentAfter(backend, disk, intact), intact)
           if (report.damage.length > 0) repaired++
           if (isDerived(name)) expect(lost).toEqual([])
-          // In this store, a block or a merged frame holds fewer than 40 records, and a log frame holds one.
+          // In this store, a table block or a checksummed batch of a merged data file holds fewer than 40 records. In
+          // the log, each record has its own checksum.
           else if (/\.(sst|data)$/.test(name)) expect(lost.length).toBeLessThan(40)
           else expect(lost.length).toBeLessThanOrEqual(1)
           if (report.damage.length > 0 && !isDerived(name)) expect(report.lost).toEqual([`/store/lost/${name}`])
@@ -120,8 +121,8 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
             const report = await repair(disk)
             const lost = missed(await contentAfter(backend, disk, intact), intact)
             if (isDerived(name)) expect(lost).toEqual([])
-            // A segment without its first page does not count as damage, because a power loss can cause that. The open
-            // reports it.
+            // Repair does not count a log segment without its first 4 KiB as damage, because a power loss can cause
+            // that. Opening the store reports the loss instead.
             const blank = name.endsWith('.log') && length !== undefined && length < 4096
             if (lost.length > 0 && !blank) expect(report.damage.length).toBeGreaterThan(0)
             expect(await repair(disk)).toMatchObject({ damage: [] })
@@ -235,7 +236,7 @@ test('destroy removes only the files of the store', async () => {
   for (const clone of clones) {
     const left = clone.list('/store').some((name) => /\.(sst|log)$/.test(name))
     const opening = lsm.open(clone, options)
-    // Either nothing was removed yet, or the open refuses the rest.
+    // Either `destroyDirectory` had removed nothing before the crash, or opening the partly removed store fails.
     const opened = await opening.catch((error) => error)
     if (left && opened instanceof Error) expect(opened).toMatchObject({ code: 'CASKADE_CORRUPTION' })
     else await opened.close()

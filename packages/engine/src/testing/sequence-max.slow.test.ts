@@ -63,8 +63,8 @@ test.each([true, false])(
     let calls = 0
     let started = 0
     /**
-     * Sequence number of the last step that the simulated journal has synced. The journal contains every step that was
-     * started.
+     * Sequence number of the last workload step that is fsynced in the simulated replication log (journal), which
+     * contains every step that was started.
      */
     let journalSynced = 0
     /** Sequence number up to which the store has synced all writes. */

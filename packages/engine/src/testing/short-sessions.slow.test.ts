@@ -18,7 +18,8 @@ import { SeededRandom } from './seeded-random.js'
 type Options = Partial<LsmOptions & BitcaskOptions>
 type Open = (storage: Storage, options?: Options, later?: (run: () => void) => void) => Promise<Store>
 
-// The default sizes divided by 128. The start delay never ends, unless a test supplies its own `wakeLater`.
+// The default sizes divided by 128. The delay before background work starts (`startDelayMs`) never ends, unless a test
+// supplies its own `wakeLater` timer.
 const memtableBytes = 512 << 10
 const lsmSizes = { memtableBytes, policy: policyFor(memtableBytes), tableBytes: 256 << 10, garbageBytesMin: 32 << 10 }
 const lsm: Open = (storage, options, later) =>
@@ -128,7 +129,7 @@ class Sessions {
     )
   }
 
-  /** Bytes on disk, excluding the reserve file and space preallocated for later writes. */
+  /** Bytes on disk, excluding the file that reserves space for a full disk, and space preallocated for later writes. */
   get dataBytes(): number {
     const names = this.disk.list(storeDirectory).filter((name) => name !== reserveName)
     return names.reduce((sum, name) => {
@@ -180,7 +181,7 @@ async function expectBounded(open: Open, filled: number, ending: Ending, name: s
   expect(sessions.filesMax).toBeLessThanOrEqual(filesMax)
   await sessions.run('close', (store) => sessions.check(store))
   const liveBytes = sessions.live.reduce((sum, [, value]) => sum + value.length, 0)
-  // Allow for up to six sessions whose data has not been merged yet.
+  // Allow for the unmerged data of up to six short-lived processes.
   const sessionBytes = /large|expiring|many/.test(name) ? 60_000 : 10_000
   expect(sessions.dataBytes).toBeLessThan(2.2 * liveBytes + 6 * sessionBytes)
 }
@@ -330,7 +331,8 @@ describe.each(both)('%s', (_, open) => {
 
   test('work that is not owed starts after the start delay, and not during close', async () => {
     const sessions = new Sessions(open)
-    // These sessions leave four tables in level 0 or, in Bitcask, one data file with only dead records.
+    // These four short-lived processes leave four tables in level 0 or, in Bitcask, one data file with only dead
+    // records.
     for (const [from, to] of [
       [0, 100],
       [100, 200],

@@ -6,7 +6,7 @@ import { inKeyOrder } from './in-key-order.js'
 import { memoryDirectory } from './memory-directory.js'
 import type { StoreLocation } from './suite/suite-store.js'
 
-// Store locations on the real file system, for the store suite.
+// Temporary directories on the real file system, in which `storeSuite` opens its LSM and Bitcask stores.
 
 const memtableBytes = 64 << 10
 export const changesBytes = 2 << 20

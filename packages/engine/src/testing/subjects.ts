@@ -9,7 +9,7 @@ import { openInline } from './inline-store.js'
 import type { StoreRun } from './operations.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 
-/** Creates the reference model: an in-memory store with which a subject is compared. */
+/** Creates the reference model: an in-memory store whose results the store under test must match. */
 export function modelRun({ deletesByKey }: Pick<Subject, 'deletesByKey'>): StoreRun {
   const memory = new MemoryStore({ clock: () => run.now })
   const run: StoreRun = {

@@ -121,7 +121,8 @@ test('a store that is never closed keeps no program alive', async () => {
   )
 })
 
-// An attempt to lower the nice value fails without privileges. With privileges, it would show in a thread's nice value.
+// The process starts with a nice value of 11. A thread that tried to lower it would either fail (without privileges) or
+// show a lower value.
 test.runIf(process.platform === 'linux')('background threads do not lower the niceness of the process', async () => {
   const program = `
     import fs from 'node:fs'

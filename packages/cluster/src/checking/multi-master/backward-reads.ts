@@ -42,9 +42,9 @@ const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * Returns the write with the timestamp that later reads must reach. An `lww` write may have two timestamps, because its
- * client retried it or its minter stamped it again. The timestamp that `read` returned counts, unless `read` was
- * guaranteed to find the acknowledged one.
+ * Returns the write with the minimum timestamp that later reads must return. A last-write-wins write may have two
+ * timestamps, because its client retried it or its coordinating replica reissued it with a later one. The timestamp
+ * that `read` returned is used, unless `read` was guaranteed to find the acknowledged one.
  */
 function asShown(write: Operation, read: Operation): Operation {
   const isSettled = !write.contested && write.endedAtMs < read.beganAtMs && quorumsMeet(read, write)

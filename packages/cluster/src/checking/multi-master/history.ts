@@ -34,8 +34,8 @@ export interface Operation {
   readonly key: string
   readonly level: Level
   /**
-   * Number of replicas that must respond to a read (`r`) or a write (`w`). With `strict`, hints on fallback nodes do
-   * not count.
+   * Number of replicas that must respond to a read (`r`) or a write (`w`). `strict` means a strict quorum, in which
+   * hints stored on non-replica nodes do not count.
    */
   readonly r: number
   readonly w: number
@@ -45,7 +45,10 @@ export interface Operation {
    * Empty for other operations.
    */
   readonly value: string
-  /** The values that the context of a put or delete covers, and that the operation therefore replaces. */
+  /**
+   * The values that the client had read before a put or delete. The operation's causal context covers them, so it
+   * replaces them.
+   */
   readonly seen: readonly string[]
   /** Expiry time of the written value by the reference clock, or Infinity if the value never expires. */
   readonly expiresAtMs: number
@@ -122,7 +125,7 @@ export interface History {
   readonly topologies: readonly TopologySighting[]
   readonly changes: readonly SeenChange[]
   readonly finalTopologies: readonly FinalTopology[]
-  /** The greatest error of any node's wall clock, in milliseconds. Expiry is uncertain by this much. */
+  /** The greatest error of any node's wall clock, in milliseconds. A value may expire this much early or late. */
   readonly clockErrorMaxMs: number
   /**
    * Number of replicas of a key that may have been lost to disk corruption on nodes that remained members. A write may
@@ -136,9 +139,9 @@ export interface History {
    */
   readonly lostDisks: number
   /**
-   * Whether any member was down long enough to be marked out, so that its partitions may have moved without it. That
-   * must not lose a write. However, a single-replica request may have gone to that member, so it need not overlap a
-   * request at the level `all`.
+   * Whether any member was down for so long that its partitions could be re-replicated without it (the state `out`).
+   * That must not lose a write. However, that member may have served a single-replica request, so the checkers do not
+   * expect such a request to share a replica with one at the level `all`.
    */
   readonly wasAnyOut?: boolean
 }
@@ -159,8 +162,8 @@ export interface Finding {
 export type Checker = (history: History) => Finding
 
 /**
- * Returns how many disks have lost data. A write may be lost if at most this many replicas acknowledged it. Corruption
- * and disk replacement hit the same node, so the two counts are not added.
+ * Returns how many disks have lost data. A write may be lost if at most this many replicas acknowledged it. Injected
+ * corruption and disk replacement hit the same node, so the two counts are not added.
  */
 export const disksWithLoss = ({ damagedNodes, lostDisks }: Pick<History, 'damagedNodes' | 'lostDisks'>): number =>
   Math.max(damagedNodes, lostDisks)

@@ -26,7 +26,7 @@ export const lostWrites: Checker = (history) => {
   const keys = byKey(history.operations)
   let lwwDiscarded = 0
   for (const final of history.finalReads) {
-    if (final.outcome !== 'ok') continue // reported by `liveness`
+    if (final.outcome !== 'ok') continue // The `liveness` checker reports failed final reads.
     const operations = keys.get(`${final.bucket.name}/${final.key}`) ?? []
     const key = new KeyHistory(operations, history)
     if (final.bucket.rule === 'lww') lwwDiscarded += discarded(operations)

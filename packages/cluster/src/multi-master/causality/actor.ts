@@ -2,12 +2,13 @@ import type { Actor, MemberNumber } from '../../port/identity.js'
 
 const epochs = 2 ** 32
 
-/** Largest member number: 21 bits, so that an actor stays a safe integer. */
+/** Largest member number. It has 21 bits, so that an actor id (member number and 32-bit epoch) stays a safe integer. */
 export const memberNumberMax = 2 ** 21 - 1
 export const mintingEpochMax = epochs - 1
 
 /**
- * Returns the actor id of a member in one minting epoch. Dots and version vector entries use it to identify the writer.
+ * Returns the actor id, which identifies a writer in dots and version vectors. It combines the member number with the
+ * member's `MintingEpoch`, which rises when the member may have lost records.
  */
 export function actorOf(member: MemberNumber, epoch: number): Actor {
   if (!(Number.isInteger(member) && member >= 1 && member <= memberNumberMax))
@@ -27,6 +28,9 @@ export const epochOfActor = (actor: Actor): number => actor % epochs
  */
 export const foldOf = (actor: Actor): Actor => actor - (actor >>> 0)
 
-/** Whether a version vector entry is a fold (see `foldOf`) that covers all dots of the actor. */
+/**
+ * Whether a version vector entry is a summary of a member's earlier epochs (see `foldOf`) that covers all dots of
+ * `actor`.
+ */
 export const folds = (entry: Actor, counter: number, actor: Actor): boolean =>
   entry < actor && entry === foldOf(actor) && actor - entry <= counter

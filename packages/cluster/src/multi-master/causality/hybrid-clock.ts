@@ -76,8 +76,8 @@ export class HybridClock {
   }
 
   /**
-   * Advances the clock to at least `ms`, regardless of the wall clock. Repair uses this to keep new timestamps above
-   * its fence, also after a restart.
+   * Advances the clock to at least `ms`, regardless of the wall clock. Repair uses this, also after a restart, to keep
+   * new timestamps above the write fence, up to which this node rejects writes.
    */
   raise(ms: number): void {
     if (ms <= this.ms) return

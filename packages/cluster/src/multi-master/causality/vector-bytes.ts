@@ -2,8 +2,8 @@ import { folds } from './actor.js'
 import type { VersionVector } from './version-vector.js'
 
 /**
- * Size of one encoded version vector entry in records and contexts: member (u24), minting epoch (u32) and counter
- * (u48), all big-endian. Entries are sorted by actor.
+ * Size of one encoded version vector entry in records and causal contexts: the writer's member number (u24) and epoch
+ * (u32), then the counter (u48), all big-endian. Entries are sorted by member and epoch.
  */
 export const vectorEntryBytes = 13
 
@@ -18,7 +18,7 @@ export function readU48(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 8) | bytes[at + 1]!) * 0x1_0000_0000 + readU32(bytes, at + 2)
 }
 
-/** Reads a member (u24) and a minting epoch (u32) as one actor id. */
+/** Reads a member number (u24) and that member's epoch (u32) as one actor id, which identifies a writer. */
 export function readActor(bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!) * 0x1_0000_0000 + readU32(bytes, at + 3)
 }
@@ -81,7 +81,7 @@ export function findVectorProblem(bytes: Uint8Array, at: number, entries: number
 
 /**
  * Copies `source[start, end)` to `target`, and returns the end offset there. For a few tens of bytes, a loop is faster
- * than a view and `set`.
+ * than `subarray` and `set`.
  */
 export function copyEntries(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): number {
   while (start < end) target[at++] = source[start++]!
@@ -123,11 +123,17 @@ export function vectorOrder(
   return order
 }
 
-/** Whether the entry before offset `at` is a fold (see `foldOf`) that covers the actor. */
+/**
+ * Whether the version vector entry before offset `at` is a summary of a member's earlier epochs (see `foldOf`) that
+ * covers the actor.
+ */
 const isFolded = (bytes: Uint8Array, at: number, start: number, actor: number) =>
   at > start && folds(readActor(bytes, at - vectorEntryBytes), readCounter(bytes, at - vectorEntryBytes), actor)
 
-/** Returns the actor's counter in an encoded version vector: 0 if it is absent, or Infinity if a fold covers it. */
+/**
+ * Returns the actor's counter in an encoded version vector: 0 if it is absent, or Infinity if a summary entry for
+ * earlier epochs (see `foldOf`) covers the actor.
+ */
 export function findCounter(bytes: Uint8Array, at: number, entries: number, actor: number): number {
   for (let entry = at; entries > 0; entries--, entry += vectorEntryBytes) {
     const found = readActor(bytes, entry)

@@ -12,7 +12,10 @@ export type VersionVector = readonly number[]
 
 export const emptyVector: VersionVector = []
 
-/** Returns the actor's counter in the vector: 0 if it is absent, or Infinity if a fold (see `foldOf`) covers it. */
+/**
+ * Returns the actor's counter in the vector: 0 if it is absent, or Infinity if a summary entry for earlier epochs (see
+ * `foldOf`) covers the actor.
+ */
 export function counterOf(vector: VersionVector, actor: Actor): number {
   for (let i = 0; i < vector.length; i += 2) {
     if (vector[i] === actor) return vector[i + 1]!

@@ -8,7 +8,10 @@ const never = Number.POSITIVE_INFINITY
  * only lower the bounds, and scanning a leaf makes its bound exact again.
  */
 export class CollectableTimes {
-  /** The bounds by leaf. Allocated lazily, for the first deleted or expiring record. */
+  /**
+   * The earliest possible purge time of each hash tree leaf. Allocated lazily, for the first deleted or expiring
+   * record.
+   */
   #byLeaf: Float64Array | undefined
 
   add(key: Uint8Array, record: Uint8Array): void {
@@ -20,8 +23,8 @@ export class CollectableTimes {
   }
 
   /**
-   * Returns the leaves that may hold purgeable records, in ascending order, and resets their bounds. The caller must
-   * `add` again each record that it keeps in these leaves.
+   * Returns the hash tree leaves that may hold purgeable records, in ascending order, and resets their purge times. The
+   * caller must `add` again each record that it keeps in these leaves.
    */
   takeDue(repairedMs: number): number[] {
     const due: number[] = []
@@ -33,7 +36,7 @@ export class CollectableTimes {
     return due
   }
 
-  /** Marks every leaf as needing a scan. */
+  /** Marks every hash tree leaf as needing a scan for purgeable records. */
   markAllDue(): this {
     this.#byLeaf = new Float64Array(leafCount)
     return this

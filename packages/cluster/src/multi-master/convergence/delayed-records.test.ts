@@ -11,8 +11,8 @@ import {
 } from '../../testing/small-cluster.js'
 
 /*
- * A record may be delayed, by the network or by a paused process, until its key has been deleted, the partition has
- * been repaired past the deletion, and all replicas have purged the tombstone. Such a late record must not resurrect
+ * A record may be delayed, by the network or by a paused process, until its key has been deleted, anti-entropy has
+ * confirmed the deletion everywhere, and all replicas have purged the tombstone. Such a late record must not resurrect
  * the value, whichever message carries it.
  */
 
@@ -101,7 +101,7 @@ test('a late answer to an owner that pulls', () => {
   of.link = () => false
   of.put(1, 'key', 'value'.repeat(200), { level: 'one' })
   of.link = () => true
-  // Start an extra pull, so that the repair rounds can continue while its response is delayed.
+  // Start an extra anti-entropy exchange, so that the periodic ones can continue while its response is delayed.
   of.nodes[3]!.repair.pulls.pull(0, [{ n: 3, member: 1 }], 'repair', () => {})
   const listing = ({ from, to, frame }: { from: number; to: number; frame: Uint8Array }) =>
     from === 1 && to === 3 && frame.length > 1000

@@ -35,7 +35,7 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
     for (const each of written.slice(0, 2)) of.resultOf(of.request(1, { type: 'delete', bucket, ...each }))
     of.run(3000)
     expect(of.stored(1, 'gone', number)).toBeUndefined()
-    // Write through another replica, so that the new history does not cover the old value.
+    // Write through another replica, so that the new record's version vector does not cover the old value.
     of.put(of.topology.claim[0]!.at(-1)!, 'again', 'new', { bucket, level: 'eventual' })
     of.run(10)
     const uncover = (member: number) => losses[member]!(() => true)

@@ -19,7 +19,7 @@ const namedKeysMax = 10
 export class PullFindings {
   /** Replicas that were themselves recovering the partition from corruption. */
   readonly incomplete = new Set<MemberNumber>()
-  /** Number of keys in which a resurrected value was removed or hidden. */
+  /** Number of keys in which a resurrected value was removed or quarantined. */
   removed = 0
   /** Number of keys with a value that was kept, although some replicas confirm its deletion. */
   undecided = 0
@@ -35,9 +35,12 @@ export class PullFindings {
 export interface RemovalJob {
   readonly partition: number
   readonly bucket: Bucket
-  /** The replica whose records were compared with the local ones. */
+  /** The replica whose records were compared with the local ones, to find values that it has not seen. */
   readonly source: MemberNumber
-  /** Whether values with the verdict `unconfirmed` move to `HiddenValues`. Otherwise they stay visible. */
+  /**
+   * Whether a value is quarantined in `HiddenValues` if only some replicas can confirm its deletion (`unconfirmed`).
+   * Otherwise it stays visible.
+   */
   readonly hides: boolean
   readonly findings: PullFindings
 }
@@ -46,9 +49,9 @@ export interface RemovalJob {
  * Removes resurrected values: deleted values that reappeared on this node because it lost a tombstone that the other
  * replicas have already purged (docs/cluster/repair.md#removing-deleted-values).
  *
- * `PullScheduler` passes it suspect keys, and it reads each key at all other live replicas. A value is removed only if
- * all other replicas confirm the deletion. During a refetch, a value whose deletion only some can confirm is moved to
- * `HiddenValues`.
+ * `PullScheduler` passes in suspect keys, and each is read at all other live replicas. A value is removed only if all
+ * other replicas confirm the deletion. While a corrupt partition is being refetched, a value whose deletion only some
+ * can confirm is quarantined in `HiddenValues`.
  */
 export class DeletedValueRemover {
   readonly #deps: MultiMasterDeps
@@ -80,7 +83,7 @@ export class DeletedValueRemover {
   }
 
   /**
-   * Removes or hides the resurrected values of one key. Returns false if the store rejected a write.
+   * Removes or quarantines the resurrected values of one key. Returns false if the store rejected a write.
    *
    * @throws the store's errors
    */
@@ -107,7 +110,8 @@ export class DeletedValueRemover {
     const removed = [...withVerdict('deleted'), ...hidden]
     if (removed.length === 0) {
       const confirmers = responses.filter((response) => values.some((value) => confirmsDeletion(response, value)))
-      // The pass from each confirming replica finds this key, so count it only for the lowest member number.
+      // The comparison with each replica that confirms the deletion finds this key again. Count it once, for the
+      // replica with the lowest member number.
       if (Math.min(...confirmers.map(({ member }) => member)) === job.source) findings.count('undecided', key)
       return true
     }
@@ -128,8 +132,8 @@ const hasReplaced = (response: ReplicaResponse, value: Siblings[number]): boolea
   !response.state!.siblings.some(({ actor, counter }) => actor === value.actor && counter === value.counter)
 
 /**
- * Builds a version vector for the remaining siblings that does not cover the hidden values. If it covered them, a merge
- * would also remove them from a replica that still has them.
+ * Builds a version vector for the remaining siblings that does not cover the quarantined values. If it covered them, a
+ * merge would also remove them from a replica that still has them.
  */
 function historyOf(siblings: Siblings, responses: readonly ReplicaResponse[]): RecordState['history'] {
   const isContained = ({ state }: ReplicaResponse): boolean =>

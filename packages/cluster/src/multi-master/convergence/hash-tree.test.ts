@@ -27,7 +27,7 @@ class Partition {
   }
 }
 
-/** Finds the differing leaves as two nodes would, and counts the hashes they exchange. */
+/** Finds the differing hash tree leaves as two replicas would, and counts the hashes they exchange. */
 function compare(a: HashTree, b: HashTree): { leaves: number[]; hashes: number } {
   let hashes = 0
   let nodes = [0]
@@ -92,7 +92,7 @@ describe('hash tree', () => {
   test('keys are spread evenly over the leaves, also numbered ones', () => {
     const counts = new Uint32Array(4096)
     for (let i = 0; i < 100 * counts.length; i++) counts[leafOfKey(keyOf(`user:${i}`))]!++
-    // 100 are expected in each leaf. The limits are six standard deviations away.
+    // Each hash tree leaf is expected to get 100 keys. The limits are six standard deviations away.
     expect(Math.min(...counts)).toBeGreaterThan(40)
     expect(Math.max(...counts)).toBeLessThan(160)
   })

@@ -13,12 +13,12 @@ const pageSize = 64
 const checkEveryMs = 1000
 
 /**
- * Quarantines values that are probably resurrected: during a refetch, an intact replica confirmed their deletion, but
- * another replica could not respond. `DeletedValueRemover` adds the values, and `Repair` runs the timer that polls the
- * replicas again.
+ * Quarantines values that are probably resurrected: while this node refetched a corrupt partition, an intact replica
+ * confirmed their deletion, but another replica could not respond. `DeletedValueRemover` adds the values, and `Repair`
+ * runs the timer that polls the replicas again.
  *
- * The values are kept in the node's metadata, where no read, pull or move finds them. A value is dropped when all other
- * replicas confirm its deletion, and restored if one replica has it.
+ * The values are kept in the node's metadata, invisible to reads, anti-entropy and partition moves. A value is dropped
+ * when all other replicas confirm its deletion, and restored if one replica has it.
  */
 export class HiddenValues {
   wakeAtMs = 0
@@ -33,7 +33,7 @@ export class HiddenValues {
   }
 
   /**
-   * Stores the hidden values of a key. `record` must have only those values as siblings.
+   * Quarantines values of a key until their deletion is confirmed. `record` must have only those values as siblings.
    *
    * @throws the store's errors
    */

@@ -10,15 +10,16 @@ const retryMs = 1000
 const partitionsPerTurn = 32
 
 /**
- * Drops the records of partitions that this node does not replicate: after a move has finished or was aborted, after a
- * bucket's `n` was lowered, and at startup, in case the previous process did not finish. `Repair` drives it.
+ * Drops the records of partitions that this node does not replicate: after a partition move has finished or was
+ * aborted, after a bucket's `n` was lowered, and at startup, in case the previous process did not finish. `Repair`
+ * drives it.
  *
- * The current replicas have already pulled the records, or get them from `PartitionHandoff`. The minting epoch is
- * raised before each drop, so that no dot is reused.
+ * The current replicas have already copied the records, or get them from `PartitionHandoff`. Before each drop, this
+ * node becomes a new version vector actor (`MintingEpoch.raise`), so that no dot is reused.
  */
 export class PartitionDrop {
   wakeAtMs = 0
-  /** Partitions that have not been checked since their replica set changed. */
+  /** Partitions whose replica set has changed, and that have not yet been checked for records to drop. */
   readonly unchecked = new Set<number>()
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -42,7 +43,10 @@ export class PartitionDrop {
     this.wakeAtMs = 0
   }
 
-  /** Rechecks all partitions after the store has lost writes, because the lost writes may include earlier drops. */
+  /**
+   * Checks all partitions again for records to drop. Call it after the store has lost writes, which may include earlier
+   * drops.
+   */
   checkAll(): void {
     this.#adoptedEpoch = 0
     this.adopt()
@@ -58,7 +62,8 @@ export class PartitionDrop {
   }
 
   /**
-   * Drops the partition's records in buckets that this node does not replicate. Returns false if that needs more turns.
+   * Drops the partition's records in buckets that this node does not replicate. Returns false if the work must continue
+   * in a later event loop turn.
    */
   #check(partition: number, now: Now): boolean {
     const { routes, self, store, sink } = this.#deps

@@ -11,19 +11,23 @@ const pageSize = 64
 const fullDiskBytesMax = 512 << 10
 
 /**
- * Saves writes that may exist only on this node, before `PartitionDrop` drops a partition. Moves away from a member
- * that is marked out do not pull from it, so it may hold the only copy of a write at the level `one` or `eventual`.
+ * Saves writes that may exist only on this node, before `PartitionDrop` drops a partition. If this node was down for so
+ * long that its partitions were re-replicated, the new replicas copied nothing from it. It may thus hold the only copy
+ * of a write at the level `one` or `eventual`.
  *
- * Each record that no repair round has covered becomes a hint for a current replica. No tombstone is collected
- * meanwhile, so the hints cannot resurrect deleted values.
+ * Each record that anti-entropy has not yet confirmed on all replicas becomes a hint for a current replica. No
+ * tombstone is purged meanwhile, so the hints cannot resurrect deleted values.
  */
 export class PartitionHandoff {
   readonly #deps: MultiMasterDeps
   readonly #hints: HintStore
-  /** Identifies the current scan by partition, bucket and replica epoch. `#cursor` is its last processed key. */
+  /**
+   * Identifies the running handoff scan by partition, bucket and version of the replica set. `#cursor` is the last key
+   * that the scan has processed.
+   */
   #scanId = ''
   #cursor: Uint8Array | undefined
-  /** Total size of the hints when the current scan began. */
+  /** Total size of this node's stored hints when the running handoff scan began. */
   #earlierBytes = 0
 
   constructor(deps: MultiMasterDeps, hints: HintStore) {
@@ -32,13 +36,13 @@ export class PartitionHandoff {
   }
 
   /**
-   * Hands off one page of records. After `done`, the records may be dropped without an fsync, because the store makes
-   * writes durable in order.
+   * Converts the partition's next batch of records into hints. After `done`, the records may be dropped without an
+   * fsync, because the store makes the hints durable before the drop.
    */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
     const { routes, self, store, local, config, sink } = this.#deps
-    // Only a member that has been marked out needs a handoff. It may have missed epochs, so it cannot know which moves
-    // skipped it.
+    // A handoff is needed only if this member was ever down long enough for its partitions to be re-replicated. It may
+    // have missed topology changes, so it cannot tell which partitions moved without copying its records.
     if (!routes.member(self)?.outages?.times) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`

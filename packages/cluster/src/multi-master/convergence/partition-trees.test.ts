@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SmallCluster, text } from '../../testing/small-cluster.js'
 
-/** Returns the root hash of a member's tree, building the tree if necessary. */
+/** Returns the root hash of a member's hash tree, building the tree if necessary. */
 function summary(of: SmallCluster, member: number) {
   const { trees } = of.nodes[member]!.repair
   while (trees.of(0) === undefined) trees.build()

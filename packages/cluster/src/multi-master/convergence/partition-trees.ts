@@ -13,7 +13,7 @@ const pageSize = 128
  * replicas.
  */
 export class PartitionTree {
-  /** The last key that was scanned. */
+  /** The last key that the scan which builds these hash trees has read. */
   cursor: Uint8Array = new Uint8Array(0)
   isReady = false
   readonly collectable = new CollectableTimes()
@@ -33,7 +33,7 @@ export class PartitionTree {
  * only changes to keys up to the cursor are applied, because the scan will read the others.
  */
 export class PartitionTrees implements RecordObserver {
-  /** Partitions in which a read or scan has failed. These partitions have no tree. */
+  /** Partitions in which a read or scan has failed. These partitions have no hash tree. */
   readonly unreadable = new Set<number>()
   readonly #store: ReplicaStore
   #routes: RoutingTable
@@ -51,8 +51,8 @@ export class PartitionTrees implements RecordObserver {
   }
 
   /**
-   * Returns whether the store can be scanned without a long pause. If not, later calls of `build` continue sorting the
-   * store's newest writes.
+   * Returns whether the store can be scanned without a long pause. A scan first needs the store's newest writes sorted,
+   * and if that is unfinished, later calls of `build` continue it.
    */
   prepareScan(): boolean {
     this.#isSorting = this.#store.prepareScan?.() === false
@@ -107,7 +107,7 @@ export class PartitionTrees implements RecordObserver {
     this.#building.clear()
   }
 
-  /** Scans one page for each tree under construction. */
+  /** Scans the next batch of records for each hash tree under construction. */
   build(): void {
     if (this.prepareScan()) for (const partition of this.#building) this.#scan(partition)
   }

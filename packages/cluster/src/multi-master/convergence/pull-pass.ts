@@ -1,7 +1,7 @@
 import { childrenOf, type HashTree, treeLevels } from './hash-tree.js'
 import type { PullQuery, PullResponse } from './repair-format.js'
 
-/** Maximum number of leaves whose records one request fetches. */
+/** Maximum number of hash tree leaves whose records one anti-entropy request fetches. */
 const leavesMax = 128
 const noBytes = new Uint8Array(0)
 
@@ -12,11 +12,12 @@ const noBytes = new Uint8Array(0)
 export type PullPass = Generator<PullQuery, void, PullResponse>
 
 /**
- * Fetches from another replica all records of these buckets that this node may be missing. The pass compares the hash
- * trees from the root down, then requests the records of the differing leaves. If the local tree is empty, it requests
- * all records directly.
+ * Runs one anti-entropy exchange, which fetches from another replica all records of these buckets that this node may be
+ * missing. It compares the hash trees from the root down, then requests the records of the differing leaves. If the
+ * local tree is empty, it requests all records directly.
  *
- * Records may change during the pass. It ends after covering every key range once, not when both replicas are equal.
+ * Records may change meanwhile. The exchange ends after covering every key range once, not when both replicas are
+ * equal.
  */
 export function* pullPass(tree: HashTree, buckets: readonly number[]): PullPass {
   if (tree.isEmpty) return yield* recordsUnder(0, [0], buckets)

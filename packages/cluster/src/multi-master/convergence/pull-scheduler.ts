@@ -18,11 +18,14 @@ import { decodePullResponse, encodePullRequest, type PullQuery, type PullRespons
 import { otherReplicas } from './replica-poll.js'
 import { unmatchedKeys } from './unmatched-keys.js'
 
-/** Maximum number of concurrent passes, unless some are urgent. */
+/**
+ * Maximum number of concurrent anti-entropy exchanges. Those for partition moves and corruption recovery may exceed it.
+ */
 const passesMax = 4
 /**
- * Concurrency of urgent passes: enough to fetch about `fillBytes` per round trip, between `fillsMin` and `fillsMax`. A
- * new node needs thousands of passes, even if the buckets are almost empty.
+ * Concurrency of the anti-entropy exchanges for partition moves and corruption recovery: enough to fetch about
+ * `fillBytes` per round trip, but between `fillsMin` and `fillsMax`. A new node needs thousands of exchanges, even if
+ * the buckets are almost empty.
  */
 const [fillsMin, fillsMax, fillBytes] = [8, 64, 256 << 10]
 /** Burst size of the rate limit: an idle scheduler accumulates at most this much time's allowance. */
@@ -31,20 +34,21 @@ const burstMs = 100
 const responseTimeoutMs = 1000
 /** Retry delay if either replica's hash tree is not ready. */
 const busyRetryMs = 50
-/** A pass fails after this long without progress, so that other passes can run. */
+/** An anti-entropy exchange fails after this long without progress, so that queued exchanges can run. */
 const stallTimeoutMs = 5000
 /** Maximum number of received keys that are checked for resurrected values concurrently. */
 const checkedKeysMax = 128
 
-/** A member to pull from. The pull covers the buckets with replication factor `n`. */
+/** A member to fetch records from in anti-entropy, for the buckets with replication factor `n`. */
 export interface PullSource {
   readonly n: number
   readonly member: MemberNumber
 }
 
 /**
- * Why a partition is pulled. `fill` (for a move) and `refetch` (after corruption) are urgent, because this node may be
- * missing records that all replicas once had. With `repair` and `scrub`, this node has already received such records.
+ * Why a partition's records are fetched from other replicas. `fill` (the partition moves here) and `refetch` (after
+ * corruption) are urgent, because this node may be missing records that all replicas once had. With `repair` (periodic
+ * anti-entropy) and `scrub`, this node has already received such records.
  */
 type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
 
@@ -56,9 +60,14 @@ interface PassState extends PullSource {
   readonly purpose: PullPurpose
   readonly onDone: (isComplete: boolean) => void
   readonly findings: PullFindings
-  /** Whether this is the pull's first source for this replication factor. */
+  /**
+   * Whether this member is the first one that the partition is fetched from, among those for replication factor `n`.
+   */
   readonly isFirstSource: boolean
-  /** Set if a record was rejected or the partition lost records. The pass continues, but ends as incomplete. */
+  /**
+   * Set if a received record was rejected or the partition lost records. The exchange continues, but is reported as
+   * incomplete.
+   */
   isPartial?: boolean
   /** The running search for resurrected values in the key range of the last response. */
   deletionCheck?: { pages: Generator<Uint8Array[], void>; response: PullResponse; bucket: Bucket } | undefined
@@ -71,20 +80,22 @@ interface PassState extends PullSource {
 }
 
 /**
- * Runs this node's anti-entropy passes (`pullPass`) for repair rounds, moves, refetches and scrubs. It limits their
- * concurrency and bytes per second, and starts moves and refetches first. It merges the received records, and passes
- * local values that the source has not seen to `DeletedValueRemover`.
+ * Runs this node's anti-entropy exchanges ("passes", see `pullPass`) for periodic repair, partition moves, corruption
+ * recovery and scrubs. It limits their concurrency and bytes per second, and starts those for moves and recovery first.
+ * It merges the received records, and hands local values that the remote replica has not seen to `DeletedValueRemover`.
  *
- * `Repair` owns it and delivers the responses. All state is in memory, so an interrupted pass leaves behind only the
- * records that it has already merged.
+ * `Repair` owns it and delivers the responses. All state is in memory, so an interrupted exchange leaves behind only
+ * the records that it has already merged.
  */
 export class PullScheduler {
-  /** Number of completed passes. `bytes` is the total size of the responses received. */
+  /** Number of completed anti-entropy exchanges. `bytes` is the total size of the responses received. */
   passes = 0
   bytes = 0
-  /** Response bytes received for moves and refetches. */
+  /** Response bytes received for partition moves and corruption recovery. */
   filledBytes = 0
-  /** Returns the factor by which moves and refetches may exceed the rate limit. */
+  /**
+   * Returns the factor by which transfers for partition moves and corruption recovery may exceed the repair rate limit.
+   */
   boost = (): number => 1
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #deps: MultiMasterDeps
@@ -150,7 +161,8 @@ export class PullScheduler {
       ...pass,
       isFirstSource: from[index]!.n !== from[index - 1]?.n,
     })
-    // An urgent pull queries its sources one at a time, so that later sources send only what is still missing.
+    // For a partition move or corruption recovery, query the replicas one at a time, so that later ones send only what
+    // is still missing.
     if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
     else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
@@ -158,8 +170,8 @@ export class PullScheduler {
   }
 
   /**
-   * Makes all queued and running passes of a partition end as incomplete, because the partition is about to lose
-   * records.
+   * Makes all queued and running anti-entropy exchanges of a partition end as incomplete, because the partition is
+   * about to lose records.
    */
   invalidate(partition: number): void {
     for (const pass of [...this.#running, ...this.#queued.fill, ...this.#queued.repair])
@@ -207,8 +219,8 @@ export class PullScheduler {
     if (pass === undefined) return
     pass.requestId = undefined
     this.wakeAtMs = 0
-    // A source that is itself refetching may hold resurrected values. Only another refetch accepts its records, and
-    // checks them.
+    // A replica that is itself recovering from corruption may hold resurrected values. Accept its records only if this
+    // node is recovering too, in which case they are checked for such values.
     const isUsable = response.status === replyStatus.damaged && pass.purpose === 'refetch'
     if (isUsable) pass.findings.incomplete.add(from)
     if (response.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
@@ -222,8 +234,8 @@ export class PullScheduler {
     const { partition, replicaEpoch, n, member } = pass
     const { routes } = this.#deps
     pass.deadlineMs ??= nowMs + stallTimeoutMs
-    // Fail a move's pass as soon as its source is dead. Few passes run concurrently, so the timeouts of hundreds of
-    // moves would add up to minutes.
+    // For a partition move, fail the exchange as soon as the remote replica is dead. Few exchanges run concurrently, so
+    // the timeouts of hundreds of moves would add up to minutes.
     const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#deps, member)
     if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
@@ -259,13 +271,13 @@ export class PullScheduler {
     const { store, local, routes } = this.#deps
     const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
-    // Newly stored keys need their own check for resurrected values, because no pass will compare them with the earlier
-    // sources.
+    // Keys that this response adds need their own check for resurrected values, because the replicas that were queried
+    // earlier will not be compared again.
     const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
     for (const each of response.records) {
       const { ticket: lsn } = store
       const status = this.#applyRecord(pass, each, now)
-      // `overloaded` means that the record has a resurrected sibling, which the source must remove itself. The source's
+      // `overloaded` means that the record has a resurrected sibling, which the sending replica must remove itself. Its
       // other records are still merged.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
       else if (status !== replyStatus.ok) {
@@ -289,8 +301,8 @@ export class PullScheduler {
   }
 
   /**
-   * Whether to search the local records for values that this source has not seen. A repair round removes only values
-   * that all other replicas lack, so comparing with one of them is enough.
+   * Whether to search the local records for values that the queried replica has not seen, which may be resurrected.
+   * Periodic repair removes only values that all other replicas lack, so comparing with one of them is enough.
    */
   #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
     const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
@@ -298,7 +310,9 @@ export class PullScheduler {
     return status === replyStatus.ok && others.includes(member)
   }
 
-  /** Checks one page of keys for resurrected values. The pass is suspended until the check ends. */
+  /**
+   * Checks the next batch of keys for resurrected values. The anti-entropy exchange is suspended until the check ends.
+   */
   #checkDeletedValues(pass: PassState, now: Now): void {
     const { partition, purpose, findings, member: source } = pass
     const { pages, response, bucket } = pass.deletionCheck!
@@ -320,7 +334,8 @@ export class PullScheduler {
       pass.wakeAtMs = Number.POSITIVE_INFINITY
       this.#remover.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
         this.wakeAtMs = pass.wakeAtMs = 0
-        // Repair rounds and moves tolerate an incomplete check, because they still receive all records.
+        // Periodic repair and partition moves continue after an incomplete check for resurrected values, because they
+        // still receive all records.
         if (!isComplete && (purpose === 'refetch' || purpose === 'scrub')) this.#end(pass, false)
       })
     }
@@ -338,8 +353,8 @@ export class PullScheduler {
       purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
     if (isMissingOldRecords) return local.mergeAndStore(partition, key, record, bucket)
     const status = local.applyRepair(partition, key, record, bucket)
-    // A move accepts a record with a resurrected sibling. Waiting would not help, because no repair round runs during
-    // the move.
+    // During a partition move, accept a record even if it has a resurrected sibling. Waiting for the sender to remove
+    // the sibling would not help, because periodic repair skips moving partitions.
     return status === replyStatus.overloaded && purpose === 'fill'
       ? local.mergeAndStore(partition, key, record, bucket)
       : status

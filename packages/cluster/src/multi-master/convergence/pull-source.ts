@@ -12,7 +12,7 @@ const pageSize = 64
 
 /**
  * Serves an anti-entropy request from another replica, without keeping state between requests. While this node is
- * refetching the partition, it still responds, but with the status `damaged`.
+ * recovering the partition from corruption, it still responds, but with the status `damaged`.
  */
 export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: PullRequest): PullResponse {
   const { routes, store, self, local } = deps
@@ -37,8 +37,8 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
 }
 
 /**
- * Reads the requested records, up to the response size limit. Each bucket and each of its leaves is a contiguous key
- * range, so no other records are read.
+ * Reads the requested records, up to the response size limit. Each bucket and each of its hash tree leaves is a
+ * contiguous key range, so no other records are read.
  */
 function recordsFor({ partition, level, indexes, bucket, after }: PullRequest, store: ReplicaStore) {
   const records: KeyedRecord[] = []

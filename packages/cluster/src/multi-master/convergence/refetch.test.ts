@@ -21,7 +21,7 @@ test('damaged records of one owner are refetched from the others without a read'
   for (let i = 0; i < 300; i++) of.put(1, `key${i}`, `value${i}`, { level: 'all' })
   damage(of, 2, 'key7')
   damage(of, 2, 'key250')
-  // The tree is built by a scan after a restart.
+  // Restart member 2, so that it scans its records to rebuild its hash tree and finds the corruption.
   of.start(2)
   const before = of.nodes[2]!.epoch.actor
   of.run(3000)
@@ -32,7 +32,7 @@ test('damaged records of one owner are refetched from the others without a read'
 })
 
 test('damage after the tree was built is found by a write of the key', () => {
-  // No periodic pulls, so that nothing reads the damaged record before the test does.
+  // Disable periodic anti-entropy, so that nothing reads the damaged record before the test does.
   const of = cluster({ config: { repairIntervalMs: Number.POSITIVE_INFINITY } })
   for (const key of ['key1', 'key2']) of.put(1, key, 'old', { level: 'all' })
   const { trees } = of.nodes[2]!.repair
@@ -133,8 +133,8 @@ test('with N=5 and W=3, one damaged and one dead owner lose no write', () => {
 test('an owner that has lost records withdraws its pulled time, so that no tombstone is collected without it', () => {
   const of = cluster({ config: { tombstoneGraceMs: 0 } })
   of.put(1, 'key', 'value', { level: 'all' })
-  // Member 1 receives neither the deletion nor any pulled records, while the others complete their pulls and report
-  // them.
+  // Member 1 receives neither the deletion nor any anti-entropy response, while the others complete their anti-entropy
+  // and report their progress.
   const { pulls } = of.nodes[1]!.repair
   const { onResponse } = pulls
   pulls.onResponse = () => {}
@@ -148,7 +148,7 @@ test('an owner that has lost records withdraws its pulled time, so that no tombs
   of.nodes[2]!.repair.findDamage()
   of.run(7000)
   expect(valuesOf(of.get(2, 'key', { level: 'one' }))).toEqual(['value'])
-  // From here on, the pulls of member 1 succeed, and those of member 2 do not.
+  // From here on, member 1 receives anti-entropy responses, and member 2 does not.
   pulls.onResponse = onResponse
   of.nodes[2]!.repair.pulls.onResponse = () => {}
   of.isolate()
@@ -272,7 +272,7 @@ test('a key that is written during a refetch is merged, not replaced', () => {
   of.put(1, 'key', 'old', { level: 'all' })
   damage(of, 2, 'key')
   of.start(2)
-  // The pulls of member 2 cannot complete, because member 3 cannot reach it.
+  // Member 2 cannot finish recovering from its corruption, because the responses of member 3 are lost.
   of.link = (from, to) => !(from === 3 && to === 2)
   of.run(1500)
   of.put(1, 'key', 'new')
@@ -298,7 +298,7 @@ test('after a power cut at any step of a refetch, the next start completes it', 
     of.stores[2]!.crash(before + survives)
     const replaced = damaged.filter((key) => isReadable(of, 2, key))
     of.start(2)
-    // If any record was discarded, the node must mint as a new actor.
+    // If any record was discarded, the node must write under a new actor id, so that it reuses no dot.
     if (replaced.length > 0) expect(of.nodes[2]!.epoch.actor).toBeGreaterThan(actor)
     of.run(4000)
     intact(of, keys)

@@ -18,17 +18,21 @@ export interface RefetchDeps {
   readonly trees: PartitionTrees
   readonly pulls: PullScheduler
   readonly epoch: MintingEpoch
-  /** Invalidates earlier and running pulls of a partition that is about to lose records. */
+  /**
+   * Invalidates the results of finished and running anti-entropy exchanges for a partition that is about to lose
+   * records.
+   */
   invalidate(partition: number): void
 }
 
 /**
- * Recovers partitions from local corruption: it discards the corrupt ranges, and pulls from all other live replicas
- * (docs/cluster/repair.md#damaged-records). A dead replica is skipped if another one is intact. `Repair` drives it.
+ * Recovers partitions from local corruption (a "refetch"): it discards the corrupt ranges, and fetches the records from
+ * all other live replicas (docs/cluster/repair.md#damaged-records). A dead replica is skipped if another one is intact.
+ * `Repair` drives it.
  *
- * Until the pull completes, this node serves no client requests for the partition, even after a restart. It keeps its
- * readable records, which other damaged replicas may pull. A sole replica discards nothing until it is drained or
- * removed, so that its corrupt keys fail instead of appearing absent.
+ * Until the fetch completes, this node serves no client requests for the partition, even after a restart. It keeps its
+ * readable records, which other damaged replicas may fetch. A sole replica discards nothing until it is drained or
+ * removed, so that reads of its corrupt keys fail instead of finding nothing.
  */
 export class Refetch {
   readonly #deps: MultiMasterDeps
@@ -36,11 +40,11 @@ export class Refetch {
   /** Partitions in which this process has discarded records that may exist on no other node. */
   readonly #lost = new Set<number>()
   /**
-   * Partitions that were refetched without a dead replica. `mayMissWrites` is set if that replica may hold the only
-   * copy of an acknowledged write.
+   * Partitions whose recovery from corruption skipped a dead replica. `mayMissWrites` is set if that replica may hold
+   * the only copy of an acknowledged write.
    */
   readonly #skippedReplicas = new Map<number, { readonly replicaEpoch: number; readonly mayMissWrites: boolean }>()
-  /** The dead replica that each partition's refetch is waiting for. */
+  /** For each corrupt partition, the dead replica that its recovery is waiting for. */
   readonly #awaited = new Map<number, MemberNumber>()
   readonly #discarding = new Map<number, { after: Uint8Array | undefined; ranges: number }>()
   readonly #pulling = new Set<number>()
@@ -61,8 +65,8 @@ export class Refetch {
   }
 
   /**
-   * Number of partitions that are being refetched or waiting for it. Partitions without another replica are not
-   * counted.
+   * Number of partitions that are being recovered from corruption or waiting for it. Partitions without another replica
+   * are not counted.
    */
   get partitions(): number {
     const { incomplete } = this.#deps.local.watermarks
@@ -93,8 +97,8 @@ export class Refetch {
   }
 
   /**
-   * Marks all replicated partitions as incomplete before the store discards writes, because a lost tombstone may
-   * resurrect a value.
+   * Marks all replicated partitions as incomplete, so that they serve no clients until recovered from other replicas.
+   * Call it before the store discards writes, because a lost tombstone may resurrect a value.
    *
    * @throws the store's errors
    */
@@ -116,8 +120,8 @@ export class Refetch {
       this.#repair.trees.discard(partition)
       if (!this.#redundancyOf(partition).isReplicated) continue
       if (storeErrorOf(() => this.#markIncomplete(partition)) === undefined) continue
-      // The mark could not be persisted, but the partition must still not be served. `#begin` persists the mark before
-      // it discards records.
+      // The `incomplete` flag could not be persisted, but the partition must still not be served, so set it in memory.
+      // `#begin` persists the flag before it discards records.
       this.#deps.local.watermarks.incomplete.add(partition)
       this.#repair.trees.damaged(partition)
     }
@@ -147,14 +151,14 @@ export class Refetch {
       protocolOf(routes.topology) >= gates.refetchWithoutDead.protocol
         ? this.#awaitedReplica(partition, liveSources, new Set())
         : this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member
-    // Wait if the refetch needs a dead replica. Until the refetch has begun, only the corrupt keys are unavailable on
-    // this node.
+    // Wait if recovery needs a dead replica. Until recovery begins, only the corrupt keys are unavailable on this node,
+    // not the entire partition.
     if (dead !== undefined) this.#awaited.set(partition, dead)
     else if (!trees.unreadable.has(partition)) this.#pull(partition, liveSources)
     else
       storeErrorOf(() => {
-        // Persist the mark first. The store makes writes durable in order, so a crash cannot keep the discard and lose
-        // the mark.
+        // Persist the `incomplete` flag before discarding records. The store makes writes durable in order, so a crash
+        // cannot keep the discard and lose the flag.
         this.#markIncomplete(partition)
         epoch.raise()
         this.#discarding.set(partition, { after: undefined, ranges: 0 })
@@ -167,7 +171,8 @@ export class Refetch {
   }
 
   /**
-   * Discards the corrupt ranges in one page of a partition. After an error, the discard restarts from the beginning.
+   * Scans the next batch of a partition's records, and discards the corrupt ranges in it. After an error, the scan
+   * restarts from the partition's beginning.
    */
   #discardPage(): void {
     const { store, sink } = this.#deps
@@ -203,8 +208,8 @@ export class Refetch {
   }
 
   /**
-   * Returns a replica that the refetch must wait for: one that was not queried, in a bucket where no queried replica is
-   * intact. Departing members are not awaited.
+   * Returns a replica that recovery from corruption must wait for, if any. That is the case if the replica was not
+   * queried, and no queried replica of the same bucket is intact. Members that are leaving the cluster are not awaited.
    */
   #awaitedReplica(
     partition: number,
@@ -221,8 +226,8 @@ export class Refetch {
   }
 
   /**
-   * Records the replicas that a finished refetch skipped, and logs possible data loss. A write may be lost if every
-   * replica that acknowledged it was damaged or not queried.
+   * Records the replicas that a finished recovery from corruption skipped, and logs possible data loss. A write may be
+   * lost if every replica that acknowledged it was damaged or not queried.
    */
   #recordMissingReplicas(
     partition: number,
@@ -251,8 +256,8 @@ export class Refetch {
   }
 
   /**
-   * Pulls from a replica that the refetch skipped, as soon as it is alive again. After a move or a restart, hints and
-   * repair rounds deliver its writes instead.
+   * Fetches the records of a replica that was dead during recovery from corruption, as soon as it is alive again. After
+   * a partition move or a restart, hints and periodic anti-entropy deliver its writes instead.
    */
   #catchUp(partition: number): void {
     const behind = this.#skippedReplicas.get(partition)!
@@ -274,7 +279,7 @@ export class Refetch {
     return isAlive(this.#deps, member)
   }
 
-  /** Returns the partition's routes in the buckets for which this node is a replica. */
+  /** Returns the partition's preference list (`Route`) in each bucket for which this node is a replica. */
   #routesOf(partition: number): Route[] {
     const { routes, self } = this.#deps
     return routes.topology.buckets
@@ -284,7 +289,7 @@ export class Refetch {
 
   /**
    * Returns whether this node is the partition's sole replica in any bucket, and whether another replica exists in any
-   * bucket. The target of a move does not count as a replica yet.
+   * bucket. A node to which the partition is still being copied does not count as a replica.
    */
   #redundancyOf(partition: number): { isSoleReplica: boolean; isReplicated: boolean } {
     const areSole = this.#routesOf(partition).map((route) => route.readSets[0] === bitOf(route, this.#deps.self))
@@ -306,7 +311,7 @@ export class Refetch {
     })
   }
 
-  /** Returns the other replicas, except dead members that are departing. */
+  /** Returns the partition's other replicas, except dead members that are leaving the cluster. */
   #viableSourcesOf(partition: number): PullSource[] {
     return this.#repair.pulls
       .sourcesOf(partition)

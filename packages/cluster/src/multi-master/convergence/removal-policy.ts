@@ -2,12 +2,18 @@ import type { MemberNumber } from '../../port/identity.js'
 import { covers, emptyVector } from '../causality/version-vector.js'
 import type { RecordState, Sibling } from '../record/record-state.js'
 
-/** Another replica's response to a poll for one key. Dead and incomplete replicas have no response. */
+/**
+ * Another replica's response when asked for its record of one key. Replicas that are dead or recovering from corruption
+ * have no such response.
+ */
 export interface ReplicaResponse {
   readonly member: MemberNumber
   readonly record: Uint8Array | undefined
   readonly state: RecordState | undefined
-  /** The replica's repaired watermark. A new replica has none yet, and reports 0. */
+  /**
+   * The replica's repaired watermark: the timestamp up to which all replicas have every write. A new replica has none
+   * yet, and reports 0.
+   */
   readonly repairedMs: number
 }
 
@@ -32,8 +38,8 @@ export type ValueVerdict = 'live' | 'deleted' | 'unconfirmed' | 'disputed'
 
 /**
  * Decides from the other replicas' responses whether a local value was deleted. `others` is the number of those
- * replicas. The target of a move (`isTarget`) is not a replica yet, and decides in place of the one replica that it
- * copied the value from.
+ * replicas. `isTarget` means that the partition is still being copied to this node. The one replica that supplied the
+ * value then need not confirm the deletion.
  */
 export function evaluateValue(
   value: Sibling,

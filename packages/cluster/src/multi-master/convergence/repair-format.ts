@@ -43,17 +43,20 @@ export interface PullResponse {
   readonly hasMore: boolean
 }
 
-/** The repair watermarks that each member periodically sends to all others. See `RepairRounds`. */
+/**
+ * The anti-entropy progress that each member periodically sends to all others, from which they derive which tombstones
+ * can be purged. See `RepairRounds`.
+ */
 export interface RepairReport {
   readonly epoch: number
   readonly wallMs: number
   readonly fencedMs: number
   /**
-   * Partitions whose pulled watermark must not advance on this report. The sender holds hints for them, may hold their
-   * records without being a replica, or is refetching them after corruption.
+   * Partitions for which the receiver must not advance its `pulledMs` on the basis of this report. The sender holds
+   * hints for them, may hold their records without being a replica, or is recovering them from corruption.
    */
   readonly blocked: ReadonlySet<number>
-  /** The sender's pulled watermark for each partition: it has every write with a timestamp up to this time. */
+  /** For each partition, the timestamp up to which the sender has fetched every write. */
   readonly pulledMs: ReadonlyMap<number, number>
 }
 

@@ -16,30 +16,38 @@ export interface RoundDeps {
   readonly pulls: PullScheduler
   readonly send: SendCold
   /**
-   * Returns the partitions whose pulled watermark must not advance on this node's report. See `RepairReport.blocked`.
+   * Returns the partitions for which this node's report must keep replicas from declaring that they have all writes.
+   * See `RepairReport.blocked`.
    */
   blocked(): Iterable<number>
-  /** Called when the partition's repaired watermark (`repairedMs`) has advanced. */
+  /**
+   * Called when the partition's `repairedMs`, the timestamp up to which all replicas have every write, has advanced.
+   */
   onRepaired(partition: number): void
 }
 
 /**
- * Runs periodic anti-entropy: it pulls each partition from the other replicas once per `repairIntervalMs`, and derives
- * which tombstones are safe to purge (docs/cluster/repair.md). `Repair` drives it. There is no leader: each member
- * reports to all others, and computes three watermarks.
+ * Runs periodic anti-entropy: it fetches each partition from the other replicas once per `repairIntervalMs`, and
+ * derives which tombstones are safe to purge (docs/cluster/repair.md). `Repair` drives it. There is no leader: each
+ * cluster member reports to all others, and computes three timestamps in turn.
  *
- * 1. fenced: the slowest member's clock minus the grace period. No new write up to this timestamp is minted or
- *    accepted.
- * 2. pulled: the lowest fence of all members when the last complete pull from all other replicas began.
- * 3. repaired: the lowest pulled time of all replicas. Tombstones up to this time may be purged.
+ * 1. `fencedMs`: this member neither issues nor accepts new writes up to this timestamp. It is the slowest member's
+ *    clock minus the grace period.
+ * 2. `pulledMs`: this member has every write of the partition up to this timestamp. It is the lowest `fencedMs` in the
+ *    cluster at the start of the last complete fetch from all other replicas.
+ * 3. `repairedMs`: all replicas of the partition have every write up to this timestamp, so tombstones up to it may be
+ *    purged. It is the lowest `pulledMs` of those replicas.
  */
 export class RepairRounds {
   wakeAtMs = 0
   readonly #deps: MultiMasterDeps
   readonly #round: RoundDeps
-  /** The last report of each member, this one included. */
+  /** The latest anti-entropy progress report of each member, including this node. */
   readonly #reports = new Map<MemberNumber, RepairReport>()
-  /** This node's pulled watermark for each partition. It is valid only for the replica set of `replicaEpoch`. */
+  /**
+   * For each partition, the timestamp up to which this node has fetched every write. It is valid only for the replica
+   * set of `replicaEpoch`.
+   */
   readonly #pulled = new Map<number, { replicaEpoch: number; ms: number }>()
   readonly #dueAtMs: number[] = []
   readonly #pulling = new Set<number>()
@@ -55,8 +63,8 @@ export class RepairRounds {
   }
 
   /**
-   * Withdraws the pulled watermark of a partition that is about to lose records, and schedules an immediate report to
-   * the other members.
+   * Stops reporting that this node has all writes of a partition (`pulledMs`), because the partition is about to lose
+   * records. Schedules an immediate report to the other members.
    */
   invalidate(partition: number): void {
     this.#pulled.delete(partition)
@@ -71,7 +79,7 @@ export class RepairRounds {
     this.wakeAtMs = now.monotonicMs + Math.min(checkEveryMaxMs, intervalMs / checksPerInterval)
     if (buckets.length === 0 || intervalMs === Number.POSITIVE_INFINITY) return
     if (now.monotonicMs >= this.#nextReportAtMs) this.#report(now)
-    // Skip moving partitions, which their new replicas pull anyway.
+    // Skip partitions that are being moved, because their new replicas fetch all records anyway.
     const moving = new Set(moves.map(({ partition }) => partition))
     for (const [partition, replicas] of claim.entries()) {
       if (!replicas.includes(self) || moving.has(partition)) continue
@@ -89,8 +97,8 @@ export class RepairRounds {
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
-    // Writing the fence also makes the pulled records durable. Otherwise a power loss could undo them after other
-    // members have relied on the report.
+    // Persisting `fencedMs` also makes the records fetched so far durable. Otherwise a power loss could undo them after
+    // other members have relied on this node's report that it has them.
     const reachesDisk =
       storeErrorOf(() => local.watermarks.raiseFence(slowestMs - config.tombstoneGraceMs)) === undefined
     const { fencedMs } = local.watermarks
@@ -107,8 +115,8 @@ export class RepairRounds {
   }
 
   /**
-   * Pulls a partition from its live replicas. The pulled watermark advances only if the pull completes and no replica
-   * was dead.
+   * Fetches a partition from its live replicas. The timestamp up to which this node has all writes (`pulledMs`)
+   * advances only if the fetch completes and no replica was dead.
    */
   #pull(partition: number): void {
     const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)

@@ -188,7 +188,8 @@ test('after a collection the node mints dots that no earlier context covers', ()
   of.stores[1]!.restart()
   of.start(1)
   of.put(1, 'key', 'new', { bucket: 's' })
-  // The old context covers earlier counters, but not that of the new write.
+  // The causal context from before the deletion covers only earlier dots, so this write must not replace the value
+  // `new`.
   of.put(2, 'key', 'newer', { bucket: 's', context: read.context })
   expect(valuesOf(of.get(3, 'key', { bucket: 's' })).sort()).toEqual(['new', 'newer'])
 })
@@ -207,7 +208,8 @@ test('a session can read a key that was collected since it saw it', () => {
   // Read through a replica, and through a node that is not a replica.
   for (const through of [1, 4])
     expect(of.get(through, 'key', { level: 'session', sessionContext }).status, `through ${through}`).toBe('notFound')
-  // Another client writes the key again. The new history does not contain what the session has seen.
+  // Another client writes the key again. The new record's version vector does not cover the write that the session has
+  // seen.
   of.put(2, 'key', 'again')
   for (const through of [1, 4, 3]) {
     const read = of.get(through, 'key', { level: 'session', sessionContext })

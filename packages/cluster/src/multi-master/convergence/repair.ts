@@ -30,8 +30,8 @@ const scrubsMax = 16
  * scrubs, and dropping partitions that have moved away (docs/cluster/repair.md).
  *
  * This class only owns and connects the components. `MultiMasterNode` passes it timer ticks, topology changes and
- * repair messages, and only members' messages are accepted. Scans advance in pages, so that they do not block the event
- * loop.
+ * repair messages, and only members' messages are accepted. Scans advance in small batches, so that they do not block
+ * the event loop.
  */
 export class Repair implements ColdReceiver {
   readonly trees: PartitionTrees
@@ -80,12 +80,14 @@ export class Repair implements ColdReceiver {
       blocked: () => [...hints.partitions.keys(), ...this.#drop.unchecked, ...watermarks.incomplete],
       onRepaired: (partition) => this.collection.schedule(partition),
     })
-    // The fence is persistent, so after a restart the hybrid clock must start above it, regardless of the wall clock.
+    // This node rejects writes with timestamps up to `fencedMs`, which survives restarts. The hybrid clock must
+    // therefore start above it, regardless of the wall clock.
     deps.clock.raise(watermarks.fencedMs + 1)
   }
 
   get wakeAtMs(): number {
-    // Wake immediately while any scan is running, because scans advance by one page per turn.
+    // Wake immediately while any store scan is running, because a scan reads only one batch of records per event loop
+    // turn.
     if (this.trees.isBuilding || this.#unscanned.length > 0 || this.collection.cursors.size > 0) return 0
     let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
@@ -105,14 +107,17 @@ export class Repair implements ColdReceiver {
     this.pulls.onTimer(now)
   }
 
-  /** Scans all partitions after the store has reported a corrupt block. Partitions that fail to read are refetched. */
+  /**
+   * Scans all partitions after the store has reported a corrupt block. Partitions that fail to read are recovered from
+   * other replicas.
+   */
   findDamage(): void {
     this.#unscanned = [...this.#deps.routes.topology.claim.keys()]
   }
 
   /**
-   * Marks replicated partitions as incomplete. Call this before the store discards writes, and call `refetchAll`
-   * afterwards, even after an error.
+   * Marks replicated partitions as incomplete, so that they serve no clients until recovered from other replicas. Call
+   * this before the store discards writes, and call `refetchAll` afterwards, even after an error.
    *
    * @throws the store's errors
    */
@@ -143,7 +148,7 @@ export class Repair implements ColdReceiver {
     return this.#refetch.partitionsWithLosses
   }
 
-  /** Number of partitions that are being refetched or waiting for it. */
+  /** Number of partitions that are being recovered from corruption or waiting for it. */
   get damagedPartitions(): number {
     return this.#refetch.partitions
   }

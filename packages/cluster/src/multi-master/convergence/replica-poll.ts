@@ -14,7 +14,7 @@ const timeoutMs = 3000
 
 export interface PollResult {
   readonly responses: ReplicaResponse[]
-  /** Replicas that cannot read the key, or are refetching the partition. */
+  /** Replicas that cannot read the key, or are recovering the partition from corruption. */
   readonly incomplete: MemberNumber[]
 }
 
@@ -24,7 +24,8 @@ interface PendingPoll extends PendingRequest, PollResult {
 }
 
 /**
- * Returns the replicas that serve reads, except `self`. Unlike the target of a move, they hold the entire partition.
+ * Returns the replicas that serve reads, except `self`. These hold the entire partition, unlike a node to which it is
+ * still being copied.
  */
 export const otherReplicas = ({ members, readSets }: Route, self: MemberNumber): MemberNumber[] =>
   members.filter((member, index) => member !== self && readSets[0]! & (1 << index))

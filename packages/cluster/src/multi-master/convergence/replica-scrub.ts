@@ -6,8 +6,8 @@ import type { PullScheduler, PullSource } from './pull-scheduler.js'
 import { otherReplicas } from './replica-poll.js'
 
 /**
- * Maximum attempts per partition. A pull fails after 5 seconds without progress, and building the first hash tree of a
- * large partition may take longer.
+ * Maximum attempts to scrub one partition. An attempt fails after 5 seconds without progress, and building the first
+ * hash tree of a large partition may take longer.
  */
 const triesMax = 12
 const retryMs = 250
@@ -67,7 +67,10 @@ export class ReplicaScrub {
     this.#pulls.pull(this.#partition, liveSources, 'scrub', onDone, this.#findings)
   }
 
-  /** Returns the replicas to compare with. The target of a move is skipped, and compares nothing if it is this node. */
+  /**
+   * Returns the replicas to compare the current partition with. A node to which the partition is still being copied is
+   * skipped. If this node is such a node, it compares nothing.
+   */
   #sources(): PullSource[] {
     const { routes, self } = this.#deps
     return this.#pulls.sourcesOf(this.#partition).filter(({ n, member }) => {

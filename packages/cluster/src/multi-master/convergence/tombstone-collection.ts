@@ -11,13 +11,13 @@ const pageSize = 128
  * Purges tombstones and expired records once all replicas are known to have them, that is, once the partition's
  * repaired watermark has passed them (docs/cluster/repair.md).
  *
- * `Repair` schedules a partition whenever its watermark advances, and runs one page per turn. Only the hash tree leaves
- * that may hold such records are scanned.
+ * `Repair` schedules a partition whenever its watermark advances, and scans one batch of records per event loop turn.
+ * Only the hash tree leaves that may hold such records are scanned.
  */
 export class TombstoneCollection {
-  /** Number of records removed. */
+  /** Number of tombstones and expired records purged so far. */
   collected = 0
-  /** The pending scans by partition. Each step of a scan reads one page. */
+  /** The pending scans for purgeable records, by partition. Each step of a scan reads one batch of records. */
   readonly cursors = new Map<number, Iterator<void>>()
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -32,8 +32,8 @@ export class TombstoneCollection {
   }
 
   /**
-   * Scans one page of one partition. After a store error, the partition is not scanned again until its repaired
-   * watermark advances.
+   * Scans one batch of one partition's records, and purges what it can. After a store error, the partition is not
+   * scanned again until anti-entropy advances its `repairedMs`.
    */
   step(): void {
     const [partition, scan] = this.cursors.entries().next().value!
@@ -46,7 +46,8 @@ export class TombstoneCollection {
   *#collect(partition: number): Generator<void> {
     const trees = this.#trees
     while (trees.of(partition) === undefined && !trees.unreadable.has(partition)) yield
-    // A damaged partition has no tree and thus no per-leaf times, so all its leaves must be scanned.
+    // A damaged partition has no hash tree, and thus no record of which leaves hold purgeable records, so all its
+    // leaves must be scanned.
     const times = trees.of(partition)?.collectable ?? new CollectableTimes().markAllDue()
     const leaves = times.takeDue(this.#deps.local.watermarks.repairedMs[partition]!)
     if (leaves.length === 0) return
@@ -59,8 +60,8 @@ export class TombstoneCollection {
   }
 
   /**
-   * Purges the collectable records in these leaves of a bucket, and adds the remaining records to `times`. A page may
-   * span many leaves.
+   * Removes the purgeable tombstones and expired records in these hash tree leaves of a bucket, and registers the
+   * remaining records in `times`. One store read may span many leaves.
    */
   *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
     const { store, local } = this.#deps

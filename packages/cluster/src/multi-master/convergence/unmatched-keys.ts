@@ -9,8 +9,8 @@ const pageSize = 128
 
 /**
  * Finds candidates for resurrected values by comparing the local records with those that another replica sent for the
- * same leaves. Each step reads about one page. It yields the keys with a value that is timestamped up to `throughMs`
- * and that the other replica has not seen.
+ * same hash tree leaves. Each step reads about `pageSize` records. It yields the keys with a value that is timestamped
+ * up to `throughMs` and that the other replica has not seen.
  *
  * @throws the store's errors
  */

@@ -21,7 +21,7 @@ export class BucketScans {
     this.#deps = deps
   }
 
-  /** Starts reading one page of a bucket at a quorum. See `QuorumScan.run`. */
+  /** Starts reading one page of a bucket's keys from a quorum of replicas. See `QuorumScan.run`. */
   page(host: QuorumScanHost, range: QuorumScanRange): ScanRounds<ScannedPage | undefined> {
     return new QuorumScan(this.#deps, host, range).run()
   }
@@ -33,8 +33,8 @@ export class BucketScans {
   }
 
   /**
-   * Returns the node that should run a range job on a partition of the bucket: the first live replica that may mint
-   * writes, or else this node.
+   * Returns the node that should run a scatter-gather operation (range job) on a partition of the bucket: the first
+   * live replica that may coordinate writes, or else this node.
    */
   workerOf(bucket: number, partition: number): MemberNumber {
     const { routes, self } = this.#deps

@@ -52,8 +52,8 @@ export interface ScannedKey {
    */
   readonly differs: boolean
   /**
-   * With `queriesAll`, the r that a read of the key needs to include all replicas that responded. Absent if the
-   * bucket's r is enough, or if no r is.
+   * The read quorum with which the caller must read this key to include all replicas that responded to the scan. Set
+   * only with `queriesAll`, and absent if the bucket's r is enough or if no valid quorum is.
    */
   readonly r?: number | undefined
   /**
@@ -65,7 +65,9 @@ export interface ScannedKey {
 
 export interface ScannedPage {
   readonly keys: ScannedKey[]
-  /** The key up to which the page is complete, or `undefined` if the scan reached the end of the partitions. */
+  /**
+   * The key up to which this page of results is complete, or `undefined` if the scan reached the end of the partitions.
+   */
   readonly last: Uint8Array | undefined
 }
 
@@ -113,7 +115,10 @@ export class QuorumScan {
   readonly #progress = new Map<number, PartitionProgress>()
   #records: ScannedRecord[] = []
   readonly #differing = new Set<ScannedRecord>()
-  /** Keys that a comparing replica reported, because its record matched none of the hashes. */
+  /**
+   * Keys for which a second or later replica has a record that matches none of the hashes of the first replica's
+   * records.
+   */
   readonly #extra: Position[] = []
   #last: Position | undefined
 
@@ -152,7 +157,7 @@ export class QuorumScan {
     return this.#partitionsInPage.every((progress) => this.#hasQuorum(progress)) ? this.#page() : undefined
   }
 
-  /** The partitions up to the current end of the page. */
+  /** The partitions up to and including the one in which the page of results currently ends. */
   get #partitionsInPage(): PartitionProgress[] {
     const lastPartition = this.#last?.partition ?? Number.POSITIVE_INFINITY
     return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
@@ -242,8 +247,8 @@ export class QuorumScan {
   }
 
   /**
-   * Records a response, and shortens the page if the response ended early. Returns the partitions that the replica
-   * could read.
+   * Records a replica's response. If the replica stopped at an earlier key, the page of results is cut off there.
+   * Returns the partitions that the replica could read.
    */
   #recordResponse(
     member: MemberNumber,
@@ -282,8 +287,8 @@ export class QuorumScan {
     const keys: ScannedKey[] = []
     let next = 0
     /**
-     * Adds the extra keys that sort before the record, without duplicates. Returns whether the record's own key is also
-     * an extra key.
+     * Adds the keys that only the hash comparison reported (`extra`) and that sort before the record, without
+     * duplicates. Returns whether the record's own key was also reported.
      */
     const addExtra = (record: Position | undefined): boolean => {
       let hasKey = false

@@ -24,17 +24,17 @@ import {
 const scannedMax = 4096
 const scannedBytesMax = 8 << 20
 /**
- * A comparison may read this many times as much as a scan, so that it usually covers the scanned range even if the
- * replicas differ.
+ * A hash comparison request may read this many times as much as a scan request. It then usually covers the entire key
+ * range that the scanning replica returned, even if the replicas differ.
  */
 const compareWorkFactor = 1.5
-/** Maximum total size of the keys in a comparison's response. */
+/** Maximum total size of the differing keys that a replica returns for one hash comparison request. */
 const extraBytesMax = 128 << 10
 const noBytes = new Uint8Array()
 
 /**
- * Receives a borrowed key and record, and the record's hash as in `ScannedRecord`. Returns false to end the scan after
- * this record.
+ * Receives a key and record, both valid only during the call, and the record's hash as in `ScannedRecord`. Returns
+ * false to end the scan after this record.
  */
 type Visitor = (partition: number, key: Uint8Array, record: Uint8Array, hash: number) => boolean
 

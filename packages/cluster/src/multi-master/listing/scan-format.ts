@@ -35,7 +35,10 @@ export interface ScanRequest extends ScanRange {
   readonly bytesMax: number
 }
 
-/** Asks a further replica to compare its records with the hashes of a scanned page. */
+/**
+ * Asks a replica to compare its records with the hashes of the records that another replica returned for the same
+ * range.
+ */
 export interface CompareRequest extends ScanRange {
   readonly about: 'bucket-compare'
   /** The last stored key to compare. If absent, the comparison runs to the end of the partitions. */
@@ -65,7 +68,7 @@ export interface CompareResponse extends ScanEnd {
 
 export interface ScannedRecord {
   readonly partition: number
-  /** The stored key, including its bucket and leaf prefix. */
+  /** The key as stored: the bucket number and hash tree leaf, followed by the client's key. */
   readonly key: Uint8Array
   /** The encoded record. Empty if the requested detail is `none`. */
   readonly record: Uint8Array

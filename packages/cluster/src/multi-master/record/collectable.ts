@@ -15,13 +15,14 @@ import { compareWinners } from './record-state.js'
 
 /**
  * Whether a record may be purged: each sibling is timestamped up to `throughMs`, and is a tombstone or has expired by
- * then. The result depends only on the record and the repair watermark, not on a local clock, so all replicas decide
- * alike.
+ * then. `throughMs` is the timestamp up to which all replicas have every write. No local clock is involved, so all
+ * replicas decide alike.
  */
 export const isCollectable = (record: Uint8Array, throughMs: number): boolean => collectableAtMs(record) <= throughMs
 
 /**
- * Returns the lowest `throughMs` at which the record is collectable, or Infinity if it has a value that never expires.
+ * Returns the lowest `throughMs` at which `isCollectable` allows purging the record, or Infinity if the record has a
+ * value that never expires.
  */
 export function collectableAtMs(record: Uint8Array): number {
   let atMs = 0
@@ -46,8 +47,9 @@ export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | und
 }
 
 /**
- * Whether replacing `before` with `record` counts as a deletion, which a full disk must accept. It does unless the
- * latest new sibling is a value, so a new tombstone may come with concurrent values.
+ * Whether replacing `before` with `record` counts as a deletion, which must be accepted even on a full disk. Only the
+ * latest added sibling decides: the result is true if it is a tombstone, even if concurrent values arrive with it, or
+ * if no sibling is added.
  */
 export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): boolean {
   const history = before === undefined ? emptyVector : decodeRecord(before).history

@@ -23,8 +23,8 @@ import { decodeRecord, flagsAt, historyAt, historyCountAt, siblingsAt, stampMsAt
  */
 export interface Context {
   /**
-   * CRC-32 of the stored key. It prevents use with another key, where the history would cover writes that the client
-   * has never seen.
+   * CRC-32 of the stored key. It prevents using the context with another key, where its version vector would cover
+   * writes that the client has never seen.
    */
   keyHash: number
   history: VersionVector
@@ -38,7 +38,7 @@ export interface Context {
 
 export const contextMagic = 0xc2
 export const sessionMagic = 0xc5
-/** Maximum number of contexts in a session. Beyond that, the two oldest are joined. */
+/** Maximum number of causal contexts that a session keeps for one key. Beyond that, the two oldest are merged. */
 const sessionContextsMax = 8
 
 const stampAt = 1
@@ -61,7 +61,7 @@ export function encodeContext(context: Context): Uint8Array {
 }
 
 /**
- * Returns the causal context for a client that has read the record. The history is copied as bytes, because both
+ * Returns the causal context for a client that has read the record. The version vector is copied as bytes, because both
  * formats encode it identically.
  */
 export function contextOf(key: Uint8Array, record: Uint8Array): Uint8Array {
@@ -76,7 +76,10 @@ export function contextOf(key: Uint8Array, record: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** Whether the context's history equals the record's, which is the usual case. Compares bytes without decoding. */
+/**
+ * Whether the causal context's version vector equals the record's, which is the usual case. Compares bytes without
+ * decoding.
+ */
 export function hasSeenRecord(context: Uint8Array, record: Uint8Array): boolean {
   const vectorEnd = siblingsAt(record)
   if (context[0] !== contextMagic || context.length !== vectorAt + vectorEnd - historyAt) return false
@@ -121,13 +124,13 @@ export function coversSession(
 }
 
 /**
- * Joins two contexts of a session, whose operations may run on nodes that have not seen each other's writes.
+ * Joins two causal contexts of a session, whose operations may run on nodes that have not seen each other's writes.
  *
  * The result is for reads only. A write with it could overwrite values that the client has never seen together.
  *
- * Two contexts stay separate if neither covers the other. This happens when a key is deleted, purged and written again
- * during the session, because the new record does not contain the old history. Only the old context's timestamp shows
- * whether a node may have purged the writes that it covers.
+ * The result keeps two contexts separate if neither covers the other. This happens when a key is deleted, purged and
+ * written again during the session, because the new record lacks the old version vector. The old context must then keep
+ * its own timestamp, which shows whether a node may have purged the writes that it covers.
  */
 export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a

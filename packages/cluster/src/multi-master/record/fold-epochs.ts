@@ -5,8 +5,9 @@ import { joinVectors } from '../causality/version-vector.js'
 import { decodeRecord, encodeRecord, historyAt, siblingsAt } from './record-format.js'
 
 /**
- * Prunes the record's version vector: the entries for earlier epochs of the actor's member become one entry that covers
- * them all (see `foldOf`). The record must have seen every dot of those epochs that exists for its key.
+ * Prunes the record's version vector. `actor` is a member in one epoch, and all entries for that member's earlier
+ * epochs are replaced by one summary entry (see `foldOf`). The record must have seen every write to its key from those
+ * epochs.
  */
 export function foldEpochs(record: Uint8Array, actor: Actor): Uint8Array {
   const fold = foldOf(actor)

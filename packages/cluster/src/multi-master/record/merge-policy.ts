@@ -2,7 +2,10 @@ import type { Resolution, ResolutionCounters } from '../../port/resolution.js'
 import { covers, joinVectors } from '../causality/version-vector.js'
 import { compareDots, compareWinners, type RecordState, type Sibling, winnerOf } from './record-state.js'
 
-/** Merges two states under the bucket's rule. The result is the same on every node and in every order of merges. */
+/**
+ * Merges two replicas' states of a key under the bucket's conflict resolution rule. The result is the same on every
+ * node and in every order of merges.
+ */
 export function mergeByRule(
   a: RecordState,
   b: RecordState,
@@ -10,8 +13,8 @@ export function mergeByRule(
   counters?: ResolutionCounters,
 ): RecordState {
   const siblings = resolution.rule === 'lww' ? [] : concurrentSiblings(a, b, counters)
-  // Without `lww`, only a forged context can leave no sibling. Fall back to the last writer then, because a record must
-  // not be empty.
+  // Under `lww`, keep the latest write. Under other rules, the merge leaves no sibling only after a forged causal
+  // context. Keep the latest write then too, because a record must not be empty.
   if (siblings.length === 0) siblings.push(lastWriter(a, b, counters))
   return { history: joinVectors(a.history, b.history), siblings }
 }
@@ -31,10 +34,10 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
 }
 
 /**
- * Returns the sibling with the latest timestamp, even if the other history covers it, so that every merge order gives
- * the same record. Merging by causality first would not: after one merge has dropped the loser, another could treat the
- * remaining sibling as overwritten, leaving none. An overwritten value never wins, because a write's timestamp is later
- * than those of all writes that it has seen.
+ * Returns the sibling with the latest timestamp, even if the other state's version vector covers it, so that every
+ * merge order gives the same record. Checking causality first would be order-dependent: after one merge has dropped the
+ * loser, another could treat the winner as overwritten, leaving no sibling. An overwritten value never wins, because a
+ * write's timestamp is later than those of all writes that it has seen.
  */
 function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling {
   const left = winnerOf(a.siblings)

@@ -40,7 +40,10 @@ export interface NewWrite {
   requestLow: number
 }
 
-/** The writer's identity and clock, and the bucket's conflict rule. One object is reused for all writes. */
+/**
+ * The inputs for assigning a write's dot and timestamp: the writer's identity and clock, and the bucket's conflict
+ * rule. One object is reused for all writes.
+ */
 export interface MintParams {
   actor: Actor
   /**
@@ -81,9 +84,9 @@ const containsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }:
   siblings.some((each) => each.requestHigh === requestHigh && each.requestLow === requestLow)
 
 /**
- * Validates a client's context. It may cover other actors' writes that this replica has not received yet, but not
- * unknown writes of this actor. If it covers nothing new, its timestamp is ignored, because the record's own timestamps
- * are at least as late.
+ * Validates a client's causal context. It may cover other nodes' writes that this replica has not received yet, but not
+ * writes that this replica supposedly made and does not know. If the context covers nothing new, its timestamp is
+ * ignored, because the record's own timestamps are at least as late.
  */
 export function acceptContext(
   context: Context,
@@ -152,8 +155,9 @@ function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: Hybrid
 }
 
 /**
- * Fast path of `mintRecord` for a write that overwrites all siblings: a put without a context under last-write-wins, or
- * a write whose context matches the record exactly. It copies and patches the encoded history without decoding it.
+ * Fast path of `mintRecord` for a write that overwrites all siblings: a put without a causal context under
+ * last-write-wins, or a write whose context matches the record exactly. It copies and patches the encoded version
+ * vector without decoding it.
  */
 function overwrite(
   existing: Uint8Array,

@@ -10,15 +10,15 @@ import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './recor
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /**
- * Sibling and size limits of a restored record. They exceed what 15 replicas can accept independently, at 255 siblings
- * and 4 MiB each.
+ * Sibling and size limits for a record that a restore or import writes. They exceed the merge of 15 replicas that have
+ * each accepted 255 siblings and 4 MiB on their own.
  */
 export const restoredSiblingsMax = 4096
 export const restoredBytesMax: number = 64 << 20
 const replicasMax = 15
 /**
- * Size limit of a record to which a restore adds values. It exceeds the 20 MiB that five replicas can accept
- * independently.
+ * Size limit of a record to which a restore adds values. It exceeds the 20 MiB that a merge yields if five replicas
+ * have each accepted 4 MiB on their own.
  */
 const addedBytesMax = 24 << 20
 
@@ -39,8 +39,8 @@ export function mintRestored(
 ): Uint8Array {
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
   const seen = context && acceptContext(decodeContext(context), before, params, wallMs)
-  // Mint a placeholder write to obtain the history, the first dot and timestamp, and the siblings that the context does
-  // not cover.
+  // Apply a placeholder write to obtain the new version vector, the first dot and timestamp, and the siblings that the
+  // causal context does not cover.
   const unlimited = { ...params, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
   const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
   const first = siblings.find(({ value }) => value === placeholder.value)!

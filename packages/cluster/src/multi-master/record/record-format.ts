@@ -41,8 +41,8 @@ export const requestFlag = 4
 export const expiresAtMax = 2 ** 48 - 1
 const historyEntriesMax = 0xffff
 /**
- * Maximum history length for a new write. It is low enough that merges of several such records still fit the format.
- * Real histories have a few tens of entries.
+ * Maximum number of version vector entries after a new write. It is low enough that merges of several such records
+ * still fit the format. Real version vectors have a few tens of entries.
  */
 const mintedEntriesMax = 1 << 14
 
@@ -182,8 +182,8 @@ export function decodeRecord(bytes: Uint8Array): RecordState {
 
 /**
  * Throws CASKADE_CORRUPTION unless the bytes are a canonical record. Every record from the network must pass this
- * check, after which no function in this file reads out of bounds. The cost depends on the number of history entries
- * and siblings, not on the size of the values.
+ * check, after which no function in this file reads out of bounds. The cost depends on the number of version vector
+ * entries and siblings, not on the size of the values.
  */
 export function checkRecord(bytes: Uint8Array): void {
   const problem = findRecordProblem(bytes)
@@ -224,8 +224,8 @@ function findRecordProblem(bytes: Uint8Array): string | undefined {
 }
 
 /**
- * Throws CASKADE_BAD_CONTEXT if the counter or the history would not fit the format. Only forged contexts can cause
- * that.
+ * Throws CASKADE_BAD_CONTEXT if a new write's dot counter or version vector would not fit the record format. Only
+ * forged causal contexts can cause that.
  */
 export function checkMintable(counter: number, historyEntries: number): void {
   if (counter > counterMax || historyEntries > mintedEntriesMax)

@@ -17,7 +17,7 @@ type Step =
   /** Reads at `reader`, then writes at `replica` with the context of that read. A `blind` write has no context. */
   | { type: 'write'; replica: number; reader: number; blind: boolean; tombstone: boolean; wallMs: number }
   | { type: 'merge'; replica: number; from: number }
-  /** The replica raises its minting epoch, as after a loss of data. */
+  /** The replica starts a new epoch, as after a loss of data, so that its later writes have a new actor id. */
   | { type: 'epoch'; replica: number }
   /** Retries an earlier write at this replica, with the same request id. */
   | { type: 'retry'; replica: number; write: number; wallMs: number }
@@ -68,7 +68,7 @@ class KeyWorld {
   readonly replicas: Replica[]
   /** Every record that any replica has had. */
   readonly records: Uint8Array[] = []
-  /** All dots that were minted. */
+  /** All dots that were assigned to writes. */
   readonly dots: string[] = []
   /** Timestamps of the writes, by write number. */
   readonly stamps: [number, number, number][] = []

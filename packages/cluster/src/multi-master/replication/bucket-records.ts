@@ -7,14 +7,14 @@ import { resultOfRead } from './key-result.js'
 import { RoutingTable } from './route.js'
 import { clientKeyOf, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
 
-/** One page of a key listing. All keys are stored keys, with their bucket and leaf prefix. */
+/** One page of results of a key scan. All keys are as stored, prefixed with the bucket number and hash tree leaf. */
 export interface KeyPage {
   readonly keys: Uint8Array[]
   /** The key up to which the page is complete, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
-/** Maximum number of records that one page scans. */
+/** Maximum number of records that are scanned for one page of results. */
 const scannedMax = 4096
 const scannedBytesMax = 16 << 20
 const pageBytesMax = 1 << 20
@@ -82,8 +82,8 @@ export class BucketRecords {
   }
 
   /**
-   * Merges the pages of several nodes into one sorted page without duplicates. It ends where the earliest of the pages
-   * ends.
+   * Merges several nodes' pages of keys into one sorted page without duplicates. The result ends at the lowest `last`
+   * key of the inputs.
    */
   merge(pages: readonly KeyPage[]): KeyPage {
     const compare = (a: Uint8Array, b: Uint8Array) =>

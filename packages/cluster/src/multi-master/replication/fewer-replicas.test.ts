@@ -4,7 +4,8 @@ import { applyMoveStep } from '../../coordination/move-changes.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 
 /**
- * Begins to lower n from 3 to 1, and lets the replicas pull from each other. The returned function finishes the change.
+ * Begins to lower the replication factor from 3 to 1, and lets the replicas fetch each other's records. The returned
+ * function finishes the change.
  */
 function lowerN(cluster: SmallCluster): () => void {
   cluster.adopt({ ...alterBucket(cluster.topology, 'b', { n: 1, r: 1, w: 1 }), epoch: 2 })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defaultNodeConfig } from '../../port/node-config.js'
 import { idOf, SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 
-// Members 1 to 3 are the replicas, and member 1 is the preferred one for writes.
+// Members 1 to 3 are the replicas, and member 1 is the preferred coordinator of writes.
 const put = { type: 'put', key: text('k'), value: text('v') } as const
 const contactedMinter = (cluster: SmallCluster) => {
   cluster.run(5)

@@ -27,12 +27,13 @@ interface ForwardedWrite extends PendingRequest {
   minter: Peer | undefined
   sentAtMs: number
   /**
-   * The value of `minter.queue.frames` when the write was queued. A higher count means that the write has been sent.
+   * The number of network frames sent to the chosen replica (`minter.queue.frames`) when the write was queued. Once the
+   * count is higher, the write has been sent.
    */
   frames: number
 }
 
-/** Interval at which an overdue write checks whether its replica has become unreachable. */
+/** Interval at which a forwarded write whose response is overdue checks whether its replica has become unreachable. */
 const checkEveryMs = 100
 
 /** Statuses that fail a write without trying another replica. */
@@ -113,8 +114,8 @@ export class Forwarder {
   }
 
   /**
-   * Returns the index in `members` of the first untried minter that is responsive, or else at least reachable. Returns
-   * -1 if there is none.
+   * Chooses the replica that should coordinate the write: the first untried candidate that is responsive, or else at
+   * least reachable. Returns its index in `members`, or -1 if there is none.
    */
   #bestMinter({ tried, write }: ForwardedWrite, { members, minters }: Route): number {
     const { peers, self } = this.#deps
@@ -123,7 +124,8 @@ export class Forwarder {
     for (const index of minters) {
       if (tried & (1 << index)) continue
       const isSelf = members[index] === self
-      // A replica mints its own clients' `eventual` writes, so that they depend on no particular other node.
+      // If this node is a replica, it coordinates its own clients' sloppy-quorum (`eventual`) writes, so that they
+      // depend on no particular other node.
       if (isSelf && write.sloppy) return index
       const level = isSelf || lowestLevel === suspicion.none ? suspicion.none : peers.suspicionOf(members[index]!)
       if (level >= lowestLevel || (level === suspicion.unresponsive && peers.isUnreachable(peers.of(members[index]!)!)))

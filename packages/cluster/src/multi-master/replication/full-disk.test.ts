@@ -28,7 +28,7 @@ describe.each([defaultBucket, siblingsBucket])('with $resolution.rule', (bucket)
     const of = new SmallCluster({ nodes: n, replicas, config, buckets: [{ ...bucket, n, r: quorum, w: quorum }] })
     succeeded(of.put(1, 'key', 'value', { bucket: name, level: 'all' }))
     fill(of, 'reserve')
-    // Crash all replicas, so that the next write must persist a new minting epoch.
+    // Crash all replicas, so that the next write must first persist a new `MintingEpoch` on the full disk.
     for (const member of replicas) of.crash(member)
     expect(of.put(n, 'other', 'value', { bucket: name })).toMatchObject({ code: 'CASKADE_DISK_FULL' })
     expect(remove(of, n, name).status).not.toBe('error')

@@ -132,7 +132,7 @@ test('a damaged record is never returned, and is replaced from the other owners'
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['v'])
   cluster.run(5)
   expect(cluster.stored(1, 'k')).toEqual(cluster.stored(2, 'k'))
-  // The damaged record may have contained dots of this node.
+  // The node has a new actor id, so that it cannot reuse a dot that the damaged record may have contained.
   expect(cluster.nodes[1]!.epoch.actor).toBe(actor + 1)
 })
 

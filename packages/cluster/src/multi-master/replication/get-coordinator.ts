@@ -48,7 +48,10 @@ interface PendingRead extends PendingRequest {
   merged: Uint8Array | undefined
   /** Replicas known to have `merged` durably. */
   holders: number
-  /** The highest repaired watermark that any responding replica has reported for the partition. */
+  /**
+   * The timestamp up to which all replicas have every write of the partition, as the maximum that any responding
+   * replica has reported.
+   */
   repairedMs: number
   isRepairing: boolean
   /**
@@ -83,7 +86,7 @@ export class GetCoordinator {
     this.#messenger = messenger
   }
 
-  /** Starts a read. `avoided` is a mask of replicas to query only if the others are too few. */
+  /** Starts a read. `avoided` is a bit mask of replicas to query only if the others are too few. */
   start(read: ClientRead, now: Now, avoided = 0): void {
     const { routes } = this.#deps
     const { key, deadlineMs } = read
@@ -271,8 +274,9 @@ export class GetCoordinator {
   }
 
   /**
-   * Restarts a read, at most once, if full disks block its read repair. The replicas without the record then form a
-   * read quorum, so the retry uses them. Otherwise the key could be neither read nor deleted.
+   * Restarts a read, at most once, if replicas with full disks reject its read repair and are enough to form a read
+   * quorum. The retry avoids the replicas that hold the newest record, and so needs no such repair. Otherwise the key
+   * could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
     const { route, holders, diskFull, r } = request

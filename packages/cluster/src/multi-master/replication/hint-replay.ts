@@ -32,7 +32,7 @@ export class HintReplay {
   readonly #messenger: Messenger
   readonly #hints: HintStore
   readonly #sent: RequestTable<Hint & PendingRequest>
-  /** The name of the last hint scanned for each target. */
+  /** For each destination member, the name of the last hint that the replay has scanned. */
   readonly #cursors = new Map<MemberNumber, string>()
   #bytesLeft = 0
 
@@ -57,7 +57,8 @@ export class HintReplay {
     if (targets.length > 0 && store.prepareScan?.() === false) return
     this.wakeAtMs = nextMs
     const perInterval = (config.hintReplayBytesPerSecond * intervalMs) / 1000
-    // The allowance may become negative: a hint larger than the allowance of one interval delays the next ones.
+    // The rate limit's byte allowance may become negative: a hint larger than the allowance of one interval delays the
+    // next hints.
     this.#bytesLeft = Math.min(perInterval, this.#bytesLeft + perInterval)
     for (const sent of this.#sent.due(now.monotonicMs)) this.#sent.remove(sent)
     const inFlight = new Set([...this.#sent.pending.values()].map(({ name }) => name))
@@ -115,8 +116,8 @@ export class HintReplay {
 
 /**
  * Returns the member to deliver a hint to, or `undefined` to wait. A hint may be the last copy of an `eventual` write,
- * so it must reach a member that remains a replica. If its target does not, it goes to the first replica once the move
- * has finished.
+ * so it must reach a member that remains a replica. If the intended member is losing the partition, the hint goes to
+ * the first replica once the partition has moved.
  */
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
   if (route.retainedSets.every((set) => set & bitOf(route, target))) return target

@@ -28,7 +28,7 @@ export interface Hint {
 export class HintStore {
   /** Total size of the hints' names and records. */
   bytes = 0
-  /** Number of hints by target. */
+  /** Number of stored hints for each destination member. */
   readonly targets = new Map<MemberNumber, number>()
   /** Number of hints by partition. */
   readonly partitions = new Map<number, number>()

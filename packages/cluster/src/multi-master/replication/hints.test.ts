@@ -26,7 +26,7 @@ test('writes that an owner missed are kept as hints and sent when it is back', (
   cluster.run(1000)
   expect(missing(cluster)).toBe(0)
   expect(cluster.nodes[1]!.hints.bytes).toBe(0)
-  // The actor is unchanged, because this node still has the records and has lost no dot.
+  // The node keeps its actor id, because removing the delivered hints loses no record, so no dot can be reused.
   expect(cluster.nodes[1]!.epoch.actor).toBe(actor)
 })
 

@@ -27,15 +27,16 @@ export interface RecordObserver {
 }
 
 /**
- * This node's access to its own multi-master records. It reads, merges and mints them for the coordinators, `Replica`
- * and repair, and converts most store errors into reply statuses.
+ * This node's access to its own multi-master records. It reads and merges them and applies client writes, on behalf of
+ * the coordinators, `Replica` and repair. It converts most store errors into reply statuses.
  *
  * It reports every change to `observer`, and tracks which keys have writes that are not durable yet. It checks incoming
- * records against the repair watermarks, so that a late message cannot resurrect a purged value.
+ * records against `RepairWatermarks`, so that a late message cannot resurrect a value whose tombstone was purged.
  */
 export class LocalReplica {
   /**
-   * The record that the last call read or stored. It is borrowed from the store, except after `readOwned` and `mint`.
+   * The record that the last call read or stored. It may point into the store's buffers and must not be kept, except
+   * after `readOwned` and `mint`.
    */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
@@ -98,8 +99,8 @@ export class LocalReplica {
    * - If the local record is corrupt, the result is `damaged` and the store stays unchanged.
    * - If the record contains only a deletion that this node has already purged, the result is `ok` and nothing is
    *   stored.
-   * - If one of its siblings was deleted and purged here, the result is `overloaded`. Anti-entropy fetches the other
-   *   siblings from the replicas that minted them.
+   * - If one of its siblings was deleted and purged here, the result is `overloaded` and nothing is stored.
+   *   Anti-entropy fetches the other siblings from the replicas that created them.
    */
   applyWrite(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     if (this.watermarks.incomplete.has(partition)) return replyStatus.damaged
@@ -111,8 +112,8 @@ export class LocalReplica {
   }
 
   /**
-   * Merges a received record into the local one. Unlike `applyWrite`, it also works on an incomplete partition, and
-   * does not check for resurrected siblings.
+   * Merges a received record into the local one. Unlike `applyWrite`, it also works while the partition is being
+   * recovered from corruption, and does not check for resurrected siblings.
    */
   mergeAndStore(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)
@@ -138,7 +139,7 @@ export class LocalReplica {
     return isObsolete ? replyStatus.ok : this.applyWrite(partition, key, record, bucket)
   }
 
-  /** Whether a repair round has proved that every replica received all writes in the record. */
+  /** Whether periodic anti-entropy has proved that every replica received all writes in the record. */
   isRepaired(partition: number, record: Uint8Array, bucket: Bucket): boolean {
     return isStampedUpTo(record, this.watermarks.repairedMsFor(partition, bucket))
   }
@@ -198,10 +199,10 @@ export class LocalReplica {
       : this.put(partition, key, before, record)
   }
 
-  /** Stores a record in place of `before`, which the caller has read in the same turn. */
+  /** Stores a record in place of `before`, which the caller has read in the same event loop turn. */
   put(partition: number, key: Uint8Array, before: Uint8Array | undefined, record: Uint8Array): ReplyStatus {
-    // Notify the observer first, because `before` is borrowed from the store. If the write fails, a second call reverts
-    // the change.
+    // Notify the observer before writing, because `before` points into a store buffer that the write may overwrite. If
+    // the write fails, a second notification reverts the first.
     this.observer?.changed(partition, key, before, record)
     try {
       this.#write(partition, key, record)
@@ -227,7 +228,7 @@ export class LocalReplica {
   }
 
   /**
-   * Removes a record without leaving a tombstone. The caller must have read it in the same turn.
+   * Removes a record without leaving a tombstone. The caller must have read it in the same event loop turn.
    *
    * @throws the store's errors
    */

@@ -41,7 +41,7 @@ export class Messenger {
   }
 
   /**
-   * Forwards a client's write to the replica that should mint it. `remainingMs` is the time until the client's
+   * Forwards a client's write to the replica that should coordinate it. `remainingMs` is the time until the client's
    * deadline.
    */
   forward(to: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite): boolean {
@@ -53,9 +53,9 @@ export class Messenger {
   }
 
   /**
-   * Sends a record once the minting epoch is durable, because a crash that lost the epoch could reuse the record's dot.
-   * A replayed hint also waits until the hint itself is durable, because its target does not check it against the
-   * fence.
+   * Sends a record to a replica once this node's `MintingEpoch` is durable. The epoch is part of the record's dot, so a
+   * crash that lost it could reuse that dot. A replayed hint also waits until the hint itself is durable, because the
+   * receiver accepts hints without its check for late timestamps (`fencedMs`).
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch

@@ -121,7 +121,7 @@ test('after a crash the dots of lost writes are not reused', () => {
   cluster.put(1, 'warm', 'up', { deadlineMs: cluster.nowMs + 5 })
   for (const store of cluster.stores) store?.becomeDurable()
   cluster.run(3)
-  // Only the node that minted the write loses it.
+  // Member 1 coordinates this write, and is the only replica that loses it in the crash.
   cluster.request(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
   for (const member of [2, 3]) cluster.stores[member]!.slow = false
   cluster.run(5)
@@ -147,7 +147,7 @@ test('a record is not sent before its minting epoch is durable', () => {
 test('messages are ignored if the sender is not the member that the frame names', () => {
   const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
-  // The frames arrive from another node than the one they name.
+  // Deliver member 1's frames as if they came from node 4, which is not the sender that they name.
   for (const { to, frame } of cluster.sent.splice(0)) cluster.nodes[to]!.receive(idOf(4), frame, cluster.now())
   cluster.run(5)
   expect(cluster.stored(2, 'k')).toBeUndefined()

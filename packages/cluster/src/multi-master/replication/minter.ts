@@ -21,7 +21,10 @@ import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
 import { bucketOfKey } from './stored-key.js'
 
-/** A write that this node has minted and is replicating. Bit i of each mask stands for `route.members[i]`. */
+/**
+ * A write that this node coordinates: it has assigned the dot and timestamp, and is replicating the record. Bit i of
+ * each mask stands for `route.members[i]`.
+ */
 interface MintedWrite extends PendingRequest {
   /** The member that received the client's request. `originId` is the request's id on that member. */
   readonly origin: MemberNumber
@@ -32,8 +35,8 @@ interface MintedWrite extends PendingRequest {
   route: Route
   record: Uint8Array
   /**
-   * Progress of the write. `again` means that it was minted a second time, with a later timestamp. `answered` means
-   * that the client has its response, and only the remaining replicas are awaited.
+   * Progress of the write. `again` means that it was reissued with a later timestamp. `answered` means that the client
+   * has its response, and only the remaining replicas are awaited.
    */
   phase: 'first' | 'again' | 'answered'
   /** The merge of the records that replicas kept instead of `record`, because their timestamps are later. */
@@ -46,7 +49,10 @@ interface MintedWrite extends PendingRequest {
   failed: number
   /** Replicas for which this node has stored a hint. */
   hinted: number
-  /** Maps each contacted fallback node to the index in `route.members` of the replica whose hint it keeps. */
+  /**
+   * For each non-replica node that was sent a hint (sloppy quorum), the index in `route.members` of the replica that it
+   * stands in for.
+   */
   fallbacks: Map<MemberNumber, number> | undefined
 }
 
@@ -74,7 +80,8 @@ export class Minter {
   onForward(from: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite, now: Now): void {
     const { routes, config, loads } = this.#deps
     let status = checkTopology(this.#deps, message, true)
-    // Reject a write whose deadline has long passed. Minting it now would overwrite everything written since.
+    // Reject a write whose deadline has long passed. It would get a current timestamp, and so overwrite everything
+    // written since.
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
     if (status === replyStatus.ok && loads.mustWait(message.partition, message.key)) {
       this.#postpone(from, message, now.monotonicMs + remainingMs, write)
@@ -97,8 +104,8 @@ export class Minter {
   }
 
   /**
-   * Mints a write and starts replicating it. After `ok`, the origin will get a response. Any other status means that
-   * nothing was written.
+   * Applies a client's write locally, with a new dot and timestamp, and starts replicating it. After `ok`, the node
+   * that received the client's request (`origin`) will get a response. Any other status means that nothing was written.
    */
   start(
     origin: MemberNumber,
@@ -150,8 +157,8 @@ export class Minter {
   }
 
   /**
-   * Returns whether the table has room for another write. If it is full, the oldest acknowledged write is evicted, and
-   * its missing replicas get hints.
+   * Returns whether the table of in-flight writes has room for another. If it is full, the oldest write that was
+   * already acknowledged to its client is evicted, and hints are stored for the replicas that have not confirmed it.
    */
   #freeSlot(): boolean {
     if (this.table.pending.size < this.#deps.config.requestsInFlightMax) return true
@@ -240,8 +247,8 @@ export class Minter {
     } else if (isTopologyMismatch(status)) {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     } else {
-      // `overloaded` is not a final failure. The record is older than the replica's write fence, and the replica will
-      // acknowledge it after receiving it as a hint.
+      // `overloaded` is not a final failure: the replica rejects new writes with such an old timestamp (`fencedMs`),
+      // but will accept this record once it arrives as a hint.
       if (status !== replyStatus.overloaded && !request.write.sloppy) request.failed |= 1 << index
       this.#handOff(request, index)
     }
@@ -274,9 +281,10 @@ export class Minter {
   }
 
   /**
-   * Mints an `lww` write again with a later timestamp. A replica has kept a record with a later timestamp, which may
-   * have been acknowledged before this write began and so must lose. One retry is enough: w replicas have reported
-   * their timestamps, and if write quorums overlap, any write that none of them had is concurrent.
+   * Reissues a last-write-wins write with a later timestamp. A replica has kept a competing write with a later
+   * timestamp, which may have been acknowledged before this write began and so must lose. One retry is enough: w
+   * replicas have reported their timestamps, and if write quorums overlap, any write that none of them had is
+   * concurrent.
    */
   #remint(request: MintedWrite, now: Now): void {
     const { local } = this.#deps

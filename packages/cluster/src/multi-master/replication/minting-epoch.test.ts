@@ -3,7 +3,7 @@ import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { epochOfActor } from '../causality/actor.js'
 import { MintingEpoch } from './minting-epoch.js'
 
-/** Opens the store, and returns the epoch that the node mints under. */
+/** Simulates a node start on the store, and returns the epoch that the node's new dots would carry. */
 function open(store: ModelReplicaStore): number {
   const epoch = new MintingEpoch(store, 1)
   store.sync()

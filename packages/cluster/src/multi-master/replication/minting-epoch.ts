@@ -18,7 +18,10 @@ const reservedCounters = 1 << 20
  * order, so a crash that loses the new epoch also restores the discarded records.
  */
 export class MintingEpoch {
-  /** LSN of the write that raised the epoch. The epoch's dots may be sent only once this LSN is durable. */
+  /**
+   * LSN of the metadata write that started the current epoch. Records with dots from this epoch may be sent to other
+   * nodes only once this LSN is durable.
+   */
   ticket = 0
   actor: Actor
   /** Floor for dot counters, which rises with every reserved dot. The next dot gets a greater counter. */
@@ -27,34 +30,35 @@ export class MintingEpoch {
   readonly #member: MemberNumber
   #epoch: number
   /**
-   * The persisted upper bound of `counterFloor`. Writes need not wait for its fsync, because a crash raises the epoch.
+   * The persisted upper bound of `counterFloor`. Writes need not wait for its fsync, because a node that loses unsynced
+   * writes starts a new epoch, whose dots cannot collide with earlier ones.
    */
   #reservedFloor: number
-  /** Whether the epoch must be raised before the next dot is minted. */
+  /** Whether a new epoch must be started before the next write is assigned a dot. */
   #isStale: boolean
-  /** A time by which all earlier epochs had ended. The first `mayFold` call of an epoch sets it. */
+  /** A timestamp by which all of this node's earlier epochs had ended. The first `mayFold` call of an epoch sets it. */
   #earlierEpochsEndMs: number | undefined
 
   /** @throws CASKADE_CORRUPTION or CASKADE_IO if the epoch is unreadable. The node must then join as a new member. */
   constructor(store: ReplicaStore, member: MemberNumber) {
     this.#store = store
     this.#member = member
-    // Pad with zeros, because earlier releases stored only the epoch, without a floor.
+    // Pad with zeros, because earlier releases stored only the epoch, without the counter floor that follows it.
     const stored = new Uint8Array(10)
     stored.set(store.getMeta(metaName) ?? [])
     this.#epoch = readU32(stored, 0)
     this.#reservedFloor = this.counterFloor = readU48(stored, 4)
     this.actor = actorOf(member, this.#epoch)
     this.#isStale = this.#epoch === 0 || store.lostUnsynced
-    // Raise the epoch immediately: after a clean shutdown, the next start would not know of the loss. Errors are
-    // ignored, because a full disk cannot record a clean shutdown either.
+    // Start a new epoch immediately, because after a clean shutdown the next start would not know that unsynced writes
+    // were lost. Errors are ignored, because a full disk cannot record a clean shutdown either.
     if (store.lostUnsynced) storeErrorOf(() => this.raise())
   }
 
   /**
-   * Reserves counters for this number of dots. Call it before minting them.
+   * Reserves counters for this number of dots. Call it before assigning the dots to writes.
    *
-   * @throws the store's errors, in which case nothing may be minted
+   * @throws the store's errors, in which case no dot may be assigned
    */
   reserve(dots = 1): void {
     if (this.#isStale || this.counterFloor > counterMax / 2) this.raise()
@@ -63,7 +67,7 @@ export class MintingEpoch {
   }
 
   /**
-   * Starts a new epoch, which makes this node a new actor.
+   * Starts a new epoch, so that this node's later writes appear under a new actor id in version vectors.
    *
    * @throws the store's errors, in which case no records may be discarded
    */
@@ -77,8 +81,9 @@ export class MintingEpoch {
   }
 
   /**
-   * Whether the version vector entries of earlier epochs may be collapsed, because all replicas have seen all their
-   * dots. `repairedMs` is the partition's repaired watermark.
+   * Whether the version vector entries of this node's earlier epochs may be collapsed into one, because all replicas
+   * have all writes from those epochs. `repairedMs` is the timestamp up to which all replicas of the partition have
+   * every write.
    */
   mayFold(repairedMs: number, clockMs: number): boolean {
     this.#earlierEpochsEndMs ??= clockMs

@@ -82,8 +82,8 @@ export class Peers {
   }
 
   /**
-   * Whether a reply from the peer can be ruled out. A slow peer is reachable because it still sends heartbeats, and so
-   * is a peer that is shutting down cleanly, which still replies.
+   * Whether a reply from the peer can be ruled out. A slow peer still counts as reachable, because it sends heartbeats.
+   * So does a peer that is shutting down cleanly, because it still replies.
    */
   isUnreachable(peer: Peer): boolean {
     const verdict = this.verdict(peer)

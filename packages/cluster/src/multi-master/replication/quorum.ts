@@ -33,8 +33,9 @@ export function canReachQuorum(sets: readonly number[], failed: number, needed: 
 }
 
 /**
- * Returns how many replicas a read must query. If r is at most half of n, more than r replicas must hold the result,
- * and querying them up front saves a read repair.
+ * Returns how many replicas a read must query. Before it responds, its result must be on n - r + 1 replicas, so that
+ * every later read finds it. If that exceeds r, querying that many up front saves a read repair. Reads with r = 1 are
+ * exempt.
  */
 export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
 

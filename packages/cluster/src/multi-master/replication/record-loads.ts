@@ -2,8 +2,8 @@ import type { Now } from '../../port/now.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 
 /**
- * Memory limit for waiting requests. Beyond it, requests for other keys read the disk synchronously, which applies
- * backpressure.
+ * Memory limit for requests that wait for a record to load from disk. Beyond it, requests for other keys read the disk
+ * synchronously, which applies backpressure.
  */
 const waitingBytesMax = 16 << 20
 /** Estimated memory use of a waiting request, excluding its key and value. */
@@ -25,8 +25,8 @@ export class RecordLoads {
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #store: ReplicaStore
   /**
-   * The waiting requests, keyed by `nameOf`. An entry exists from the start of the key's load until the turn after the
-   * load ends.
+   * The requests that wait for a disk read, keyed by `nameOf`. An entry exists from the start of the key's read until
+   * the event loop turn after the read ends.
    */
   readonly #waiting = new Map<string, Waiter[]>()
   #loaded: string[] = []
@@ -53,8 +53,8 @@ export class RecordLoads {
   }
 
   /**
-   * Calls `resume` when the load has ended, or at the deadline. `resume` must call `mustWait` again, because a record
-   * can need several blocks. `valueBytes` is the memory that the request retains besides its key.
+   * Calls `resume` when the key's disk read has ended, or at the deadline. `resume` must call `mustWait` again, because
+   * a record can need several disk blocks. `valueBytes` is the memory that the request retains besides its key.
    */
   postpone(key: Uint8Array, valueBytes: number, deadlineMs: number, resume: Waiter['resume']): void {
     const bytes = overheadBytes + key.length + valueBytes

@@ -7,17 +7,18 @@ const repairedPrefix = 'repaired/'
 const incompletePrefix = 'incomplete/'
 
 /**
- * This node's persistent repair state: its write fence, each partition's repaired watermark, and the partitions that
- * need a refetch (docs/cluster/repair.md). `RepairRounds` and `Refetch` update it, and reads and writes consult it.
+ * This node's persistent repair state (docs/cluster/repair.md): the timestamp up to which it rejects new writes, each
+ * partition's timestamp up to which all replicas have every write, and the partitions that must be recovered from
+ * corruption. `RepairRounds` and `Refetch` update it, and reads and writes consult it.
  *
  * Each method writes to the store before it changes the memory, so a method that throws a store error has no effect.
  */
 export class RepairWatermarks {
-  /** The write fence: this node mints no timestamp up to this time, and rejects late writes with such a timestamp. */
+  /** The write fence: this node issues no timestamp up to this time, and rejects late writes with such a timestamp. */
   fencedMs: number
   /** The repaired watermark of each partition: all replicas have received every write timestamped up to this time. */
   readonly repairedMs: Float64Array
-  /** Partitions in which this node has lost records, and which it has not refetched yet. */
+  /** Partitions in which this node has lost records, and which it has not yet recovered from other replicas. */
   readonly incomplete = new Set<number>()
   readonly #store: ReplicaStore
 
@@ -32,8 +33,8 @@ export class RepairWatermarks {
   }
 
   /**
-   * Raises the fence to at least `throughMs`. It is written even if unchanged, because a metadata write makes all
-   * earlier writes durable, regardless of the durability setting.
+   * Raises `fencedMs`, the timestamp up to which new writes are rejected, to at least `throughMs`. It is written even
+   * if unchanged, because a metadata write makes all earlier writes durable, regardless of the durability setting.
    */
   raiseFence(throughMs: number): void {
     const fencedMs = Math.max(this.fencedMs, throughMs)
@@ -47,8 +48,9 @@ export class RepairWatermarks {
   }
 
   /**
-   * Returns the bucket's repaired watermark: a record up to this time that a replica lacks was deleted and purged.
-   * Returns 0 while the bucket's `n` changes, because added replicas may lack live records.
+   * Returns the timestamp up to which all replicas have received every write of this partition and bucket. If a replica
+   * lacks such a record, the record was deleted and purged. Returns 0 while the bucket's `n` changes, because added
+   * replicas may lack live records.
    */
   repairedMsFor(partition: number, { n, change }: Bucket): number {
     return change === undefined || change.ownersMin === n ? this.repairedMs[partition]! : 0

@@ -15,7 +15,8 @@ import { bucketOfKey } from './stored-key.js'
  * `MultiMasterNode` owns it.
  *
  * A request is rejected unless both nodes agree on the partition's replica set. A successful reply is sent only once
- * the record or hint is durable. New writes with a timestamp up to the repair fence are rejected.
+ * the record or hint is durable. New writes that arrive too late, with a timestamp up to `RepairWatermarks.fencedMs`,
+ * are rejected.
  */
 export class Replica {
   readonly #deps: MultiMasterDeps
@@ -68,8 +69,8 @@ export class Replica {
   }
 
   /**
-   * Defers the message until its record has been loaded from disk. The key is copied, because it is a view into the
-   * frame.
+   * Defers the message until its record has been loaded from disk. The key is copied, because it points into the
+   * network receive buffer.
    */
   #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
     const message = { ...received, key: new Uint8Array(received.key) }
@@ -86,8 +87,8 @@ export class Replica {
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
     if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
-    // Reject new writes with a timestamp up to the fence, because repair rounds rely on none arriving
-    // (docs/cluster/repair.md).
+    // Reject new writes with a timestamp up to `fencedMs`. Anti-entropy relies on no such write arriving when it
+    // decides which tombstones can be purged (docs/cluster/repair.md).
     if (stampMs <= local.watermarks.fencedMs) {
       const stored = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
       return stored !== undefined && local.merge(stored, record, bucket) === stored

@@ -20,16 +20,16 @@ export interface Route {
   readonly membersMask: number
   /**
    * Replica sets as bit masks. A read needs r responses from each of `readSets`, and a write needs w from each of
-   * `writeSets`. During a move, there are two write sets.
+   * `writeSets`. While the partition moves, both the old and the new replicas form a write set.
    */
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
   /** `writeSets` without the replicas that will drop their records because the bucket's n is being lowered. */
   readonly retainedSets: readonly number[]
   /**
-   * Indexes in `members` of the replicas that may coordinate (mint) writes: the read set, which holds the entire
-   * partition. The preferred replica comes first. It is the leader of the same-numbered strong partition if possible,
-   * because clients send their requests there.
+   * Indexes in `members` of the replicas that may coordinate writes: those that serve reads, because they hold the
+   * entire partition. The preferred replica comes first. If possible, that is the leader of the strongly consistent
+   * partition with the same number, because clients send their requests there.
    */
   readonly minters: readonly number[]
   /** The members that store hints for unreachable replicas, in order of preference. */
@@ -43,8 +43,9 @@ export function bitOf({ members }: Route, member: MemberNumber): number {
 }
 
 /**
- * An index of one topology, in which requests look up members, buckets and each partition's `Route`. `MultiMasterNode`
- * builds a new table for each epoch, so the routes that it computes on demand can be cached without invalidation.
+ * An index of one topology, in which requests look up members, buckets and each partition's preference list (`Route`).
+ * `MultiMasterNode` builds a new table for each topology epoch, so the lists are computed on demand and cached without
+ * invalidation.
  */
 export class RoutingTable {
   readonly topology: Topology
@@ -52,9 +53,12 @@ export class RoutingTable {
   readonly #byId: ReadonlyMap<NodeId, Member>
   readonly #buckets = new Map<string, Bucket>()
   readonly #bucketNumbers: (Bucket | undefined)[] = []
-  /** Cache of routes, indexed by replication factor and then by partition. */
+  /** Cache of preference lists, indexed by replication factor and then by partition. */
   readonly #routes: (Route | undefined)[][] = []
-  /** Cache of the write routes of buckets that are being altered, indexed by bucket number and then by partition. */
+  /**
+   * Cache of the preference lists for writes to buckets whose settings are being changed, indexed by bucket number and
+   * then by partition.
+   */
   readonly #alteredRoutes: (Route | undefined)[][] = []
 
   constructor(topology: Topology) {
@@ -100,8 +104,8 @@ export class RoutingTable {
   }
 
   /**
-   * Returns the route for writes to a bucket. It differs from `route` only in `minters` and `retainedSets`, while the
-   * bucket is being altered.
+   * Returns the partition's preference list for writes to a bucket. It differs from `route` only while the bucket's
+   * settings are being changed, and only in `minters` and `retainedSets`.
    */
   writeRoute(partition: number, { number, n, change }: Bucket): Route {
     if (change === undefined) return this.route(partition, n)

@@ -4,20 +4,21 @@ import { partitionOfSlot } from '../../placement/partition.js'
 /** Maximum length of a client key. A hint's name contains the key in hexadecimal, and must fit into a store key. */
 export const keyBytesMax = 32_000
 
-/** Length of the bucket and leaf prefix of a stored key. */
+/** Length of a stored key's prefix: the bucket number and the hash tree leaf. */
 export const keyHeadBytes = 4
 const leafBits = 12
 export const leafCount: number = 1 << leafBits
 
 /**
  * Builds a stored key: the bucket number, the hash tree leaf (both u16, big-endian), then the client's key. Each leaf
- * is thus one key range per bucket. The slot depends only on the client's key.
+ * is thus one key range per bucket. The hash slot, which determines the partition, depends only on the client's key.
  */
 export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   const size = keyHeadBytes + key.length
   // V8 allocates arrays of up to 64 bytes on the JavaScript heap, which is faster than slicing Buffer's pool.
   const stored = size < 64 ? new Uint8Array(size) : Buffer.allocUnsafe(size)
-  // FNV-1a with a finalizer. This hash must never change, because the leaf is part of the stored key.
+  // FNV-1a with a finalizer. This hash must never change, because it selects the hash tree leaf, which is part of the
+  // stored key.
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) {
     stored[keyHeadBytes + i] = key[i]!
@@ -31,7 +32,7 @@ export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   return stored
 }
 
-/** Returns the common prefix of all stored keys of a bucket, or of one leaf in that bucket. */
+/** Returns the common prefix of all stored keys of a bucket, or of one hash tree leaf in that bucket. */
 export const keyPrefix = (bucket: number, leaf?: number): Uint8Array =>
   Uint8Array.of(bucket >>> 8, bucket, ...(leaf === undefined ? [] : [leaf >>> 8, leaf]))
 

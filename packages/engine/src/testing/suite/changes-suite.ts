@@ -138,7 +138,8 @@ export function changesSuite(fixture: SuiteStore): void {
       await new Promise((resolve) => setImmediate(resolve))
       controller.abort(new Error('enough'))
       await expect(following).rejects.toThrow('enough')
-      // Closing wakes all waiters, and each removes its listener.
+      // Closing wakes every waiting reader, which then removes its abort listener. A call here would thus reveal a
+      // leftover reader.
       const removeListener = vi.spyOn(controller.signal, 'removeEventListener')
       await fixture.store.close()
       expect(removeListener).not.toHaveBeenCalled()
