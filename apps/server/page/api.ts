@@ -22,7 +22,7 @@ export interface StoredRecord extends Sibling {
   version: number
   /** Causal context to pass to the next write. Present only in a multi-master bucket. */
   context?: string
-  /** The key's concurrent values. Present only if there are several. */
+  /** The key's siblings: values that were written concurrently. Present only if there are several. */
   siblings?: Sibling[]
   /** Type and member count, if the key holds a collection instead of a value. */
   collection?: { type: string; size: number }
@@ -126,8 +126,8 @@ export async function isMultiMaster(name: string): Promise<boolean> {
 type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 
 /**
- * Returns a write's precondition. A strong bucket rejects the write if the version has changed. A multi-master bucket
- * gets the causal context, and applies its conflict resolution rule.
+ * Returns a write's precondition. A strong (leader-ordered) bucket rejects the write if the record's version has
+ * changed. A multi-master bucket gets the causal context instead, and resolves any conflict with its own rule.
  */
 const preconditionOf = ({ version, context }: ExpectedVersion) =>
   context === undefined ? { condition: { ifVersion: version } } : { context }
@@ -152,7 +152,7 @@ function base64Of(bytes: Uint8Array): string {
 function valueMembers({ type, text }: Value): string {
   if (type === 'base64') return `"value":${JSON.stringify(text.replace(/\s/g, ''))},"encoding":"base64",`
   if (type === 'json') {
-    // Validate the JSON, which also keeps the text from injecting members into the request.
+    // Validate the JSON. This also keeps the text from injecting extra fields into the request's JSON object.
     JSON.parse(text)
     return `"value":${text},`
   }

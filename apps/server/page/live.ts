@@ -9,20 +9,20 @@ export interface LiveState extends Update {
 }
 
 const historyMs = 120_000
-/** The page reconnects if no update arrives within this time. */
+/** The admin page reconnects if the node sends no status update within this time. */
 const idleTimeoutMs = 6000
 
 function withUpdate(before: LiveState | undefined, update: Update): LiveState {
   const { at, byKind, ring = before!.ring } = update
-  // The first update is left out of the history, because it only makes the nodes start measuring.
+  // Leave the first update out of the chart history: the nodes only start measuring when it is requested.
   const history =
     before === undefined ? [] : [...before.history.filter((each) => each.at > at - historyMs), { at, byKind }]
   return { ...update, ring, history }
 }
 
 /**
- * Subscribes to the node's live updates, and returns the latest state. A hidden page disconnects, so that it causes no
- * load.
+ * Subscribes to the node's stream of status updates, and returns the latest state. While the browser tab is hidden, the
+ * stream is closed, so that it causes no load.
  */
 export function useLive(): { live: LiveState | undefined; isDisconnected: boolean } {
   const [live, setLive] = useState<LiveState>()

@@ -24,7 +24,7 @@ export default defineConfig({
     modulePreload: false,
     license: { fileName: 'licenses.md' },
     rolldownOptions: {
-      // Disable the timing check, which would warn on a busy machine.
+      // Disable the bundler's warning about slow builds, which a busy machine would trigger.
       checks: { bundlerTimings: false },
       output: { entryFileNames: 'page/[name].js', assetFileNames: 'page/[name][extname]' },
     },

@@ -6,9 +6,12 @@ import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
 import { findKeys, type SearchPosition } from './key-search.js'
 
-/** A searchable, paginated list of keys. It reloads whenever the counter `changes` increases. */
+/**
+ * A searchable, paginated list of keys. It reloads whenever `changes`, a count of the user's actions on records,
+ * increases.
+ */
 export function KeyList({ chosen, changes }: { chosen: string | undefined; changes: number }) {
-  // `pageStarts` holds the start position of each page from the second to the current one.
+  // `pageStarts` holds the start position of each page of results, from the second page to the current one.
   const [{ text, pageStarts }, setSearch] = useState({ text: '', pageStarts: [] as SearchPosition[] })
   const { value: page, error } = useRequest(() => findKeys(text, pageStarts.at(-1)), [text, pageStarts, changes])
   return (

@@ -10,7 +10,7 @@ export interface SearchPosition {
 export interface KeySearchResult {
   keys: string[]
   next?: SearchPosition
-  /** Whether the search stopped before the page was full. */
+  /** Whether the search reached its request limit, or was superseded, before it had filled a page of results. */
   isTruncated?: boolean
 }
 

@@ -20,7 +20,7 @@ export function KeysView({ live }: { live: LiveState }) {
     location.hash = linkTo('keys', affectedKey)
     setLastAction({ count: lastAction.count + 1, key: affectedKey, message })
   }
-  // Focus the record, so that keyboard input goes there and a phone scrolls it into view.
+  // Focus the record's panel, so that keyboard input goes there and a phone scrolls it into view.
   useLayoutEffect(() => {
     setAdding(false)
     if (key !== undefined || lastAction.count > 0) detail.current!.focus()

@@ -75,7 +75,7 @@ function Rows({ page }: { page: MemberPage }) {
 
 interface MemberTableProps {
   recordKey: string
-  /** Number of members, which is shown if they cannot be read. */
+  /** The collection's member count, shown in place of the table if the members cannot be read. */
   size: number
   /** Called after the node has returned another page of members. */
   onPageChange: () => void
@@ -90,7 +90,8 @@ export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps)
   useEffect(() => {
     if (page !== undefined && pageRequest.cursor !== undefined) onPageChange()
   }, [page])
-  // Memoise the rows, because the card renders with every live update, once a second.
+  // Memoise the rows, because the enclosing `RecordCard` renders again with every status update from the node, once a
+  // second.
   const rows = useMemo(() => page && page.size > 0 && <Rows page={page} />, [page])
   if (error !== undefined)
     return (

@@ -21,7 +21,7 @@ export function MemberText({ bytes }: { bytes: BytesPreview }) {
   const isText = 'text' in bytes
   const text = isText ? bytes.text : atob(bytes.base64)
   if (text === '') return <i class="hint">(empty)</i>
-  // `split` puts the captured runs at the odd indexes.
+  // `split` puts the captured runs of invisible characters at the odd indexes.
   const parts = text.split(isText ? hiddenInText : hiddenInBytes)
   return (
     <>

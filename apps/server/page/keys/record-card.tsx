@@ -28,10 +28,12 @@ const expiryText = (leftMs: number) => (leftMs > 0 ? `in ${durationText(leftMs)}
 export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   const mayWrite = usePermission('mayWrite')
   const [isEditing, setEditing] = useState(false)
-  // The record is read again after each page of members, since the key may have changed or expired.
+  // Counts how often the user has paged through a collection's members. Each time, the record is read again, since the
+  // key may have changed or expired.
   const [pageChanges, setPageChanges] = useState(0)
   const { value: record, error } = useRequest(() => readRecord(key), [key, pageChanges])
-  // If reading the record fails, try its members: a user without permission for GET may still be allowed to read them.
+  // If reading the record fails, try to read the key as a collection: a user without permission for GET may still be
+  // allowed to read its members.
   const { value: firstPage } = useRequest(async () => (error === undefined ? null : readMembers(key)), [key, error])
   const collection = error === undefined ? record?.collection : firstPage
   const { value: explanation } = useRequest(() => explainKey(key), [key, now])

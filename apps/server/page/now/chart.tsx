@@ -18,7 +18,10 @@ const secondsMin = 20
 const font = '11px Inter, system-ui, sans-serif'
 const css = (name: string) => getComputedStyle(document.body).getPropertyValue(name)
 
-/** Returns the colour number of an operation kind. Colours 1 to 3 are left to the first three nodes. */
+/**
+ * Returns the palette index for an operation kind's chart line. Indexes 1 to 3 are reserved for the colours of the
+ * first three nodes.
+ */
 export const kindColor = (kind: number): number => 4 + kind
 
 function optionsOf(text: ChartProps['text'], onHover: (index: number | null) => void): uPlot.Options {

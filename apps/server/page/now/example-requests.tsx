@@ -4,7 +4,8 @@ import { readRecord, writeRecord } from '../api.js'
 const users = 40
 const pauseMs = 15
 /**
- * Controller of the running example requests. It is kept outside the component, so that they continue in other views.
+ * Aborts the demo's example traffic. It is kept outside the component, so that the traffic continues when the user
+ * switches to another view.
  */
 let running: AbortController | undefined
 let sent = 0
@@ -12,8 +13,9 @@ let sent = 0
 const userKey = (id: number) => encodeURIComponent(`example:user:${id}`)
 
 /**
- * Sends example request `number`. The first requests write each user once, so that a visitor's edits are not
- * overwritten. Later ones read users with a skewed distribution, or update a visit counter.
+ * Sends the demo's example request with this sequence number. The first requests write each example user's record, only
+ * once, so that a visitor's edits are not overwritten. Later requests read those records with a skewed distribution, or
+ * update a visit counter.
  */
 function request(number: number): Promise<unknown> {
   const user = { id: number, settings: { theme: 'dark', languages: ['en', 'de'] } }

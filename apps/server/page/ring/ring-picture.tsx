@@ -10,7 +10,10 @@ interface RingProps {
   /** The node whose partitions are highlighted. */
   chosen?: number
   onChoose?: (node: number) => void
-  /** The partition of the selected key. Its dot is marked, and each node's caption shows its role for that key. */
+  /**
+   * The partition of the key that the user has entered. The partition's dot is highlighted, and each node's caption
+   * shows whether the node leads or replicates it.
+   */
   partition?: number
 }
 

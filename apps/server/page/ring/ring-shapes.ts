@@ -3,7 +3,10 @@
 
 type Point = [x: number, y: number]
 
-/** Number of concentric tracks. Partitions are laid out clockwise, in radial rows of this many dots. */
+/**
+ * Number of concentric circles of dots in the ring picture, one dot per partition. Partitions are laid out clockwise,
+ * in radial rows of this many dots.
+ */
 const tracks = 8
 const trackWidth = 9.2
 const outerRadius = 228

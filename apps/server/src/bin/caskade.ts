@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { endOnStopSignals } from '../cli/stop-signals.js'
 import { restartWithNodeFlags } from '../node-flags.js'
 
-// If this process will run a node, restart it with the V8 flags before loading the other modules, which takes a while.
-// Flags without a subcommand also start a node.
+// If this process will run a node, restart it with the V8 flags that a node needs. Do so first, because loading the
+// other modules takes a while. A command line with flags but no subcommand also starts a node.
 if (/^(?:server$|--(?!help|version|url))/.test(process.argv[2] ?? 'server'))
   restartWithNodeFlags(fileURLToPath(import.meta.url))
 if (process.pid === 1) endOnStopSignals((signal) => 128 + constants.signals[signal])

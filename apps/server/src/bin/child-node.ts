@@ -13,7 +13,8 @@ let isReady = false
 
 function removeData(directory: string): void {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
-  // Removing the demo's shared directory succeeds only for the last node, once the directory is empty.
+  // Remove the parent directory, which all demo nodes share. This fails for all but the last node, because the
+  // directory is not empty until then.
   rmdirSync(dirname(directory))
 }
 

@@ -7,7 +7,8 @@ import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
 /**
- * Connections per address. If no leader is directly reachable, the commands for all leaders share one address's pool.
+ * Connections per address. If no partition leader is directly reachable, the commands for all leaders share the
+ * connection pool of one address.
  */
 const poolSize = 12
 

@@ -34,8 +34,8 @@ type BackupResponse = Backup & { omittedBuckets?: string[] }
 export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
   const isFlag = (name: 'data-dir' | 'backup-dir') => config.resolved.get(name)?.source === 'flag'
-  // Only the flag selects an offline backup. An environment variable or config file may set `data-dir` for the running
-  // node itself.
+  // Back up offline only if `--data-dir` is given as a flag. The same setting in the environment or config file may be
+  // meant for the running node.
   const offline = isFlag('data-dir')
   if (!offline && isFlag('backup-dir'))
     throw new CliError(
@@ -58,8 +58,8 @@ export const backup: Command = async ({ config, args, out, err }) => {
 }
 
 /**
- * If the directory belongs to a cluster member, warns about what its backup would leave out. Throws if keys would be
- * missing, unless `--partial` is given.
+ * If the data directory belongs to a cluster member, warns about what a backup of that directory alone would leave out.
+ * Throws if keys would be missing, unless `--partial` is given.
  */
 async function checkMember(
   config: Config,

@@ -59,7 +59,8 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
     throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)
   const requested = validFor(config.optionalNumber('valid-days') ?? 365)
-  // A certificate expires no later than its authority, so that the node's expiry warning comes in time.
+  // Cap the expiry at that of the CA certificate. The node's expiry warning, which is based on its own certificate,
+  // then comes before the CA expires.
   const notAfter = new Date(Math.min(requested.notAfter.getTime(), Date.parse(authority.validTo)))
   if (notAfter.getTime() < Date.now())
     throw new CliError(exitCode.failed, `${path('ca.crt')} has expired: make a new authority`)

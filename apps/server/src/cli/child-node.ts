@@ -64,8 +64,8 @@ export class ChildNode {
   }
 
   /**
-   * Stops the node gracefully by closing its IPC channel. SIGTERM is avoided because systemd also sends it to the
-   * children, and a second signal aborts their requests.
+   * Stops the node gracefully by closing its IPC channel. SIGTERM is not used, because systemd sends one to the child
+   * too, and a node aborts its running requests on a second signal.
    */
   stop(): void {
     if (this.process.connected) this.process.disconnect()

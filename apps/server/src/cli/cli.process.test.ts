@@ -299,7 +299,8 @@ describe('the server', () => {
     for (const signals of [['SIGTERM'], ['SIGINT'], ['SIGTERM', 'SIGTERM']] as NodeJS.Signals[][]) {
       const server = await startServer(directory, '--drain-ms', '60000')
       const { connect } = await import('node:net')
-      // The node waits for a request that never ends.
+      // Open a connection. For the case with two signals, it carries a request that never ends, which the stopping node
+      // waits for.
       const port = Number(new URL(server.url).port)
       const socket = connect(port, '127.0.0.1')
       socket.on('error', () => {})

@@ -11,7 +11,7 @@ export interface CommandDefinition {
   arguments: readonly (readonly [name: string, help: string])[]
   help: string
   examples: readonly string[]
-  /** Loads only the modules of this command, so that `get` starts fast. */
+  /** Imports the command's implementation on demand, so that a short command such as `get` starts fast. */
   load: () => Promise<Command>
 }
 

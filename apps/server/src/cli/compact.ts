@@ -40,7 +40,10 @@ async function compactDirectory(context: Context, directory: string): Promise<vo
   out.write(`${isTable ? resultText(directory, report) : JSON.stringify({ directory, ...report })}\n`)
 }
 
-/** Compacts one node at a time, so that each partition keeps a quorum of replicas running at full speed. */
+/**
+ * Compacts the nodes one at a time, so that each partition keeps a quorum of replicas that are not slowed by
+ * compaction.
+ */
 async function compactNodes(context: Context): Promise<void> {
   const { config, out } = context
   const client = await NodeClient.from(config)

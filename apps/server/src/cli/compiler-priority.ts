@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { getPriority, setPriority } from 'node:os'
 import { isNode } from '../node-flags.js'
 
-/** Nice value for the compiler thread. Flushes and compactions run at the same value. */
+/** Nice value for V8's compiler thread, the same as that of the flush and compaction threads. */
 const niceness = 10
 const checkIntervalMs = 5000
 
@@ -24,8 +24,8 @@ export function lowerCompilerPriority(afterCpuMs = 10_000): void {
     try {
       threads ??= readdirSync('/proc/self/task').map(Number)
       if (userMsOf(process.pid) < afterCpuMs) return
-      // Node 20 does not name its threads, so take the one with the most user CPU time. The other startup threads only
-      // wait or make system calls.
+      // Node 20 does not name its threads, so identify the compiler as the background thread with the most user CPU
+      // time. The other threads that exist at startup only wait or make system calls.
       const [compiler] = threads.filter((id) => id !== process.pid).sort((a, b) => userMsOf(b) - userMsOf(a))
       if (compiler !== undefined && getPriority(compiler) < niceness) setPriority(compiler, niceness)
     } catch {

@@ -6,7 +6,9 @@ import { NodeClient } from './node-client.js'
 import { createProgress } from './progress.js'
 import { linesOf, listPath, pageRecords } from './record-pages.js'
 
-/** Replaces the opening brace of a keys-only listing line, `{"key": …}`, to turn it into a delete operation. */
+/**
+ * Replaces the opening brace of an NDJSON line from a key scan, `{"key": …}`, to turn the line into a delete operation.
+ */
 const deleteLineStart = Buffer.from('{"type": "delete", ')
 /** Target size of a delete request's body. Every node accepts 1 MiB, which leaves room for a long last key. */
 const bodyBytesMax = 512 * 1024
@@ -57,8 +59,8 @@ export async function deletePrefix(
 }
 
 /**
- * Has the node delete the prefix in one request. Returns false if the node runs version 0.2, or if the user has no
- * permission for this route.
+ * Asks the node to delete all keys with the prefix in one request. Returns false if the node runs version 0.2, which
+ * lacks this endpoint, or if the user has no permission for it.
  */
 async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
   let last: { deleted: number; isDone?: boolean; error?: { code: string; message: string } } = { deleted: 0 }
@@ -71,7 +73,7 @@ async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Del
         last = JSON.parse(line)
         onProgress(last.deleted)
       } catch {
-        // Ignore a truncated line. The missing `isDone` line reveals the incomplete response below.
+        // Ignore a truncated line. The response then has no line with `isDone`, so it is reported as incomplete below.
       }
     },
   })
@@ -87,7 +89,8 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
     client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
   for (let page = await list(undefined), deleted = 0; ; ) {
     const cursor = page.headers['caskade-cursor'] as string | undefined
-    // Fetch the next page before deleting this one, because a long key's cursor is valid only while its record exists.
+    // Fetch the next page of keys before deleting this one, because a cursor that refers to a long key is valid only
+    // while that key exists.
     const next = cursor === undefined ? undefined : await list(cursor)
     const lines = linesOf(page.body)
     while (lines.length > 0) {
@@ -104,7 +107,10 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
   }
 }
 
-/** Deletes the listed keys. If index entries make the batch too large for the node, it is split in half. */
+/**
+ * Deletes the keys on these NDJSON lines. If deleting their secondary index entries too makes the batch too large for
+ * the node, the batch is split in half.
+ */
 async function deleteListed(client: NodeClient, lines: readonly Buffer[], query: string): Promise<void> {
   const body = Buffer.concat(lines.flatMap((line) => [deleteLineStart, line.subarray(1)]))
   const { status } = await client.writeLines(body, lines.length > 1 ? [413] : [], query)

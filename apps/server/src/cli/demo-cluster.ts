@@ -30,7 +30,7 @@ export interface DemoOptions {
 }
 
 export interface DemoNode {
-  /** The node's member number once all nodes have joined. Until then, its position in the start order. */
+  /** The node's number in the cluster once all nodes have joined. Until then, its position in the start order. */
   number: number
   readonly ports: DemoPorts
   child: ChildNode

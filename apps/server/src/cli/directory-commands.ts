@@ -29,7 +29,10 @@ import { warn } from './terminal-text.js'
 
 const count = (value: number) => value.toLocaleString('en-US')
 
-/** Returns the path of a cluster member's second store, which holds its own state and its multi-master records. */
+/**
+ * Returns the path of a cluster member's second store, which holds the member's own cluster state and the records of
+ * multi-master buckets.
+ */
 const stateDirectoryOf = (directory: string): string => join(directory, 'cluster', 'node')
 
 export const check: Command = async (context) => {
@@ -50,8 +53,8 @@ export const check: Command = async (context) => {
     report.errors.push(...stateReport.errors)
   }
   const { errors } = report
-  // An incomplete collection is not corruption on a member, which may hold only part of a partition that is being
-  // moved.
+  // On a cluster member, an incomplete hash, list or other collection is not corruption, because the member may hold
+  // only part of a partition that is being moved.
   const damaged = errors.length + (isMember ? 0 : collections.length)
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ directory, ...report, ...(collections.length > 0 && { collections }) })}\n`)
@@ -137,8 +140,8 @@ export const convert: Command = async ({ config, args, out, err }) => {
   if (content !== undefined) throw new CliError(exitCode.failed, `${to} is not empty: it contains ${content}`)
   const store = config.text('store') as StoreKind
   const keys = await encryptionFrom(config)
-  // Only the flag `--no-encryption` selects a plain copy. An environment variable or config file may set the option for
-  // `backup run`.
+  // Make an unencrypted copy only if `--no-encryption` is given as a flag. The same setting in the environment or
+  // config file may be meant for `backup run`.
   const isPlainCopy = !config.boolean('encryption') && config.resolved.get('encryption')?.source === 'flag'
   const encryption = isPlainCopy ? undefined : keys
   if (store === 'bitcask' && encryption !== undefined)
@@ -149,8 +152,8 @@ export const convert: Command = async ({ config, args, out, err }) => {
     readOnly: true,
     encryption: isEncrypted ? keys : undefined,
   })
-  // Reopen the new store once, so that its sequence jumps ahead. Otherwise it would reuse versions that the records had
-  // in the old store.
+  // Open and close the new store once, because reopening a store skips a range of sequence numbers. Sequence numbers
+  // serve as record versions, so the new store would otherwise reuse versions from the old one.
   await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
   await using target = await openStore(to, { store, uniqueVersions: true, encryption })
   const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'
@@ -176,7 +179,10 @@ export const convert: Command = async ({ config, args, out, err }) => {
 const copyRecordsMax = 1000
 const copyBytesMax = 4 * 1024 * 1024
 
-/** Copies every user record with its expiry, tag, and version or write time. Returns the number of records. */
+/**
+ * Copies every user record with its expiry, its value type (`tag`), and its version or write time. Returns the number
+ * of records.
+ */
 async function copyRecords(source: Store, target: Store): Promise<number> {
   let records = 0
   let batch: Parameters<Store['write']>[0][number][] = []

@@ -7,12 +7,12 @@ import type { NodeClient } from './node-client.js'
 import { warn } from './terminal-text.js'
 
 /**
- * Warns about how partitioning will affect the node's applications. The first join fixes the number of partitions, so
- * on a terminal this also asks for confirmation.
+ * Before a second node joins a standalone node, warns about how partitioning will affect the applications that use it.
+ * This first join fixes the number of partitions, so on a terminal the user is also asked to confirm.
  */
 export async function warnBeforeFirstJoin(node: NodeClient, context: CommandContext): Promise<void> {
   const { config, err } = context
-  // Ignore failures: a user may have permission to add nodes but not to run a checkup.
+  // Ignore failures: a user may have permission to add nodes but not to request the node's self-check.
   const response = await node.ask({ method: 'POST', path: '/api/v1/checkup' }).catch(() => undefined)
   const report = response && (JSON.parse(response.body.toString()) as Checkup).partitionNotes
   if (report === undefined || report.notes.length === 0) return

@@ -1,7 +1,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { isNode } from '../node-flags.js'
 
-/** How far the heap may grow after a full GC, as a percentage of the surviving data. */
+/**
+ * How far the heap of a busy and of a quiet process may grow after a full GC, as a percentage of the surviving data.
+ */
 const [busyPercent, quietPercent] = [200, 50]
 /** A process counts as quiet after this time without a full GC. */
 const quietAfterMs = 60_000
@@ -14,8 +16,9 @@ const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percen
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   if (!isNode) return
-  // With pretenuring, V8 allocates some per-request objects in the old generation, because their allocation site once
-  // created long-lived ones. They keep the entire request alive, which makes each young GC ten times as slow.
+  // Disable pretenuring. With it, V8 allocates some per-request objects in the old generation, because their allocation
+  // site once created long-lived objects. Each such object keeps its entire request alive, which makes young GCs ten
+  // times as slow.
   setFlagsFromString('--no-allocation-site-pretenuring')
   const quiet = setTimeout(() => set(quietPercent), afterMs).unref()
   // Detect full GCs with a `FinalizationRegistry`, whose callback runs only after a full GC.
@@ -29,5 +32,5 @@ export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   onCollection()
 }
 
-/** Keeps the registries alive, because a garbage-collected registry runs no callbacks. */
+/** Keeps each `FinalizationRegistry` alive, because a garbage-collected registry runs no callbacks. */
 const registries: FinalizationRegistry<undefined>[] = []

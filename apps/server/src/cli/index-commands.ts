@@ -15,7 +15,7 @@ const shownMax = 20
 const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
 
 function pathOf({ args: [name] }: CommandContext): string {
-  // Validate the name here, because any other name would match no route, or an unrelated one.
+  // Validate the index name here, because an invalid name would make the URL match no endpoint, or an unrelated one.
   if (!/^[\w-][\w.-]*$/.test(name!))
     throw new CliError(exitCode.usage, 'the name of an index has letters, digits, "_", "-" and ".", and no "." first')
   return `/api/v1/indexes/${name}`
@@ -135,8 +135,8 @@ export const query: Command = withClient(async (context, client) => {
   const pagePath = (limit: number, cursor: string | undefined) =>
     `${pathOf(context)}/records?${parameters}&limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
   const total = await printRecords(context, client, pagePath, false)
-  // Ask the node for a hint if nothing was found, or if there are bounds: a bound of the wrong type can also match too
-  // many records.
+  // Ask the node to diagnose the query if it found nothing, or if it has range bounds: a bound of the wrong JSON type
+  // can also match too many records.
   if (total === 0 || boundFlags.some((name) => parameters.has(name))) {
     // Ignore failures: the records are already printed, and nodes of earlier releases reject this request.
     const response = await client

@@ -30,8 +30,8 @@ async function directoryOf({ config, args }: CommandContext): Promise<string> {
 }
 
 /**
- * Yields a directory and its subdirectories, except `lost/`, which is handled with its store. Follows symbolic links,
- * because a journal may be on another disk.
+ * Yields a directory and its subdirectories, except `lost/` (corrupt files set aside by a repair), which is handled
+ * with its store. Follows symbolic links, because the replicated log may be on another disk.
  */
 async function* directoriesIn(directory: string, seen = new Set<string>()): AsyncGenerator<string> {
   const real = await realpath(directory)
@@ -90,7 +90,8 @@ export const rewrite: Command = async (context) => {
   const [id] = encryptionKeyIds(encryption)
   if ((await filesIn(directory)).length === 0) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
   const rewritten: FileKey[] = []
-  // The main store comes first, so the lock of a running node is detected before anything is changed.
+  // The main store's directory is processed first, so that a running node's lock on it is detected before anything is
+  // changed.
   for await (const each of directoriesIn(directory)) {
     if (fileKeys(each).length > 0) rewritten.push(...(await encryptStore(each, encryption)))
     for (const file of await bucketFileKeys(each))

@@ -17,9 +17,9 @@ function slotsAt(client: NodeClient): Promise<SlotsReport | undefined> {
 }
 
 /**
- * Maps slots to HTTP clients for their leaders, so that imports and exports avoid forwarding. `Failover` refreshes the
- * map after failed requests. An advertised address is used only after it has responded as a member of the seed node's
- * cluster. All other requests go to `fallback`, whose node forwards them.
+ * Maps hash slots to HTTP clients for their leaders, so that imports and exports avoid forwarding. `Failover` refreshes
+ * the map after failed requests. An advertised address is used only after it has responded as a member of the same
+ * cluster as the node at `--url`. Requests for all other slots go to `fallback`, whose node forwards them.
  */
 export class LeaderClients implements Disposable {
   readonly #seed: NodeClient
@@ -41,7 +41,7 @@ export class LeaderClients implements Disposable {
     this.#timeoutMs = timeoutMs
   }
 
-  /** The seed client, or another member's client while the seed does not respond. */
+  /** The client for `--url`, or the client for another cluster member while that node does not respond. */
   get fallback(): NodeClient {
     return this.#fallback
   }
@@ -58,7 +58,9 @@ export class LeaderClients implements Disposable {
     return this.#bySlot[slot] ?? this.#fallback
   }
 
-  /** Starts a refresh if one is due. Resolves as soon as the very first refresh has finished. */
+  /**
+   * Starts refreshing the map of leaders if a refresh is due. Resolves as soon as the very first refresh has finished.
+   */
   refreshIfDue(): Promise<void> {
     this.#firstRefresh ??= this.refresh()
     if (performance.now() - this.#refreshedMs > refreshEveryMs) void this.refresh()

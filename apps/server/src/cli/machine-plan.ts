@@ -61,8 +61,8 @@ export const requestedNodeCount = (config: Config): number | undefined =>
 const isAuto = (config: Config) => config.resolved.get('nodes')?.value === 'auto'
 
 /**
- * Returns how many nodes `caskade server` runs. This includes every node that has a data directory, because the others
- * may need it for a majority.
+ * Returns how many nodes `caskade server` runs. The count includes every node that already has a data directory,
+ * because the other nodes may need that node for a majority.
  */
 export function nodeCount(config: Config): number {
   const stored = Math.max(0, ...storedNodes(config)) + 1
@@ -97,8 +97,8 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
 }
 
 /**
- * Whether the first node's `--join` names the peer port of the node at `index`. If so, the first node may wait for that
- * node to bootstrap the cluster.
+ * Whether the first node's `--join` names the peer port of the node at `index`. If so, the first node may be unable to
+ * bootstrap the cluster until that node has started too.
  */
 export const isInJoinList = (plan: readonly ChildSettings[], index: number): boolean =>
   joinList(String(plan[0]!.join ?? '')).some((text) => addressFrom(text)?.port === plan[index]!['peer-port'])

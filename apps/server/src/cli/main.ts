@@ -59,8 +59,8 @@ export function withCommand(args: readonly string[]): readonly string[] {
 }
 
 /**
- * Returns the commands that apply to this command line. `caskade backup list` makes a backup named "list": the word
- * after `backup` is a subcommand only if a target or `--help` follows.
+ * Returns the command definitions with which to parse this command line. The word after `backup` is a subcommand only
+ * if a backup location or `--help` follows, so `caskade backup list` alone makes a backup named "list".
  */
 function definitionsFor(args: readonly string[]): typeof commandDefinitions {
   const words = args.filter((word, i) => !word.startsWith('-') && !flagsWithValue.has(args[i - 1] ?? ''))

@@ -25,7 +25,8 @@ export function reclaimMemory(limitBytes: number): void {
     const reclaim = policy.next(sample())
     if (reclaim === 'trim') allocator?.trim()
     if (reclaim !== 'collect') return
-    // Trim once the GC has finished: the registry's callback runs only after a full GC.
+    // Trim malloc's free memory once the GC has finished. The `FinalizationRegistry` callback does that, and runs only
+    // after a full GC.
     collections.register({}, undefined)
     startGarbageCollection()
   }, sampleEveryMs).unref()

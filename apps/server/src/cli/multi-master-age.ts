@@ -1,8 +1,8 @@
 import { durationText } from '../number-text.js'
 
 /**
- * Describes the age of the multi-master keys in a continuous backup. Their buckets have no history, so the keys are
- * older than the recovery point `atMs`.
+ * Describes how old the keys of multi-master buckets are in a continuous backup. Writes to those buckets are not in the
+ * change history, so the keys date from the last full backup, before the recovery point `atMs`.
  */
 export const multiMasterAgeText = (multiMasterAtMs: number, atMs: number): string =>
   `multi-master keys date from the base of ${new Date(multiMasterAtMs).toISOString()}, ` +

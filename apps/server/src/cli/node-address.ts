@@ -169,8 +169,8 @@ async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: 
   const setting = httpPortSetting(tls)
   const [respField, httpField] = tls ? ['tls_port', 'http_tls_port'] : ['tcp_port', 'http_port']
   const isGiven = config.resolved.get(setting)?.source !== 'default'
-  // Trust the reported HTTP port only if the Redis port is not remapped. Behind a Docker port mapping or a tunnel, it
-  // may lead to another node.
+  // Trust the HTTP port that the node reports only if its reported Redis port is the one that was connected to. Behind
+  // a Docker port mapping or a tunnel, the reported HTTP port may lead to another node.
   const reportedPort = Number(field(respField)) === respPort ? Number(field(httpField)) : undefined
   if (!reportedPort && !isGiven)
     throw new CliError(

@@ -86,7 +86,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
         const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
         print(`${newNode.url.host} has joined as node ${node}.\n`)
       }
-      // Continue at the node that joined last, because it knows all topology changes so far.
+      // Send the remaining changes to the node that joined last, because it knows all topology changes so far.
       const upToDateNode = newNodes.at(-1) ?? cluster
       await upToDateNode.json('/api/v1/cluster/changes', memberChange)
       const others = liveNodes.flatMap((each) => portsFor(each, options.tls !== undefined)?.http ?? []).map(connect)

@@ -23,8 +23,8 @@ function addSetting(command: Command, setting: Setting): void {
     command.addOption(new Option(`${short}--${setting.name} <${placeholder}>`, help))
     return
   }
-  // Add both `--x` and `--no-x`, so that a flag can override the environment or config file either way. Help shows only
-  // the form that changes the default.
+  // Add both `--x` and `--no-x`, so that a flag can override the environment or config file either way. The help text
+  // shows only the form that changes the default.
   command.addOption(new Option(`${short}--${setting.name}`, help).hideHelp(setting.default === true))
   command.addOption(new Option(`--no-${setting.name}`, `not: ${setting.help}`).hideHelp(setting.default !== true))
 }
@@ -66,8 +66,8 @@ export function createProgram(
     for (const [word, summary] of Object.entries(summaries)) program.command(word).summary(summary).description(summary)
   }
   program.helpCommand('help [command]', 'Show the arguments, flags and examples of a command')
-  // List the commands without their arguments, so that each summary fits on one line. The commands created above do not
-  // inherit this setting.
+  // Make the top-level help list commands without their arguments, so that each summary fits on one line. This is set
+  // after the commands are created, so that their own help does not inherit it.
   program.configureHelp({ subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|') })
 
   for (const definition of definitions) {

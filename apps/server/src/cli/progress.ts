@@ -30,7 +30,8 @@ class RateEstimator {
   #samples: Sample[] = []
 
   add(sample: Sample): void {
-    // Start over when the record count shows that a new phase or base backup has begun.
+    // Discard the samples when the record count drops or leaves 0, which shows that a new phase or full backup has
+    // begun.
     const last = this.#samples.at(-1) ?? sample
     if (sample.records < last.records || (last.records === 0 && sample.records > 0)) this.#samples = []
     const samples = this.#samples
@@ -61,7 +62,8 @@ export function lineProgress(verb: string, err: Output, clock: () => number): Pr
       rate.add(sample)
       if (sample.atMs - last < plainEveryMs) return
       last = sample.atMs
-      // Omit the percentage if `done` exceeds `total`, which may be an estimate of only one node's strong keys.
+      // Omit the percentage if `done` exceeds `total`. The total may be an estimate that covers only one node's keys,
+      // without those of multi-master buckets.
       const percentText = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
       err.write(`${verb}:${percentText} ${rate.stats(sample, total).join(', ')}\n`)
     },

@@ -5,7 +5,10 @@ const MiB = 2 ** 20
 const busy = (second: number) => second
 const idle = () => 0
 
-/** Simulates one minute under a limit of 256 MiB, and returns the seconds at which the policy collects and trims. */
+/**
+ * Simulates one minute under a memory limit of 256 MiB, and returns the seconds at which the policy starts a GC
+ * (`collect`) and returns malloc's free pages (`trim`).
+ */
 function run(usedMiB: (second: number) => number, activeSeconds: (second: number) => number, heapMiB = 30) {
   const at = (second: number) => ({
     nowMs: 1000 * second,

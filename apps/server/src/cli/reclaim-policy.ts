@@ -14,21 +14,22 @@ export type Reclaim = 'collect' | 'trim' | undefined
 /** The process is under memory pressure when it uses more than this fraction of its memory limit. */
 const pressureShare = 1 / 2
 /**
- * Under pressure, a GC starts once memory has grown by both `headroomShare` of the remaining headroom and `growthShare`
- * of the limit.
+ * Under memory pressure, a GC starts once memory use has grown both by `headroomShare` of the space left below the
+ * limit, and by `growthShare` of the limit.
  */
 const [headroomShare, growthShare] = [1 / 4, 1 / 16]
 /** Minimum time between GCs: one second per 32 MiB of heap, which bounds their share of the CPU time. */
 const pauseMsPerHeapByte = 1000 / (32 << 20)
 /**
- * Above `urgentShare` of the limit, GCs may be `urgentFactor` times as frequent, and the process trims between them.
+ * When memory use exceeds `urgentShare` of the limit, GCs may be `urgentFactor` times as frequent, and malloc's free
+ * pages are returned to the operating system between them.
  */
 const [urgentShare, urgentFactor] = [3 / 4, 4]
-/** The process is idle if its event loop was busy for less than `idleShare` of a period. */
+/** The process counts as idle if its event loop was busy for less than `idleShare` of a `periodMs` interval. */
 const [idleShare, periodMs] = [0.05, 10_000]
 /**
- * An idle process starts a GC if, since the last one, it has been busy for `idleAfterActiveMs` or has grown by
- * `idleAfterBytes`.
+ * An idle process starts a GC if, since the last GC, it has been busy for `idleAfterActiveMs` or its memory use has
+ * grown by `idleAfterBytes`.
  */
 const [idleAfterActiveMs, idleAfterBytes] = [5000, 8 << 20]
 
@@ -40,7 +41,7 @@ export class ReclaimPolicy {
   readonly #limitBytes: number
   #collected: MemorySample
   #periodStart: MemorySample
-  /** The lowest memory use since the last collection. */
+  /** The lowest memory use since this policy last started a GC. */
   #lowBytes: number
 
   constructor(limitBytes: number, first: MemorySample) {
@@ -71,7 +72,8 @@ export class ReclaimPolicy {
       this.#lowBytes = anonymousBytes
       return 'collect'
     }
-    // Trim even without a GC, because young GCs and background threads free memory at any time.
+    // Return malloc's free pages even without a full GC, because young GCs and background threads free memory at any
+    // time.
     return isIdle || isUrgent ? 'trim' : undefined
   }
 }

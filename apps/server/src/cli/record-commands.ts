@@ -133,8 +133,8 @@ function textBody(value: Buffer): string {
 }
 
 /**
- * Returns the prefix to delete, or `undefined` for a single key. Only the flag counts, because the environment or
- * config file may set a prefix for `scan` and `export`.
+ * Returns the prefix to delete, or `undefined` to delete a single key. The prefix must be given as a flag, because one
+ * in the environment or config file may be meant for `scan` and `export`.
  */
 function prefixToDelete({ config, args }: CommandContext): Buffer | undefined {
   const isFlag = (name: 'prefix' | 'dry-run') => config.resolved.get(name)?.source === 'flag'

@@ -1,9 +1,9 @@
 import { percentEncode } from '../keyspace/percent-bytes.js'
 
-/** Maximum number of records per listing request. */
+/** Maximum number of records that one request of a key scan fetches. */
 export const pageRecords = 1000
 
-/** Returns the request path for one page of a listing. */
+/** Returns the request path for one page of results of a key scan. */
 export function listPath(
   prefix: string | Buffer | undefined,
   records: number,

@@ -10,7 +10,10 @@ import { printable } from './terminal-text.js'
 /** Builds the request path for a page of up to `limit` records after `cursor`. */
 type PagePath = (limit: number, cursor: string | undefined) => string
 
-/** Calls `page` for each page until `--limit` is reached. Returns the number of records. */
+/**
+ * Fetches the results of a scan or query page by page, and passes each response to `page` until `--limit` is reached.
+ * Returns the number of records.
+ */
 async function eachPage(
   { config }: CommandContext,
   client: NodeClient,
@@ -44,7 +47,7 @@ export const scan: Command = async (context) => {
   return exitCode.ok
 }
 
-/** Prints the records of a listing in the chosen output format, and returns how many there were. */
+/** Prints the records of a key scan or index query in the chosen output format, and returns how many there were. */
 export async function printRecords(
   context: CommandContext,
   client: NodeClient,

@@ -84,10 +84,11 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   if (isRemoved) parent?.removed()
   if (isRemoved) out.write('The cluster has removed this node. Its data directory is not needed any more.\n')
   out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
-  // Skip the leadership transfer if the supervisor is stopping the entire cluster, because no node could take over.
+  // Skip the leadership transfer if the parent process is stopping all nodes of the cluster, because no node could take
+  // over.
   const hasOtherMachines = node.partitions?.node.overview?.members.some(({ host }) => host !== nodeConfig.machine)
   const closed = parent === undefined || process.connected || hasOtherMachines ? node.close() : node.closeWithCluster()
-  // Peers do not respond to a removed node, so do not wait for them.
+  // Other nodes do not respond to a node that the cluster has removed, so shut down without waiting for them.
   if (isRemoved) node.hurry()
   await closed
   const { readOnlyReason } = node.store.stats()

@@ -11,7 +11,10 @@ const jobsMax = 8
 const backupBytesPerLeader = 32 << 20
 /** Fraction of each core available to a backup or replacement. The rest serves clients. */
 const backgroundShare = 0.5
-/** How fast a node pulls multi-master records, unless `--move-bytes-per-second` is set. */
+/**
+ * Rate at which a new node copies multi-master records from the other replicas, unless `--move-bytes-per-second` is
+ * set.
+ */
 const { repairBytesPerSecond } = defaultNodeConfig
 
 const bucketCosts = {
@@ -48,8 +51,8 @@ export function durationsOf(
   )
   const restoreNodesUs = (costs.restoreNodesUs * replicas) / measuredReplicas
   const restore = slowest(cpuSeconds(restoreNodesUs) / nodes, cpuSeconds(costs.restoreCommandUs) / jobs)
-  // The new nodes use their entire cores, and each sending neighbour uses `backgroundShare`. With one replica, the old
-  // node is the only sender.
+  // During a machine replacement, the new nodes use their entire cores, and each machine that sends them data uses
+  // `backgroundShare` of its cores. With one replica, the machine being replaced is the only sender.
   const senders = Math.max(1, replicas - 1)
   const pulls = kind === 'multi-master' ? (keys * (recordBytes + causalityBytes)) / (cores * repairBytesPerSecond) : 0
   const replace =

@@ -4,22 +4,27 @@
  * Written by `npm run -s bench -- capacity --save`.
  */
 export const measured = {
-  /** Main-thread CPU time per operation, summed over all nodes, with 70 % reads and requests sent to the leaders. */
+  /**
+   * Main-thread CPU time per operation at pipeline depths 1, 16 and 64, summed over all nodes, with 70 % reads and
+   * requests sent to the leaders.
+   */
   pipeline1Us: 38.4,
   pipeline16Us: 10.5,
   pipeline64Us: 8.3,
-  /** Number of records on the measured node. */
+  /** Number of records that the benchmarked node held. */
   nodeRecords: 50000000,
   /** Additional CPU time per operation when a node holds ten times as many records. */
   tenfoldUs: 1.26,
   /** CPU time per record written by a flush or compaction. */
   recordUs: 0.77,
   /**
-   * Operations per second with p99 below 10 ms at pipeline depth 16, while the node keeps a backlog for a dead peer.
+   * Operations per second with p99 below 10 ms at pipeline depth 16, while the node retains the log entries that a dead
+   * peer has missed.
    */
   below10MsPerSecond: 19858,
   /**
-   * CPU time per record, on all nodes together or in the CLI process.
+   * CPU time per record of a backup, a restore and a partition copy, either summed over all nodes or in the CLI process
+   * (`…CommandUs`).
    * Written by `npm run -s bench -- bulk --keys 10000000 --save`.
    */
   backupNodesUs: 6.12,
@@ -28,7 +33,8 @@ export const measured = {
   restoreCommandUs: 3.05,
   copyUs: 28.36,
   /**
-   * CPU time per operation in a multi-master bucket, relative to a strong one.
+   * CPU time per operation in a multi-master bucket, relative to a strong (leader-ordered) bucket, at pipeline depths
+   * 1, 16 and 64.
    * Written by `npm run -s bench -- cluster --buckets --save`.
    */
   bucketPipeline1Times: 2.29,
@@ -50,7 +56,7 @@ export const measured = {
   bucketHttpSingleTimes: 1.45,
   bucketHttpBatchTimes: 0.96,
   /**
-   * CPU time per record for bulk work on a multi-master bucket.
+   * CPU time per record to back up, restore or copy a multi-master bucket.
    * Written by `npm run -s bench -- bulk --multi-master --keys 10000000 --save`.
    */
   bucketBackupNodesUs: 13.3,

@@ -22,7 +22,7 @@ test('the number of machines is three, or what the processors or the memory need
   const busiestOf = (count: number) => (1e6 / (2 * count)) * takeoverFactor(count, 2).balanced
   expect(busiestOf(machines)).toBeLessThanOrEqual(rateOfNode(16, 0))
   expect(busiestOf(machines - 1)).toBeGreaterThan(rateOfNode(16, 0))
-  // 360 GB of data, plus a quarter for the sorted runs.
+  // A billion keys make 360 GB of replicated data, plus a quarter for the LSM tree's space amplification.
   expect(machinesFor({ ...small, keys: 1e9 }, machine)).toBe(9)
   expect(machinesFor({ ...small, keys: 1e13 }, machine)).toBeUndefined()
 })

@@ -23,16 +23,19 @@ export const simulated: readonly (readonly [records: number, rewrites: number])[
 /** Record size assumed by the `simulated` table. */
 export const simulatedRecordBytes = 120
 
-/** Below this number of records per node, the CPU time per operation stops falling. */
+/**
+ * The model assumes that CPU time per operation falls as a node holds fewer records, but only down to this number of
+ * records.
+ */
 const recordsMin = 300_000
 const writeShare = 0.3
 /** The replication factor of the benchmarks. */
 export const measuredReplicas = 3
-/** Fraction of the measured main-thread time that each follower accounts for. */
+/** Fraction of the benchmarked main-thread CPU time per operation that each follower replica accounts for. */
 const followerShare = 0.18
 /** Fraction of requests that miss the leader when they are sent to any of three nodes. */
 const measuredForwardedShare = 2 / 3
-/** Keys in each measured HTTP batch. */
+/** Keys per batch request in the HTTP benchmark. */
 const measuredBatch = 100
 /** Overhead per record beyond its key and value: `storedBytes` on disk, and `sentBytes` on the network. */
 const storedBytes = 20
@@ -41,18 +44,19 @@ const sentBytes = 60
 const httpRequestBytes = 400
 const httpKeyBytes = 40
 /**
- * Extra bytes in a multi-master record: its bucket and hash, a dot, a timestamp, and a version vector with one entry.
+ * Extra bytes in a multi-master record: its bucket and hash, a dot (the id of the write), a timestamp, and a version
+ * vector with one entry.
  */
 export const causalityBytes = 51
 /** Space amplification from the sorted runs above the last level, which hold newer versions of its records. */
 const tablesFactor = 1.25
-/** Disk space per byte of data: the tables, plus room for compactions and rebalancing. */
+/** Disk space per byte of data: the SSTables, plus room for compactions and rebalancing. */
 const diskFactor = tablesFactor + 1
 /** Tables in a full level 0: four trigger a compaction, and one more is flushed while it runs. */
 const level0Tables = 5
-/** Maximum size of the hints that a node keeps for absent replicas of multi-master records. */
+/** Maximum size of the hinted handoff data that a node keeps for absent replicas of multi-master records. */
 const { hintBytesMax } = defaultNodeConfig
-/** Fixed disk space per node, for logs and journals. */
+/** Fixed disk space per node, for its write-ahead logs and replicated logs. */
 const nodeDiskBytes = 2 ** 30
 
 export interface Workload {
@@ -69,10 +73,14 @@ export interface Workload {
   /** The replication factor. */
   readonly replicas: number
   /**
-   * Defaults to `strong`. A multi-master bucket is assumed to have N = `replicas`, majority quorums and the rule `lww`.
+   * The kind of bucket that holds the keys. Defaults to `strong`. A multi-master bucket is assumed to have N =
+   * `replicas`, majority quorums and last-write-wins conflict resolution.
    */
   readonly kind?: 'strong' | 'multi-master'
-  /** How long writes are kept for an absent machine, and their maximum size per node. */
+  /**
+   * How long the other nodes retain the writes that an absent machine misses, and the maximum size of those writes per
+   * node.
+   */
   readonly backlog?: { readonly seconds: number; readonly bytesMax: number }
 }
 
@@ -105,28 +113,29 @@ interface Clients {
   readonly forwardedShare?: number
 }
 
-/** Returns the main-thread CPU time per key, on nodes of the measured size. */
+/** Returns the main-thread CPU time per key, on nodes that hold as many records as the benchmarked one. */
 function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], clients: Clients): number {
   const { isHttp = false, forwardedShare = 0 } = clients
   const isBucket = kind === 'multi-master'
   /**
-   * Returns the CPU time per key at a measured pipeline depth. `httpTimes` is the measured ratio of HTTP to Redis
-   * requests sent to any node.
+   * Returns the CPU time per key at one of the benchmarked pipeline depths. `httpTimes` is the benchmarked CPU time of
+   * HTTP requests relative to Redis requests, with both sent to any node.
    */
   function usAt(measuredPipeline: 1 | 16 | 64, httpTimes = 1): number {
     const kindTimes = isBucket ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
     const anyNodeTimes = measured[`anyNodePipeline${measuredPipeline}Times`]
     const replication = kindTimes * (1 + (replicas - measuredReplicas) * followerShare)
     const forwarding = ((anyNodeTimes - 1) * forwardedShare) / measuredForwardedShare
-    // The multi-master benchmark forwards little, because each of its three nodes holds all keys. Its baseline
-    // therefore omits `anyNodeTimes`.
+    // Scale HTTP's extra cost by the cost of the Redis requests that it was benchmarked against. For a multi-master
+    // bucket, that excludes the forwarding factor `anyNodeTimes`, because each of the benchmark's three nodes holds all
+    // keys and so forwards little.
     const http = Math.max(0, httpTimes - 1) * (isBucket ? kindTimes : anyNodeTimes)
     return measured[`pipeline${measuredPipeline}Us`] * (replication + forwarding + http)
   }
   if (!isHttp) return usAt(pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64)
   const singleUs = usAt(1, isBucket ? measured.bucketHttpSingleTimes : measured.httpSingleTimes)
   const batchUs = usAt(16, isBucket ? measured.bucketHttpBatchTimes : measured.httpBatchTimes)
-  // Fit a per-request cost and a per-key cost to the two measurements.
+  // Fit a per-request cost and a per-key cost to the benchmarks of single keys and of batches.
   const requestUs = (singleUs - batchUs) / (1 - 1 / measuredBatch)
   return singleUs - requestUs + requestUs / Math.min(pipeline, measuredBatch)
 }
@@ -176,7 +185,7 @@ function dataBytesOf(workload: Workload, machines: number): number {
   )
 }
 
-/** Returns the arguments of `cpuUsPerOp` for a cluster of `machines` machines with `cores` nodes each. */
+/** Returns the arguments to pass to `cpuUsPerOp` for a cluster of `machines` machines with `cores` nodes each. */
 function loadAt(workload: Workload, machines: number, cores: number): Parameters<typeof cpuUsPerOp> {
   const { pipeline, replicas, kind, protocol, routing } = workload
   const clients = { isHttp: protocol === 'http', forwardedShare: routing === 'any' ? 1 - 1 / (machines * cores) : 0 }
@@ -187,8 +196,9 @@ export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number
   cpuUsPerOp(...loadAt(workload, machines, cores))
 
 /**
- * Returns the disk space for the writes that a neighbour of an absent machine keeps for their shared copysets. The size
- * is doubled, because a backlog grows only while as much disk space remains free as it uses.
+ * Returns the disk space that a machine needs to retain the writes that an absent machine misses in the partitions that
+ * both replicate. The size is doubled, because this backlog may grow only while as much disk space remains free as it
+ * uses.
  */
 function backlogDiskBytesOf(
   { opsPerSecond, recordBytes, replicas, kind, backlog }: Workload,
@@ -210,8 +220,8 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
     const rate = rateOfNode(...loadAt(workload, machines, cores))
     const headroom = (machines * cores * rate) / workload.opsPerSecond
-    // `takeoverFactor` is slow to compute, so check a cheap lower bound first. The bound holds because partitions are
-    // indivisible.
+    // `takeoverFactor` (the busiest surviving node's load relative to the average) is slow to compute, so check a cheap
+    // lower bound first. The bound follows from rounding up to whole partitions per node.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
     if (headroom >= least && headroom >= takeoverFactor(machines, cores, nodesMax, replicas).balanced) break
   }
@@ -227,11 +237,12 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   const working = machines - failuresOf(workload)
   const cores = coresOf(workload, machines, nodesMax)
   const dataBytes = dataBytesOf(workload, machines)
-  // For each additional replica, a write is sent once and received once.
+  // For each replica besides the first, a write crosses the network once, and counts at both its sender and its
+  // receiver.
   const replications = writeShare * (replicas - 1) * 2
   // A quorum read fetches the record from the other replicas in a majority.
   const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
-  // A forwarded request is also sent once and received once.
+  // A forwarded request crosses the network once more, and counts at both its sender and its receiver.
   const forwards = workload.routing === 'any' ? 2 * (1 - 1 / machines) : 0
   const transfers = 1 + replications + fetches + forwards
   const httpBytes = workload.protocol === 'http' ? httpKeyBytes + httpRequestBytes / workload.pipeline : 0

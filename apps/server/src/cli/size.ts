@@ -8,8 +8,8 @@ import { cpuUsPerOpAt, failuresOf, machineRequirements, machinesFor, nodesMax, t
 type Requests = Required<Pick<Workload, 'pipeline' | 'protocol' | 'routing'>>
 
 /**
- * Derives the request pattern from the settings. By default, Redis clients are cluster clients, and HTTP clients send
- * single keys through a load balancer.
+ * Derives the request pattern from the settings. By default, Redis clients send each request to the key's leader, and
+ * HTTP clients send single keys through a load balancer.
  */
 function requestsOf(config: Parameters<Command>[0]['config']): Requests {
   const isHttp = config.text('protocol') === 'http'

@@ -23,7 +23,8 @@ export interface StartupInfo {
 
 /** Returns the shell command that runs `caskade` in this installation, given the `path` of one of its modules. */
 export function commandAt(path: string): string {
-  // If npx installed the package from a git URL, name the cached binary, because npx would fetch it again.
+  // If npx installed the package from a git URL, name the binary in npx's cache, because running npx would fetch the
+  // package again.
   const [, cached] = /^(.*[\\/]_npx[\\/]\w+[\\/]node_modules)[\\/]caskade[\\/]/.exec(path) ?? []
   if (cached !== undefined) return join(cached, '.bin', 'caskade').replace(/^.* .*$/, '"$&"')
   if (/[\\/]_npx[\\/]/.test(path)) return 'npx @caskade/server'
@@ -57,7 +58,8 @@ export function startSummary(info: StartupInfo): string {
     ? { redis: ' --askpass', curl: ' -H "Authorization: Bearer $PASSWORD"', caskade: ' --password-file FILE' }
     : { redis: '', curl: '', caskade: '' }
   const url = base === 'http://127.0.0.1:7380' ? '' : ` --url ${base}`
-  // Detect an empty store by its sequence. After many deletions, the key estimate may be 0 although keys remain.
+  // Detect an empty store by its sequence number, not by its key estimate, which may be 0 after many deletions although
+  // keys remain.
   const keys =
     stats.sequence === 0
       ? 'empty'

@@ -6,14 +6,14 @@ import { printable } from './terminal-text.js'
 type NodeTasks = Pick<ClusterReport['nodes'][number], 'node' | 'state' | 'tasks'>
 
 /**
- * Whether a task is listed by default. A task that has recovered stays listed, because the metrics count its failures
- * but do not show the message.
+ * Whether `caskade status` lists a background task without `--all-tasks`. A task that has recovered from a failure
+ * stays listed, because the metrics count failures but do not show their messages.
  */
 const runsOrHasFailed = ({ state, failures }: TaskReport): boolean => state !== 'idle' || failures > 0
 
 /**
- * Formats the task table of `caskade status`: first the responding node, then the other live nodes. Returns an empty
- * string if there are no rows.
+ * Formats the table of background tasks for `caskade status`: first those of the responding node, then those of the
+ * other live nodes. Returns an empty string if there are no rows.
  */
 export function tasksText(
   { tasks = [], clockMs }: { tasks?: TaskReport[]; clockMs: number },

@@ -30,7 +30,8 @@ export function stopSignal(message: string): AbortSignal {
  * container receives only the signals that it handles.
  */
 export function endOnStopSignals(code: (signal: 'SIGTERM' | 'SIGINT') => number): void {
-  // Prepend the listener, so that it counts the `once` listeners before they are removed.
+  // Run before all other listeners, so that `listenerCount` still includes a command's `once` listener, which is
+  // removed when it fires.
   for (const signal of ['SIGTERM', 'SIGINT'] as const)
     process.prependListener(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(code(signal))

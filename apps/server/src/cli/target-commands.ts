@@ -68,8 +68,8 @@ async function withProgress<T>(
 }
 
 /**
- * Reports a base backup's progress in plain lines, because a bar would clash with the command's other output. Each
- * multi-master bucket has its own estimate.
+ * Reports the progress of a full (base) backup in plain lines, because a progress bar would clash with the command's
+ * other output. Each multi-master bucket has its own estimate.
  */
 function baseProgress({ config, err }: CommandContext): (event: Extract<BackupEvent, { type: 'progress' }>) => void {
   let shown: { readonly verb: string; readonly progress: Progress } | undefined
@@ -192,7 +192,7 @@ function parseTimestamp(text: string): Date {
 /** Implements `caskade restore` for a continuous backup. */
 export async function restoreTarget(context: CommandContext): Promise<ExitCode> {
   const { config, args, err } = context
-  // Only flags choose the destination, because the environment or config file may set both options.
+  // Choose between `--url` and `--data-dir` only by flags, because the environment or config file may set both.
   const isFlag = (name: 'url' | 'data-dir') => config.resolved.get(name)?.source === 'flag'
   if (isFlag('url') && isFlag('data-dir')) throw usage('restore either to --data-dir or to --url')
   const at = config.optionalText('at')

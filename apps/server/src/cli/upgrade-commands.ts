@@ -21,7 +21,8 @@ async function run(
     if (status === 404) throw oldReleaseError(client)
     const report: UpgradeReport = JSON.parse(body.toString())
     out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
-    // An old node considers its own release's protocol the latest, so its success does not finish the upgrade.
+    // A node of an older release considers its own cluster protocol version the latest, so its success response does
+    // not mean that the upgrade is finished.
     if (request.method === 'POST' && report.highest < highestProtocol) throw oldReleaseError(client)
     return exitCode.ok
   } finally {

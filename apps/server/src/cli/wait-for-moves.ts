@@ -6,7 +6,10 @@ import { countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'
 
-/** The polling interval grows, because each poll makes work for all nodes. */
+/**
+ * Bounds of the interval for polling the rebalancing progress. The interval grows over time, because each poll makes
+ * work for all nodes.
+ */
 const [pauseMinMs, pauseMaxMs] = [250, 1000]
 /** Interval between progress lines in a file or pipe. On a terminal, one line is overwritten instead. */
 const lineEveryMs = 2000

@@ -2,15 +2,18 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { sizeForMemory } from '@caskade/engine'
 import { isNode } from '../node-flags.js'
 
-/** Semi-space size with ample memory, which `sizeForMemory` scales down. The young generation has two semi-spaces. */
+/**
+ * Size of a V8 semi-space with ample memory, which `sizeForMemory` scales down for a small memory limit. The young
+ * generation has two semi-spaces.
+ */
 const semiSpaceBytes = 32 << 20
 /** The V8 version of Node 24. Later versions are not tuned, because V8 prints an error for an unknown flag. */
 const lastKnownV8 = 13
 
 /**
- * Under a small memory limit, stops V8's young generation from growing beyond 1/32 of the limit. V8 sizes it for the
- * machine or container, and does not know `memory-limit-bytes`. Its maximum is fixed at startup, so this changes its
- * growth factor instead.
+ * Under a small memory limit, stops V8's young generation from growing beyond 1/32 of the limit. V8 sizes the young
+ * generation for the machine or container, and does not know `memory-limit-bytes`. The maximum size is fixed at
+ * startup, so this function changes the growth factor instead.
  */
 export function limitYoungGeneration(limitBytes: number): void {
   const bytesMax = sizeForMemory(semiSpaceBytes, limitBytes)

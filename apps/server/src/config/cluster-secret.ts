@@ -12,8 +12,8 @@ export interface ClusterSecret {
    */
   readonly secrets: readonly string[]
   /**
-   * Comment lines of the secret file, which releases up to protocol 6 treat as secrets. They are accepted only from
-   * nodes of those releases, during a rolling upgrade.
+   * Comment lines of the secret file, which releases up to 0.1.0 (cluster protocol 6) treat as secrets. They are
+   * accepted only from nodes of those releases, during a rolling upgrade.
    * @default []
    */
   readonly formerSecrets?: readonly string[]
@@ -57,7 +57,8 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
     throw new ConfigError(
       `a cluster secret is a text of at least ${secretLengthMin} characters, and one in ${path} is not: make one with "openssl rand -hex 32"`,
     )
-  // Keep at most two comments, because releases up to protocol 6 refuse to start with a file of more than two lines.
+  // Keep at most two comment lines for peers of releases up to 0.1.0, which treat comments as secrets. Those releases
+  // refuse to start with a file of more than two lines.
   const formerSecrets = comments.filter(({ length }) => length >= secretLengthMin).slice(0, 2)
   return { secrets, formerSecrets, tls }
 }

@@ -38,7 +38,7 @@ export interface HttpLimits {
    */
   lingerMs: number
   /**
-   * Time without input after which the node closes the connection of a rejected request, in milliseconds.
+   * Time without further input after which the node closes a connection whose request it has rejected, in milliseconds.
    * @default 5000
    */
   lingerIdleMs: number

@@ -27,7 +27,8 @@ export type PasswordName = (typeof passwordNames)[number] | 'from-password'
 interface GivenPassword {
   readonly password: string | undefined
   /**
-   * The password file's first line, if that is a comment. Releases up to protocol 6 treat the comment as the password.
+   * The password file's first line, if that is a comment. Releases up to 0.1.0 (cluster protocol 6) treat the comment
+   * as the password.
    */
   readonly formerPassword?: string | undefined
 }
@@ -91,8 +92,8 @@ export async function passwordWarnings(
 }
 
 /**
- * Returns the password, secret and key files that every user of the machine can read or write. Such a mode is not an
- * error, because Kubernetes, Docker and systemd choose it, on a mount that cannot be changed.
+ * Returns the password, secret and key files that every user of the machine can read or write. Such permissions cause
+ * only a warning, because Kubernetes, Docker and systemd set them on mounts where they cannot be changed.
  */
 export async function worldAccessibleSecretFiles(config: Config): Promise<string[]> {
   if (process.platform === 'win32') return []

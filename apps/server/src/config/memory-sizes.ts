@@ -16,18 +16,21 @@ export const sizedSettings = [
 /** Returns the memory limit in bytes, which all nodes started by one command share. */
 export const memoryFrom = (config: Config): number => config.optionalNumber('memory-limit-bytes') ?? memoryLimitBytes()
 
-/** Memory that a node reserves for its heap, memtables and journal. */
+/** Memory that a node reserves for its heap, memtables and replicated log. */
 const reservedBytes = 700 * 2 ** 20
 /**
  * Fraction of its memory that a node additionally reserves for block indexes and the outputs of a running compaction.
  */
 const reservedShare = 1 / 32
 
-/** Returns the memory that a node needs to map and warm up `tableBytes` of tables. */
+/** Returns the memory that a node needs to memory-map and preload `tableBytes` of SSTables. */
 export const memoryForTables = (tableBytes: number): number =>
   Math.ceil((tableBytes + reservedBytes) / (1 - reservedShare))
 
-/** The inverse of `memoryForTables`. A small node has smaller buffers, and reserves at most half of its memory. */
+/**
+ * Returns the bytes of SSTables that fit in this much memory, the inverse of `memoryForTables`. A small node has
+ * smaller buffers, so it reserves at most half of its memory for other uses.
+ */
 const tableBytesFor = (memoryBytes: number): number =>
   Math.floor(Math.max(memoryBytes / 2, memoryBytes * (1 - reservedShare) - reservedBytes))
 
@@ -39,8 +42,9 @@ export const mappedBytesFor = (memoryBytes: number): number =>
   Math.max(2 ** 30, areAddressesScarce() ? Math.floor(memoryBytes / 2) : tableBytesFor(memoryBytes))
 
 /**
- * Returns the default of `warmup-bytes`. The extra sixteenth lets a slightly oversized store still warm up its mapped
- * tables. Under `ulimit -v`, the warm-up is disabled to avoid starting another thread.
+ * Returns the default of `warmup-bytes`, the store size up to which memory-mapped SSTables are preloaded. The extra
+ * sixteenth lets a store that slightly exceeds its memory still be preloaded. Under `ulimit -v`, preloading is disabled
+ * to avoid starting another thread.
  */
 export const warmupBytesFor = (memoryBytes: number): number =>
   areAddressesScarce() ? 0 : Math.floor(1.0625 * tableBytesFor(memoryBytes))

@@ -78,8 +78,8 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   mappedBytes: number
   /**
-   * While all tables fit in this many bytes, a background thread preloads and verifies the mapped ones. 0 disables the
-   * warm-up.
+   * While all SSTables together fit in this many bytes, a background thread preloads and verifies the memory-mapped
+   * ones. 0 disables this warm-up.
    * @default 17/16 of the memory that `memoryLimitBytes` leaves for tables, or 0 under a `ulimit -v` below 1 TiB
    */
   warmupBytes: number
@@ -89,7 +89,7 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   cacheBytes: number
   /**
-   * Size in bytes of the page cache for hashes, lists, sets, sorted sets and streams.
+   * Size in bytes of the cache for the B-tree pages of hashes, lists, sets, sorted sets and streams.
    * @default 64 MiB, or less if `memoryLimitBytes` is below 2 GiB
    */
   collectionCacheBytes?: number
@@ -218,8 +218,8 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   repairIntervalSeconds: number
   /**
-   * Interval between scrubs, in seconds. A scrub verifies all checksums and compares the replicas of strong partitions.
-   * 0 disables periodic scrubs.
+   * Interval between scrubs, in seconds. A scrub verifies all checksums and compares the replicas of strongly
+   * consistent partitions. 0 disables periodic scrubs.
    * @default 604_800 (one week)
    */
   scrubIntervalSeconds: number
@@ -273,8 +273,8 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   password: string | undefined
   /**
-   * A second password that is accepted only from nodes of releases up to protocol 6, which treat a comment on the
-   * password file's first line as the password. Clients cannot log in with it.
+   * A second password that is accepted only from nodes of releases up to 0.1.0 (cluster protocol 6), which treat a
+   * comment on the password file's first line as the password. Clients cannot log in with it.
    * @default undefined
    */
   formerPassword?: string | undefined
@@ -361,8 +361,8 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   replicas?: number | undefined
   /**
-   * Whether to reject nodes that support only protocol 5. Such nodes assume 1,024 partitions, so set this option if
-   * `partitions` has another value.
+   * Whether to reject peers that support only version 5 of the cluster protocol. Such nodes assume 1,024 partitions, so
+   * set this option if `partitions` has another value.
    * @default false
    */
   needsHighestProtocol?: boolean

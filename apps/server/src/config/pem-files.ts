@@ -68,15 +68,15 @@ function validityProblems(pem: string | undefined, nowMs: number): (string | und
 }
 
 /**
- * Throws a `ConfigError` if the certificates in `next` are expired or not yet valid, so that the caller keeps using
- * `current`.
+ * Validates reloaded PEM files. Throws a `ConfigError` if the certificates in `next` are expired or not yet valid, so
+ * that the caller keeps using `current`.
  */
 export function checkRenewal(current: Pems, next: Pems, { certFile, caFile }: PemPaths, nowMs: number): void {
   const [leafProblem, ...issuers] = next.cert === current.cert ? [] : validityProblems(next.cert, nowMs)
   if (leafProblem !== undefined) throw new ConfigError(`the certificate in ${certFile} ${leafProblem}`)
   const issuerProblem = issuers.find(Boolean)
-  // A chain may include an unneeded certificate, so reject an invalid issuer only if the current chain is entirely
-  // valid.
+  // A certificate chain may include an issuer that is not needed. So reject a new chain for an invalid issuer only if
+  // the chain in use has no invalid certificate.
   if (issuerProblem !== undefined && !validityProblems(current.cert, nowMs).some(Boolean))
     throw new ConfigError(`an authority in ${certFile} ${issuerProblem}`)
   const trusted = next.ca === current.ca ? [] : validityProblems(next.ca, nowMs)

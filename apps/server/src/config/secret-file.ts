@@ -22,8 +22,8 @@ const isSurelyComment = (text: string): boolean => /^(?:#+|;+|\/\/+|--)\s|^#[#=*
 export const isHashPrefixedWord = (text: string): boolean => /^#\S+$/.test(text) && !isSurelyComment(text)
 
 /**
- * Divides a file's lines into secrets and comments. A line that begins with `#` counts as a secret only if no other
- * line looks more like one.
+ * Divides a secret file's lines into secrets and comments. A line that begins with `#` counts as a secret only if no
+ * other line looks more like a secret.
  */
 export function secretLinesOf(content: string): SecretLines {
   const lines = content

@@ -9,8 +9,8 @@ import { type Setting, settingNamed } from './settings.js'
 export type Environment = Readonly<Record<string, string | undefined>>
 
 /**
- * Whether a setting's value is used without cleanup or expansion. Keys, causal contexts and the `chaos` shell command
- * may contain any text.
+ * Whether a setting's value is used without cleanup or variable expansion. This applies to record keys, causal contexts
+ * and the `chaos` shell command, which may contain any text.
  */
 export const isVerbatim = ({ name }: Setting): boolean =>
   ['prefix', 'key', 'key-prefix', 'context', 'chaos'].includes(name)
@@ -38,8 +38,8 @@ export function expandVariables(text: string, environment: Environment): string 
  * Expands a leading `~` to the home directory. A shell does not do that in `--data-dir=~/data`, in quotes or in files.
  */
 export function expandHome(path: string): string {
-  // Keep the literal path if it exists: earlier releases created a directory named `~`, whose data must not appear
-  // lost.
+  // Keep the literal path if it exists. Earlier releases did not expand `~` and so created a directory of that name,
+  // whose data would otherwise appear lost.
   return /^~(?:$|[\\/])/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path
 }
 

@@ -90,7 +90,7 @@ const serverAndClients = [...server, ...connectingCommands] as const
 export const nodesMax = 128
 
 export const settings = [
-  // Storage
+  // Settings for the data directory, storage engine and memory use
   {
     name: 'data-dir',
     type: 'path',
@@ -208,7 +208,7 @@ export const settings = [
     help: 'maximum value size',
     commands: server,
   },
-  // Network
+  // Settings for addresses, cluster membership, limits and authentication
   { name: 'resp-host', type: 'text', default: '127.0.0.1', help: 'Redis listen address', commands: server },
   { name: 'resp-port', type: 'port', default: 7379, help: 'Redis port', commands: ['server', 'bench', 'demo'] },
   {
@@ -501,7 +501,7 @@ export const settings = [
     help: 'shutdown timeout in milliseconds, applied first to leadership transfer and again to running requests',
     commands: server,
   },
-  // TLS
+  // Settings for TLS to clients and between nodes, and for issuing certificates
   {
     name: 'tls-cert-file',
     type: 'path',
@@ -604,7 +604,7 @@ export const settings = [
     help: 'validity period in days',
     commands: ['cert init', 'cert issue'],
   },
-  // etcd
+  // Settings for storing the cluster topology in etcd
   {
     name: 'etcd',
     type: 'text',
@@ -636,7 +636,7 @@ export const settings = [
   },
   { name: 'etcd-cert', type: 'path', help: 'client certificate for etcd', commands: server },
   { name: 'etcd-key', type: 'path', help: 'private key of etcd-cert', commands: server },
-  // Log
+  // Settings for the node's diagnostic log
   {
     name: 'log-level',
     type: { oneOf: ['trace', 'debug', 'info', 'warn', 'error', 'silent'] },
@@ -651,7 +651,7 @@ export const settings = [
     help: 'append JSON log lines to this file',
     commands: server,
   },
-  // Settings of the other subcommands
+  // Settings of the subcommands other than `server`
   {
     name: 'url',
     type: 'text',

@@ -32,7 +32,7 @@ export const valueType = {
 } as const
 
 export const opcode = {
-  /** Module metadata of the next key. Valkey does not have this opcode. */
+  /** Introduces metadata that a Redis module has attached to the next key. Valkey does not have this opcode. */
   keyMetadata: 243,
   slotInfo: 244,
   functions: 245,
@@ -60,7 +60,10 @@ export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
 export const counterMax: number = 2 ** 52
 export const counterText = (count: number): string => `${Math.min(count, counterMax)}`
 
-/** Messages about data that a key cannot keep, shared by imports from RDB files and from replicated commands. */
+/**
+ * Messages about Redis features that an imported key loses, shared by imports from RDB files and from replicated
+ * commands.
+ */
 export const keyWarning = {
   expiringFields: 'its fields expire',
   producers: 'the ids by which XADD IDMP finds repeated entries are not kept',

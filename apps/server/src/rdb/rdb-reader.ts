@@ -4,7 +4,10 @@ import { RdbInput, type RdbSource } from './rdb-input.js'
 import { skipKeyMetadata, skipModuleData } from './unsupported-values.js'
 import { ValueReader } from './value-reader.js'
 
-/** One key of an RDB file. All commands of its value must be consumed before the next key is read. */
+/**
+ * One key of an RDB file. The caller must iterate `value.commands()` to its end before reading the next key, because
+ * the value is read lazily.
+ */
 export interface RdbKey {
   readonly database: number
   /** Expiry time in milliseconds since the epoch, or `undefined` if the key does not expire. */

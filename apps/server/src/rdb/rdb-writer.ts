@@ -16,7 +16,10 @@ export const writtenTypes = {
   stream: valueType.stream2,
 } as const
 
-/** Number of stream entries per node. Only a stream's last node has fewer. */
+/**
+ * Number of entries per stream node, the listpack in which RDB stores consecutive stream entries. Only a stream's last
+ * node has fewer.
+ */
 export const streamNodeEntries = 100
 
 export function encodeLength(length: number | bigint): Buffer {
@@ -77,7 +80,10 @@ export function encodeStreamNode(entries: readonly StreamEntry[]): Buffer {
 
 const encodeId = (id: StreamId) => [encodeLength(id >> 64n), encodeLength(id & sequenceMax)]
 
-/** Encodes the metadata that follows a stream's nodes. `ids` holds the last, the first and the highest deleted id. */
+/**
+ * Encodes the metadata that follows a stream's entries. `ids` holds the last id, the first id and the highest deleted
+ * id.
+ */
 export const encodeStreamMetadata = (size: number, ids: readonly StreamId[], added: number, groups: number): Buffer =>
   Buffer.concat([encodeLength(size), ...ids.flatMap(encodeId), encodeLength(added), encodeLength(groups)])
 
@@ -98,7 +104,7 @@ export function encodeDump(type: keyof typeof writtenTypes, value: readonly Uint
   return Buffer.concat([bytes, new Crc64().update(bytes).bytes])
 }
 
-// Files
+// Framing of an RDB file: its header, end marker, database selectors and keys
 
 export const fileStart: Buffer = Buffer.from(`REDIS${`${writtenVersion}`.padStart(4, '0')}`)
 /** The end marker. The caller appends the checksum of all bytes, including the marker. */

@@ -8,8 +8,8 @@ const damage = 'a stream is damaged'
 const damaged = () => new RdbError(damage)
 
 /**
- * Yields the live entries of one stream node. Ids are stored as deltas from `first`, and entries may reuse the field
- * names in the node's header.
+ * Yields the undeleted entries of one stream node (a listpack of consecutive entries). Ids are stored as deltas from
+ * `first`, and entries may reuse the field names in the node's header.
  */
 function* entriesOf(first: Buffer, elements: Iterator<Buffer, undefined>): Generator<[StreamId, Buffer[]], undefined> {
   if (first.length !== 16) throw damaged()
@@ -109,7 +109,9 @@ function skipProducers(input: RdbInput): number {
   return count
 }
 
-/** Number of pending entries per index block. A lookup rereads one block. */
+/**
+ * Number of a consumer group's pending entries per block of `PendingIndex`. A lookup rereads one block from the file.
+ */
 const blockEntries = 64
 
 const readPending = (input: RdbInput) => [decodeStreamId(input.bytes(16)), [input.time(), input.length()]] as const

@@ -7,7 +7,9 @@ import { skipArray, skipModuleData } from './unsupported-values.js'
 /** Maximum number of members in one generated command. */
 const membersMax = 1000
 const commandBytesMax = 1 << 20
-/** Number of bytes by which a packed list may exceed the value size limit. */
+/**
+ * Number of bytes by which a packed collection, such as a listpack or ziplist, may exceed the size limit for one value.
+ */
 const packedBytesMax = 64 << 20
 
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'module' | 'array'
@@ -115,8 +117,8 @@ export class ValueReader {
   }
 
   /**
-   * Yields `items` until they throw an `RdbError`, which is recorded as damage. `items` must not read from the input,
-   * so that the rest of the file stays readable.
+   * Yields `items` until the iterator throws an `RdbError`, which marks this value as corrupt. The iterator must not
+   * read from `input`, so that the rest of the file stays readable after an error.
    */
   *untilDamage<Item>(items: Iterable<Item>): Generator<Item, undefined> {
     try {
@@ -139,7 +141,7 @@ export class ValueReader {
     this.problem ??= `it has a string of ${bytes} bytes, and the limit is ${this.#valueBytesMax} (value-bytes-max)`
   }
 
-  /** Reads the next string immediately, and returns a generator of the elements packed in it. */
+  /** Reads the next RDB string immediately, and returns a generator of the elements that `unpack` decodes from it. */
   unpacked(unpack: Unpack): Generator<Buffer, undefined> {
     const bytes = this.string(this.#valueBytesMax + packedBytesMax)
     return this.untilDamage(this.input.skippedBytes > 0 ? [] : this.#elementsIn(bytes, unpack))
@@ -198,8 +200,8 @@ export class ValueReader {
   }
 
   /**
-   * Yields the fields and values of a hash with per-field expiry, and records a problem if any field expires. A hash
-   * keeps this encoding even after its last expiry is removed.
+   * Yields the fields and values of a hash that is encoded with per-field expiry, and sets `problem` if any field does
+   * expire. Redis keeps this encoding even after the hash's last expiry is removed.
    */
   *#fieldsWithTtl(): Generator<Buffer, undefined> {
     const { input } = this

@@ -1,7 +1,7 @@
 import { connect, Socket } from 'node:net'
 import type { Address } from '@caskade/cluster'
 
-/** A node, as the network identifies it. */
+/** A test cluster node, which the simulated network identifies by its peer port. */
 export interface Endpoint {
   readonly peerPort: number
 }
@@ -15,7 +15,9 @@ export class Network {
   readonly #nodes: readonly Endpoint[]
   /** The dialling socket of each connection, with its source node and destination port. */
   readonly #connections = new Map<Socket, { from: Endpoint; to: number }>()
-  /** Sockets that are paused and corked to simulate a silent partition. */
+  /**
+   * Sockets that are paused and corked, to simulate a network partition in which connections stall instead of failing.
+   */
   readonly #stalled = new WeakSet<Socket>()
   readonly #unplugged = new Set<Endpoint>()
   #splits: { group: readonly Endpoint[]; isSilent: boolean }[] = []
@@ -41,7 +43,7 @@ export class Network {
     return socket
   }
 
-  /** Isolates a group from all other nodes, in addition to any earlier splits. */
+  /** Isolates a group of nodes from all other nodes, in addition to any earlier network partitions. */
   split(group: readonly Endpoint[], isSilent: boolean): void {
     this.#splits.push({ group, isSilent })
     this.#applyToAll()

@@ -16,7 +16,7 @@ const triesMax = 200
  * marks the block as taken for other test clusters, including those of other processes.
  */
 export class PortBlock {
-  /** The seven usable ports, which follow the marker port. */
+  /** The block's seven usable ports. They follow its first port, on which a listener marks the block as taken. */
   readonly ports: readonly number[]
   readonly #marker: Server
 

@@ -123,8 +123,8 @@ export class NodeRunner implements TestClusterNode {
   }
 
   /**
-   * Simulates `kill -9`. The process survives, so the node must still close its files. To discard what it writes while
-   * closing, its directory is replaced with a copy taken just before its connections were cut.
+   * Simulates `kill -9`. The test's process keeps running, so the node must still close its files. To discard what the
+   * node writes while closing, its directory is replaced with a copy taken just before its connections were cut.
    */
   kill(): Promise<void> {
     return this.#end(async (server) => {

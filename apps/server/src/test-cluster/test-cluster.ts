@@ -54,7 +54,8 @@ export class TestCluster implements AsyncDisposable {
   readonly #clocks: (() => number)[] = []
   #aheadMs = 0
   /**
-   * The latest `add` call. Nodes join one at a time, so that their numbers match their member numbers in the cluster.
+   * Promise of the latest `add` call, which the next call waits for. Nodes join one at a time, so that each gets the
+   * same number in the cluster as in this class.
    */
   #added: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
@@ -129,7 +130,7 @@ export class TestCluster implements AsyncDisposable {
     return this.node(newest?.node.topology?.rows[newest.of(bytes, 0, bytes.length)]?.at(-1)?.leader ?? 1)
   }
 
-  // Nodes
+  // Killing, stopping, restarting and adding nodes
 
   /**
    * Simulates `kill -9` of a node, by default node 1. Its connections break, no other node is notified, and its files
@@ -188,7 +189,7 @@ export class TestCluster implements AsyncDisposable {
     return node
   }
 
-  // Network and time
+  // Simulating network partitions and advancing the clocks
 
   /**
    * Creates a network partition between the given nodes and all others, in addition to any earlier ones. The given

@@ -1,7 +1,7 @@
 import type { Node } from '../node.js'
 import { clientOf } from './api-client.js'
 
-/** Extends `clientOf` with helpers for multi-master buckets. */
+/** Returns the HTTP request helpers of `clientOf`, plus helpers for multi-master buckets. */
 export function bucketClient({ server }: { server: Node }) {
   const client = clientOf(server)
   const { ask } = client

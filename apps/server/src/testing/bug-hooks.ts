@@ -11,8 +11,8 @@ export const initialize: InitializeHook<DeliberateBug> = (data) => {
 }
 
 /**
- * Makes the `caskade` command load the individual compiled modules, because `load` could not find the file to patch in
- * the bundle.
+ * Makes the `caskade` command load the individual compiled modules instead of the bundle, in which the `load` hook
+ * could not find the file to patch.
  */
 export const resolve: ResolveHook = (specifier, context, next) =>
   next(specifier, { ...context, conditions: [...context.conditions, 'caskade-unbundled'] })

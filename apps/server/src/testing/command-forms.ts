@@ -9,8 +9,9 @@ const irregular: Record<string, string> = {
 }
 
 /**
- * Returns the shortest invocation of a command, and the indexes of its key arguments. A command that takes any number
- * of keys gets at least two. `wordAt` generates the other arguments like keys, so they may be invalid.
+ * Returns the shortest invocation of a Redis command, and the indexes of its key arguments. A command that takes any
+ * number of keys gets at least two. `wordAt` generates both the keys and the other arguments, so the latter may be
+ * invalid.
  */
 export function shortestForm(command: Command, wordAt: (index: number) => string): { words: string[]; keys: number[] } {
   const { fullName, arity, firstKey, lastKey, keyStep, keyCountAt, script } = command

@@ -4,7 +4,10 @@ import { rawExchange } from './test-node.js'
 
 export const fastPollOptions = { timeout: 60_000, interval: 5 }
 
-/** Sends a GET request on a new connection, which the node accepts only after all earlier connections. */
+/**
+ * Sends a GET request on a new connection. The node accepts connections in order, so a response shows that it has
+ * accepted all earlier ones.
+ */
 const get = (httpPort: number, path: string): Promise<string> =>
   rawExchange(httpPort, `GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`)
 

@@ -112,7 +112,8 @@ export class RandomCommands {
     const float = () => pick(floats)
     const database = () => pick(['0', '0', '0', '1', '1', '15', '16', '-1', 'x', '99999999999'])
     const glob = () => pick(globs)
-    // Expiry times are far in the future and far apart, so that a few milliseconds between the servers do not matter.
+    // Expiry times are far in the future and far apart, so that it does not matter if the two compared servers run a
+    // command a few milliseconds apart.
     const seconds = () =>
       random.next() < 0.8
         ? String(1000 + random.below(1e8))
@@ -254,7 +255,8 @@ export class RandomCommands {
     }
     const twist = this.random.next()
     if (twist < 0.04) args = args.slice(0, 1 + this.random.below(args.length))
-    // Never append the empty value, because an empty key is a documented difference from Redis.
+    // Never append the empty string. It could be taken as a key, and an empty key is a documented difference from
+    // Redis.
     else if (twist < 0.08) args.push(this.random.pick(values.slice(1)))
     return args
   }

@@ -78,7 +78,10 @@ export class RandomScripts {
     )
   }
 
-  /** Returns a command to pass in ARGV, which uses only declared keys and sets no expiry. */
+  /**
+   * Returns a Redis command for a generated script to run from ARGV. The command uses only the script's declared keys,
+   * and sets no expiry.
+   */
   #command(): CommandArgs {
     for (;;) {
       const args = this.#commands.next()

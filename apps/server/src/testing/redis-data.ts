@@ -95,8 +95,8 @@ export class RandomWrites {
     const args = this.#collections.next()
     // Make XSETID use the newest id, because only Redis 7.0 allows an id below that of a deleted entry.
     if (args[0] === 'XSETID') args[2] = `${this.#collections.newest}`
-    // Keep the counter below the cap, because an import lowers it with a warning. rdb-files.process.test.ts covers that
-    // case.
+    // Keep ENTRIESADDED below `counterMax`, because an import lowers a larger value with a warning.
+    // rdb-files.process.test.ts covers that case.
     if (args[3] === 'ENTRIESADDED' && Number(args[4]) > counterMax) args[4] = `${counterMax / 2}`
     return args
   }

@@ -67,8 +67,8 @@ export class SimulatedMember extends NodeRequests {
   }
 
   /**
-   * Lists with artificially short pages, so that faults can occur between the steps of a task, and history pages end at
-   * many different positions.
+   * Scans a key range or the write history with artificially small pages of results, so that faults can occur between
+   * the steps of a background task, and history reads end at many different positions.
    */
   override readonly list: NodeRequests['list'] = (range, timeoutMs) => {
     const chance = this.runtime.random()
@@ -100,10 +100,13 @@ function runtimeOf(host: ProcessHost, random: () => number): Runtime {
   }
 }
 
-/** Adapts the model store to the part of the engine's `Store` interface that the server's features use. */
+/**
+ * Adapts the simulator's model of a store to the part of the engine's `Store` interface that the server's features use.
+ */
 function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const { records } = store
-  // Always set `keysOnly`, even to false, because the model then does not count the scanned records as protocol work.
+  // Always set `keysOnly`, even to false. The simulator's model store then does not count the scanned records as work
+  // of the replication protocol.
   const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
   const methods = {
     isFormatRaised: true,
@@ -114,8 +117,8 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
     },
     getEntry: (key: Uint8Array) => records.getEntry(key),
-    // The model has no write-ahead log, so report an ever-growing byte count, as if the store were constantly written
-    // to.
+    // The simulator's model store has no write-ahead log, so report an ever-growing byte count, as if the store were
+    // constantly written to.
     get logged() {
       return { bytesWritten: runtime.nowMs() }
     },

@@ -46,7 +46,8 @@ export interface SimulatedServerOptions {
   readonly pageBytes: number
   readonly cacheBytes: number
   /**
-   * Maximum number of collection pages that a command may use at the leader. Beyond that, it runs as a large command.
+   * Maximum number of a collection's B-tree pages that a command may use at the partition leader. A command that needs
+   * more is offloaded to the node that received it (`LargeRunner`).
    */
   readonly leaderPages: number
   readonly random: () => number
@@ -81,7 +82,8 @@ export class SimulatedServer {
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const historyStore = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, historyStore, router.env.tasks, (error) => this.#check(error))
-    // Keep subtasks short, so that faults can occur between them.
+    // Keep the subtasks of cluster-wide range jobs (scatter-gather operations) short, so that faults can occur between
+    // them.
     router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
@@ -130,8 +132,8 @@ export class SimulatedServer {
   }
 
   /**
-   * Returns a runner for large commands that uses tiny batches. Some runs are delayed for longer than a lock may last
-   * without a keepalive.
+   * Returns the runner for commands that are too large to run at the partition leader. It stages their writes in tiny
+   * batches, and delays some commands for longer than a lock may last without a keepalive.
    */
   #largeRunner({ host, store, random, pageBytes }: SimulatedServerOptions): LargeRunner {
     const { newId } = this.#node.collections
@@ -154,7 +156,9 @@ export class SimulatedServer {
     })
   }
 
-  /** The callbacks that the node's strong partitions need from the server. */
+  /**
+   * The server callbacks that the node's strongly consistent partitions use to run commands and handle peer requests.
+   */
   get strong() {
     const { history, progress } = this.member
     const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions
@@ -216,7 +220,8 @@ export class SimulatedServer {
   }
 
   /**
-   * Ends the calls in flight without a result and stops the background tasks, after the simulated process has ended.
+   * Cleans up after the simulated process has died: completes the calls in flight without a result, and stops the
+   * background tasks.
    */
   end(): void {
     for (const end of this.#pendingCalls) end()
@@ -226,8 +231,8 @@ export class SimulatedServer {
   }
 
   /**
-   * Reports an error as a violation unless a fault can explain it. Faults cause only errors with a code other than
-   * `CASKADE_BAD_REQUEST`.
+   * Reports an error to the simulator as an invariant violation, unless an injected fault can explain it. Faults cause
+   * only errors that have a code, and never the code `CASKADE_BAD_REQUEST`.
    */
   #check<Failure extends Error>(error: Failure): Failure {
     const isDefect = !('code' in error) || error.code === 'CASKADE_BAD_REQUEST'

@@ -2,7 +2,7 @@ import type { NodeConfig } from '../config/node-config.js'
 import type { Node } from '../node.js'
 import { createTestCluster as create } from '../test-cluster/index.js'
 
-/** Number of partitions in the three-node cluster. With only two, one node leads none. */
+/** Number of partitions in the three-node test cluster. With only two partitions, one node leads none. */
 export const testPartitions = 2
 
 export interface TestCluster {

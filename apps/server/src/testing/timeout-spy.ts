@@ -2,8 +2,8 @@ import { vi } from 'vitest'
 import type { Node } from '../node.js'
 
 /**
- * Starts recording the timeout that the node gives each command, on any execution path. Returns a function that lists
- * the recorded timeouts in order.
+ * Starts recording the timeout that the node gives each command, whether it runs the command locally, forwards it or
+ * runs it as a transaction. Returns a function that lists the recorded timeouts in order.
  */
 export function spyOnTimeouts({ partitions }: Node): () => number[] {
   const spies = (['submit', 'pass', 'endHere', 'transact'] as const).map((method) => vi.spyOn(partitions!.node, method))

@@ -1,5 +1,5 @@
-// A child process that injects a deliberate bug, runs rounds of verification against three nodes, and prints each
-// verdict.
+// A child process that injects a deliberate bug, runs the checks of `caskade verify` against three nodes in several
+// rounds, and prints each round's result.
 import { register } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { DeliberateBug } from './bug-hooks.js'
@@ -12,8 +12,8 @@ export interface BugRun {
   readonly history?: boolean
   readonly roundsMax: number
   /**
-   * A regular expression for the verdict that ends the rounds. Other verdicts do not end them, since another check may
-   * detect the bug first.
+   * Verification stops early once a round's printed result matches this regular expression. A different failure does
+   * not stop it, since another check may detect the bug before the expected one.
    */
   readonly until?: string
 }

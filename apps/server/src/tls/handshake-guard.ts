@@ -26,9 +26,9 @@ const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code
 const tcpOf = (socket: TLSSocket): Socket => (socket as { _parent?: Socket })._parent ?? socket
 
 /**
- * Manages the connections of a TLS port until their handshakes complete. It closes the oldest pending one beyond
- * `handshakesMax`, closes all of them when the port closes, and reports failures to `refused`. Other 'secureConnection'
- * listeners must ignore sockets that it has destroyed.
+ * Manages the connections of a TLS port until their handshakes complete. It closes the oldest pending connection when
+ * there are more than `handshakesMax`, closes all pending ones when the port closes, and reports failed handshakes to
+ * `refused`. Other 'secureConnection' listeners must ignore the sockets that this function has destroyed.
  */
 export function guardHandshakes(
   server: Server,

@@ -30,8 +30,8 @@ export class NodeCertificate {
   readonly #timers: Cancel[]
   #pems: Pems
   /**
-   * The reason why the last reload failed, or '' if it succeeded. It keeps the periodic reload from logging the same
-   * failure again.
+   * The reason why the last reload of the PEM files failed, or '' if it succeeded. It keeps the periodic reload from
+   * logging the same failure again.
    */
   #failure = ''
 

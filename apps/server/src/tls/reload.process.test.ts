@@ -22,6 +22,7 @@ test('a node shows a new certificate after SIGHUP', async () => {
   const renewed = await issue(['127.0.0.1'])
   install(renewed)
   child.kill('SIGHUP')
-  // The timeout is shorter than the node's periodic reload interval, which is a minute.
+  // The timeout is shorter than the node's periodic certificate reload, once a minute, so only SIGHUP can make the test
+  // pass.
   await expect.poll(shown, { timeout: 40_000 }).toBe(new X509Certificate(renewed.cert).serialNumber)
 })

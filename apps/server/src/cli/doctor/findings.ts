@@ -24,8 +24,8 @@ const filesBesidesClients = 1000
 const memoryShareMax = 0.8
 
 /**
- * Returns the problems and warnings of `caskade doctor` by topic, each with advice. `inspections` covers the live
- * nodes.
+ * Returns the problems and warnings of `caskade doctor` by topic, each with advice. `inspections` holds the probe
+ * results of the live nodes.
  */
 export function findingsOf(
   report: ClusterReport,
@@ -73,7 +73,8 @@ function* clusterFindings({
   for (const { node, machine, peers } of dead)
     yield problem(
       `Node ${node} on ${machine} is dead, or cannot be reached at ${peers}.`,
-      // Without a majority, `node remove` would never finish, so advise `node give-up` instead.
+      // `node remove` would never finish while partitions lack a majority, so advise `node give-up`, which forces a
+      // reconfiguration to the surviving nodes.
       withoutLeader > 0
         ? `Start it with its data directory. If the dead nodes are lost and partitions stay without a leader: ${giveUp}`
         : `Start it with its data directory. If that is lost: caskade node remove ${node}`,

@@ -33,7 +33,8 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
       'To go on when a machine fails, a cluster needs three.',
     )
   if (zones === 2) yield warning('The nodes are in 2 zones.', 'To go on when a zone fails, a cluster needs three.')
-  // During a failure or a rebalance, the spare counts reflect that event and not the layout. Other findings report it.
+  // During a failure or a rebalance, the numbers of machines and zones that may fail (`spareMachines`, `spareZones`)
+  // reflect that event and not the layout. Other findings report the event.
   if (withFewerCopies > 0 || !report.nodes.every(isSettled)) return
   const exposed = machines >= 3 && spareMachines === 0 ? 'machine' : zones >= 3 && spareZones === 0 ? 'zone' : undefined
   if (exposed !== undefined)

@@ -17,15 +17,15 @@ export interface NodeInspection {
   readonly isTls?: boolean
   /** For each advertised address that does not reach the node from this machine, the reason. */
   readonly failures: Partial<Record<Listener, string>>
-  /** The node's self-check. Absent if the node was not reached over HTTP. */
+  /** The node's report on its own disk, limits and settings. Absent if the node was not reached over HTTP. */
   readonly checkup?: Checkup
   /** How far the node's clock is ahead of this machine's. Absent if the node was not reached over HTTP. */
   readonly clockOffsetMs?: number
 }
 
 /**
- * Probes a node's advertised addresses, and fetches its checkup. `isSeed` means that the node has already responded at
- * the address in `access`, which then serves as a fallback.
+ * Probes a node's advertised addresses, and fetches its self-check report (`Checkup`). `isSeed` marks the node that has
+ * already responded at the address in `access`. That address is used if the node's advertised HTTP address fails.
  */
 export async function inspectNode(member: Member, access: NodeAccess, isSeed: boolean): Promise<NodeInspection> {
   const { tls } = access

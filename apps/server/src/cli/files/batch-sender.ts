@@ -10,7 +10,8 @@ export interface SenderOptions extends RequestLimits {
   failover: Failover
   nodeClockMs: number
   /**
-   * Prefixes of the buckets that keep siblings, as latin1. In these buckets, a retried put can leave a second value.
+   * Key prefixes, as latin1, of the multi-master buckets that keep concurrent values as siblings. In these buckets, a
+   * retried put can leave a second value.
    */
   siblingPrefixes: readonly string[]
   /** Maximum request body size that the node accepts. */
@@ -22,7 +23,8 @@ export interface SenderOptions extends RequestLimits {
   /** Called for each line that the node rejects. If `undefined`, a rejected line ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
   /**
-   * Called with the last line of each stored request. All input up to `before` was stored before that request was sent.
+   * Called after each successful request, with the request's last NDJSON line. All input up to the position `before`
+   * was already stored when the request was sent.
    */
   onStored(line: Buffer, before: InputPosition): void
 }
@@ -35,28 +37,31 @@ export class RefusedError extends CliError {
 }
 
 /**
- * How a request may be handled:
- * - `plain`: has no conditions, contexts or siblings, so it may be split.
- * - `repeatable`: like `plain`, and is also regrouped by leader and retried.
- * - `conditional`: has a condition, context or siblings, and is sent once, unchanged.
- * - `continued`: adds siblings to the key of the preceding request.
+ * How an import request may be handled:
+ * - `plain`: its writes have no conditions, causal contexts or siblings, so it may be split.
+ * - `repeatable`: like `plain`, and its writes are also regrouped by partition leader and retried.
+ * - `conditional`: a write has a condition, causal context or siblings, so the request is sent once, unchanged.
+ * - `continued`: adds further siblings to the key that the preceding request wrote.
  */
 type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable'
 
-/** Batches per round. By default, this gives about 60 records for each of 1,024 partitions. */
+/**
+ * Number of batches that are buffered as one round and then regrouped by partition leader. By default, this gives about
+ * 60 records for each of 1,024 partitions.
+ */
 const roundBatches = 64
 const roundRecordsMax = 128_000
 const roundBytesMax = 16 << 20
-/** With slow input, a round is sent after this time even if it is not full. */
+/** With slow input, the buffered batches (a round) are sent after this time, even if the round is not full. */
 const roundMs = 2000
 
 /**
- * Batches the writes of a JSON or CSV import, and sends them through an `ImportWindow`. `importRecords` is the only
- * caller.
+ * Batches the writes of a JSON or CSV import, and sends them through an `ImportWindow`, which limits the requests in
+ * flight. `importRecords` is the only caller.
  *
- * For a cluster, batches are collected into a round, which is regrouped by leader and partition. One round is sent
- * while the next is read. A batch with conditions is never regrouped, because conditions are evaluated per batch.
- * Writes to the same key keep their input order.
+ * For a cluster, many batches are buffered as one round, whose writes are regrouped by leader and partition. One round
+ * is sent while the next is read. A batch with conditional writes is never regrouped, because the node evaluates
+ * conditions per batch. Writes to the same key keep their input order.
  */
 export class BatchSender {
   readonly #options: SenderOptions
@@ -64,7 +69,10 @@ export class BatchSender {
   #writes: ImportWrite[] = []
   #bytes = 0
   #siblings = 0
-  /** Keys of the first `#keyed` writes in the batch, as latin1. Filled lazily, when a write has a condition. */
+  /**
+   * Keys of the first `#keyed` writes in the current batch, as latin1. The set is filled only when a conditional write
+   * needs to look up its key.
+   */
   readonly #keys = new Set<string>()
   #keyed = 0
   #end: InputPosition
@@ -94,8 +102,8 @@ export class BatchSender {
   /** Adds a write. Returns a promise if the caller must wait before adding the next one. */
   add(write: ImportWrite): Promise<void> | undefined {
     const { recordsMax, bytesMax, onRefused } = this.#options
-    // Only the node knows whether it accepts a write with a condition, context or siblings. When bad lines are skipped,
-    // such a write is sent alone, so that its rejection does not fail other lines.
+    // A write with a condition, causal context or siblings cannot be validated here, because only the node knows
+    // whether to accept it. With `--skip-bad-lines`, it is sent alone, so that its rejection does not fail other lines.
     const mayBeRefused = !isPlain(write)
     if (write.bytes.length >= bytesMax || (mayBeRefused && onRefused !== undefined)) return this.#addAsOwnBatch(write)
     // The node evaluates conditions against the state before the batch. An earlier write to the same key must therefore
@@ -178,8 +186,8 @@ export class BatchSender {
     this.#round = undefined
     const { leaders } = this.#options.failover
     this.#enqueue(end, 'repeatable', async () => {
-      // Only a round larger than one batch waits for leader discovery, so unresponsive addresses do not delay a small
-      // import.
+      // Wait for the partition leaders to be discovered only if there is more than one batch to send, so that
+      // unresponsive addresses do not delay a small import.
       if (lines.length > this.#options.recordsMax) await leaders.refreshIfDue()
       return requestsByLeader(lines, (slot) => leaders.of(slot), this.#options)
     })
@@ -218,8 +226,9 @@ export class BatchSender {
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
-    // If the error names no line, retry in halves. Index entries may have made the request too large, and regrouped
-    // lines form no line range that an error could name.
+    // If the error names no line, retry the request in halves. Its secondary index entries may have made it too large.
+    // Also, lines that were regrouped by leader are not consecutive in the input, so they cannot be reported as a
+    // range.
     if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && response.status === 413))) {
       await this.#send(writes.slice(0, writes.length >> 1), kind)
       return this.#send(writes.slice(writes.length >> 1), kind)

@@ -47,7 +47,7 @@ test('each leader gets requests with few partitions, and the last line of a key 
   expect(await exported(cluster.url)).toBe(linesOf(2000, 2))
   const commands = spies.map(({ mock }) => mock.calls.filter(([, , , , writes]) => writes).length)
   expect(Math.min(...commands)).toBeGreaterThan(0)
-  // Without regrouping, 40 batches would each write to 16 partitions.
+  // Without regrouping by leader and partition, each of the 40 batches would write to all 16 partitions.
   expect(commands.reduce((sum, count) => sum + count)).toBeLessThan(100)
 })
 

@@ -8,7 +8,7 @@ import type { NodeClient } from '../node-client.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
-/** A collection as it appears in a key listing, without its members. */
+/** A hash, list, set, sorted set or stream as a key scan returns it, without its members. */
 export interface ListedCollection {
   key: Buffer
   type: CollectionType
@@ -19,15 +19,15 @@ export interface ListedCollection {
 const lineBytes = 1 << 20
 const membersPerRequest = 1000
 
-/** Text that occurs in every line that describes a collection. */
+/** Text that occurs in every NDJSON line that describes a collection rather than a plain value. */
 export const typeMarker: Buffer = Buffer.from(', "type": "')
 
 type Link = Pick<RedisLink, 'select' | 'call'>
 
-/** Parses a listing line that describes a collection. Returns `undefined` for any other record. */
+/** Parses an NDJSON line from a key scan that describes a collection. Returns `undefined` for any other record. */
 export function listedCollection(line: Buffer): ListedCollection | undefined {
-  // Quotes inside a key are escaped, so the marker cannot match there. After `"value"`, a match is part of a JSON
-  // value.
+  // `typeMarker` cannot match inside a key, whose quotes are escaped. A match after `"value"` is part of a JSON value,
+  // so it does not indicate a collection.
   const at = line.indexOf(typeMarker)
   if (at < 0 || line.subarray(0, at).includes(', "value": ')) return undefined
   const { key, type, expiresAt } = JSON.parse(line.toString())
@@ -42,7 +42,8 @@ const fieldsOf = (flat: RedisReply) => Object.fromEntries(pairsOf(flat).map(([na
 const scoreJson = (score: RedisReply) => (String(score).endsWith('inf') ? `"${score}"` : String(score))
 
 /**
- * Part of a collection's line: the name of a JSON array, a page of its items as JSON, and optional extra JSON fields.
+ * Content for a collection's export line: the name of a JSON array, a batch of its items as JSON, and optional extra
+ * JSON fields.
  */
 type Section = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
 
@@ -57,7 +58,9 @@ class CollectionReader {
     this.#key = key
   }
 
-  /** Fetches one page. If the reply would be too large, retries with a smaller page size. */
+  /**
+   * Fetches one page of a collection's members. If the reply would be too large, retries with fewer members per page.
+   */
   async #fetchPage(argsOf: (count: number) => Argument[]): Promise<RedisReply[]> {
     for (;;)
       try {
@@ -90,7 +93,10 @@ class CollectionReader {
     }
   }
 
-  /** Yields the pages of `XRANGE` or `XPENDING`, continuing after the id that begins each page's last item. */
+  /**
+   * Yields the results of `XRANGE` or `XPENDING` page by page. Each request continues after the stream id of the
+   * previous page's last item.
+   */
   async *#byId(argsOf: (start: string, count: string) => Argument[]): AsyncGenerator<RedisReply[][]> {
     for (let start = '-'; ; ) {
       const page = (await this.#fetchPage((count) => argsOf(start, `${count}`))) as RedisReply[][]
@@ -126,8 +132,8 @@ class CollectionReader {
 }
 
 /**
- * Yields a collection's export lines, each with its line feed. Yields nothing if the key was deleted after it was
- * listed.
+ * Yields a collection's export lines, each with its line feed. Yields nothing if the key was deleted after the export's
+ * key scan returned it.
  */
 export async function* collectionLines(link: Link, { key, type, expiresAt }: ListedCollection): AsyncGenerator<Buffer> {
   const reader = new CollectionReader(link, await link.select(key))

@@ -8,17 +8,20 @@ import type { FailoverLink } from './failover-link.js'
 import { expiryJson, type ImportRules, type JsonMember, RecordError } from './line-writes.js'
 import { RedisError } from './redis-connection.js'
 
-/** One line of a hash, list, set, sorted set or stream. */
+/** One line of an import file that holds all or part of a hash, list, set, sorted set or stream. */
 export interface CollectionChunk {
   line: number
   bytes: Buffer
-  /** The key as stored, including any database prefix. */
+  /** The key as stored, including any prefix that encodes its Redis database number. */
   key: Buffer
   type: string
   /** Whether this line continues the collection of the previous line. */
   isMore: boolean
   expiresAt: number
-  /** Returns the commands that add this line's items. `key` is the key without its database prefix. */
+  /**
+   * Returns the Redis commands that add this line's items. `key` is the key without the prefix that encodes its Redis
+   * database number.
+   */
   commands(key: Argument): Argument[][]
 }
 
@@ -93,7 +96,8 @@ export function collectionChunkOf(
   const unknown = members.find(({ name }) => !(type === 'stream' ? streamMembers : commonMembers).includes(name))
   if (unknown !== undefined)
     throw new RecordError(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
-  // Key listings contain collection lines without members. Importing such a line would delete the key.
+  // The output of a key scan has collection lines without members. Reject such a line, because importing it would
+  // delete the key.
   if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} has "members"`)
 
   function read<T>(name: string, parse: (value: unknown) => T, parseItem?: (item: unknown) => unknown): T {
@@ -165,7 +169,7 @@ export function collectionChunkOf(
       read('maxDeletedId', idOf),
     ]
     return (name) => [
-      // Create an empty stream by creating and destroying a temporary group.
+      // Create an empty stream by creating and destroying a temporary consumer group.
       ...(isMore || entries.length > 0
         ? []
         : [
@@ -192,8 +196,8 @@ export function collectionChunkOf(
 }
 
 /**
- * Length commands of the types whose appends are not idempotent. After an uncertain attempt, the length shows whether
- * the append happened.
+ * Length commands of the collection types whose appends are not idempotent. If an append's outcome is unknown, a
+ * changed length shows that it was applied.
  */
 const lengthCommands: Record<string, string> = { list: 'LLEN', stream: 'XLEN' }
 
@@ -219,7 +223,8 @@ export async function storeCollectionChunk(link: FailoverLink, chunk: Collection
         ['EXEC'],
       ])
     } catch (error) {
-      // On a retry, BUSYGROUP means that the earlier, uncertain attempt has already created the groups.
+      // On a retry, BUSYGROUP means that the earlier attempt, whose outcome was unknown, has already created the
+      // consumer groups.
       if (failedMs !== undefined && chunk.isMore && hasCode(error, 'BUSYGROUP')) return
       if (connection.hasConnected && !hasCode(error, 'TRYAGAIN')) failedMs = performance.now()
       throw error

@@ -75,7 +75,8 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
   const others = names.filter((name, at) => name !== '' && !columns.includes(at))
   if (others.length > 0) warn(`these columns are left out: ${quoted(others)}. With --key, whole rows are stored`)
   return (cells) => {
-    // Only exported files have an `encoding` column, so only they have guard apostrophes to strip.
+    // An export puts an apostrophe before text that a spreadsheet would misread. Strip it only in exported files, which
+    // are recognised by their `encoding` column.
     const cell = (at: number) => (encoding === -1 ? (cells[at] ?? '') : unguarded(cells[at] ?? ''))
     const encoded = (at: number, encodingAt: number): [text: string, encoding: string] => {
       const name = cell(encodingAt).trim()
@@ -131,7 +132,8 @@ function findHeader(head: string, requiredColumns: readonly string[]): Header | 
   let fallback: Header | undefined
   for (const header of possibleHeaders(head)) {
     const hasAll = requiredColumns.every((name) => columnOf(header.names, name) !== -1)
-    // Prefer a line with several columns, because a title line may consist of just the key column's name.
+    // Prefer a candidate header with several columns, because a title line above the header may consist of just the key
+    // column's name.
     if (hasAll && header.names.length > 1 && width(header) > 1) return header
     if (hasAll) fallback ??= header
     if (width(header) > width(widest)) widest = header

@@ -94,7 +94,7 @@ export class RowReader {
 
   #append(chunk: Buffer): void {
     if (this.#to + chunk.length > this.#bytes.length) {
-      // Over-allocating is cheap, because pages that are never written use no memory.
+      // Over-allocating is cheap, because the operating system commits no memory for pages that are never written.
       const larger = Buffer.allocUnsafe(4 * (this.#to - this.#from) + chunk.length)
       this.#to = this.#bytes.copy(larger, 0, this.#from, this.#to)
       this.#from = 0

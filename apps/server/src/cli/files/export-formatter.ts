@@ -1,7 +1,7 @@
 /** Converts the NDJSON lines that the node sends into an export's file format. */
 export interface ExportFormatter {
   start: string
-  /** Formats one page. `lines` has at least one line, and each ends with a line feed. */
+  /** Formats one page of exported records. `lines` has at least one line, and each ends with a line feed. */
   page(lines: readonly Buffer[], isFirst: boolean): Buffer
   end: string
   warning?(): string | undefined

@@ -6,7 +6,7 @@ import type { HttpResponse } from '../node-client.js'
 import { linesOf, listPath, pageRecords } from '../record-pages.js'
 import type { Failover } from './failover.js'
 
-/** Export progress in one slot range of a multi-master bucket. The ranges are read concurrently. */
+/** Export progress in one hash slot range of a multi-master bucket. The bucket's ranges are read concurrently. */
 interface SlotRange {
   /** Cursor of the last record exported from this range. */
   readonly cursor: string
@@ -17,8 +17,8 @@ interface SlotRange {
 export interface ExportPosition {
   readonly cursor: string
   /**
-   * Progress in the multi-master bucket that contains `cursor`. Its ranges are exported round-robin, starting at index
-   * `turn`.
+   * Progress in the multi-master bucket that contains `cursor`. The bucket's hash slot ranges are exported round-robin,
+   * and `turn` is the index of the next one.
    */
   readonly bucket?:
     | { readonly prefix: string; readonly ranges: readonly SlotRange[]; readonly turn: number }
@@ -43,8 +43,9 @@ function keyOfLine(line: Buffer): Buffer {
 }
 
 /**
- * Reads the pages of an export for `exportFile`, prefetching the next page while the current one is written. A
- * multi-master bucket that spans several pages is split into slot ranges, which are read from all nodes concurrently.
+ * Reads the records of an export page by page for `exportFile`, prefetching the next page while the current one is
+ * written. A multi-master bucket that spans several pages is split into hash slot ranges, which are read from all nodes
+ * concurrently.
  */
 export class ExportPages {
   readonly #failover: Failover
@@ -120,8 +121,8 @@ export class ExportPages {
     if (index < 0) return undefined
     const [bucket] = this.#buckets.splice(index, 1) as [string]
     const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket
-    // Probe first: a cluster rejects the `slots` parameter until it is upgraded, and the user may not have permission
-    // to list the entire bucket.
+    // Try one slot range read first. A cluster rejects the `slots` parameter until it is upgraded, and the user may not
+    // have permission to list the entire bucket.
     const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
     const ranges = Array.from({ length: rangeCount }, () => ({ cursor, isDone: false }))
     return status === 200 ? { prefix, ranges, turn: 0 } : undefined
@@ -142,7 +143,8 @@ export class ExportPages {
       { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' } },
       slot,
     )
-    // Avoid an unhandled rejection. A failure is reported after the preceding pages have been written.
+    // Avoid an unhandled rejection. A failed prefetch is reported when it is awaited, after the preceding pages have
+    // been written.
     page.catch(() => {})
     return page
   }

@@ -23,7 +23,10 @@ import { fetchServerInfo, fetchSourceContents } from './server-info.js'
 
 interface ExportProgress extends ExportPosition {
   records: number
-  /** Bytes of the `.part` file that this progress covers. The file itself may be longer. */
+  /**
+   * Bytes of the incomplete output (`FILE.part`) that were written when this progress was saved. The file itself may be
+   * longer.
+   */
   bytes: number
   digest: string
   witness: Witness
@@ -38,8 +41,8 @@ async function formatterOf(format: string): Promise<ExportFormatter> {
 }
 
 /**
- * Checks that the `.part` file still begins with what the earlier run wrote. Returns the running hash to continue with,
- * or `undefined` on a mismatch.
+ * Checks that the incomplete output (`FILE.part`) still begins with what the interrupted export wrote. Returns the
+ * running hash to continue with, or `undefined` on a mismatch.
  */
 async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Promise<Hash | undefined> {
   const hash = createHash('sha256')
@@ -52,8 +55,8 @@ async function hashOfPart(path: string, { bytes, digest }: ExportProgress): Prom
 }
 
 /**
- * Splits a page into lines, dropping the import checkpoints of earlier releases. As a fast path, `lines` holds the
- * unsplit page if no line needs processing.
+ * Splits a page of NDJSON into lines, dropping the progress records that imports of earlier releases left among the
+ * user's keys. As a fast path, `lines` holds the unsplit page if no line needs processing.
  */
 function recordsOf(
   page: Buffer,
@@ -80,7 +83,8 @@ async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes:
   else await truncate(partial, keptBytes)
   const file = await open(partial, 'a', 0o600)
   try {
-    // Each chunk is written before the next is pulled, because pulling a chunk saves the progress.
+    // Write each chunk before pulling the next, because pulling a chunk saves a resume position that covers all earlier
+    // chunks.
     const append = async (source: AsyncIterable<Buffer>) => {
       for await (const chunk of source) await file.appendFile(chunk)
     }
@@ -180,7 +184,10 @@ export const exportFile: Command = async (context) => {
       if (saved !== undefined) hash.update(chunk)
       return chunk
     }
-    /** Formats the lines of a page, replacing each collection's listing line by lines with its members. */
+    /**
+     * Formats a page of NDJSON lines. A line that only names a collection is replaced by lines with the collection's
+     * members.
+     */
     async function* expandCollections(lines: readonly Buffer[]): AsyncGenerator<Buffer> {
       let plain: Buffer[] = []
       const flush = () => {

@@ -13,7 +13,7 @@ export class FailoverLink implements Disposable {
   readonly #failover: Failover
   #link: RedisLink | undefined
   #hasConnected = false
-  /** The stored key last passed to `select`. It identifies the database to select after a reconnect. */
+  /** The key last passed to `select`. Its prefix identifies the Redis database to select again after a reconnect. */
   #selected: Buffer | undefined
 
   constructor(config: Config, failover: Failover) {

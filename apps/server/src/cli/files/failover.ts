@@ -8,7 +8,10 @@ import { RedisError } from './redis-connection.js'
 /** How long a request is retried after its first failure. */
 const retryTimeoutMs = 60_000
 const pauseMsMax = 2000
-/** How long a node may still apply a write after accepting it: its default request timeout, plus 5 s for forwarding. */
+/**
+ * How long after accepting a write a node may still apply it: the default request timeout, plus 5 s for forwarding the
+ * write to its leader.
+ */
 export const settleMs = 10_000
 /** HTTP statuses with which a node or a load balancer may report a temporary failure. */
 export const transientStatuses: readonly number[] = [408, 500, 502, 503, 504]
@@ -32,9 +35,9 @@ export function checkResponse(client: NodeClient, response: HttpResponse): HttpR
 }
 
 /**
- * Retries the requests of an import or export while a cluster changes leaders. It owns the `LeaderClients`, and
- * refreshes them after each transient failure. Requests to a standalone node are not retried, because no other node can
- * take over.
+ * Retries the requests of an import or export while a cluster changes leaders. It owns the map from hash slots to
+ * leaders (`LeaderClients`), and refreshes the map after each transient failure. Requests to a standalone node are not
+ * retried, because no other node can take over.
  */
 export class Failover implements Disposable {
   readonly leaders: LeaderClients

@@ -33,8 +33,8 @@ export class ImportWindow {
   }
 
   /**
-   * Waits for a free slot and for in-flight batches that share one of `keys`, then calls `send`. Rejects if an earlier
-   * batch failed. Calls must not overlap.
+   * Waits until fewer than `inFlightMax` batches are in flight and none of them writes one of `keys`, then calls
+   * `send`. Rejects if an earlier batch failed. Calls must not overlap.
    */
   async add(
     keys: ReadonlySet<string> | readonly string[],

@@ -27,13 +27,13 @@ import { RedisError } from './redis-connection.js'
 import { fetchServerInfo, type ServerInfo, siblingPrefixes } from './server-info.js'
 
 /**
- * The saved state of an interrupted import. The witness record was written after all records up to `position`, so a
- * node that still has the witness has those records too.
+ * The saved state of an interrupted import. `witness` identifies a record that was written after all records up to
+ * `position`, so a node that still has that record has the earlier ones too.
  */
 interface ImportProgress {
   position: InputPosition
   witness: Witness
-  /** Start time of the run that saved this state, by the node's clock. */
+  /** Start time, by the node's clock, of the import that saved this state. */
   sinceMs: number
 }
 
@@ -117,8 +117,8 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
-  // The progress file's encryption key is derived from `job`. Including the start of the data makes the file unreadable
-  // without the data.
+  // `job` identifies this import, and the progress file's encryption key is derived from it. It includes the start of
+  // the input, so the progress file cannot be read without the input file.
   const job = [
     serverInfo.identity,
     text.stamp,
@@ -170,13 +170,15 @@ async function importRecords(context: CommandContext, text: InputText, client: N
 
   using link = new FailoverLink(config, failover)
   let toSkip = start.records
-  /** Key of the collection chunk on the previous line, which a `more` line may continue. */
+  /**
+   * Key of the collection on the previous input line, if any. A line with `"more": true` may continue that collection.
+   */
   let unfinished: Buffer | undefined
   let collections = 0
 
   /**
-   * Stores one line of a collection. The saved position does not count collection lines, so a resumed import always
-   * starts a collection at its first line.
+   * Stores one input line of a collection. The saved resume position does not count such lines, so a resumed import
+   * always starts a collection at its first line.
    */
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
@@ -217,7 +219,8 @@ async function importRecords(context: CommandContext, text: InputText, client: N
       if (toSkip <= 0) progress.update(text.read(), text.size, outcome.records)
     }
     await sender.finish()
-    // This cleanup is best effort: the import is complete even if it fails.
+    // Delete the progress records left by imports of earlier releases. This is best effort: the import is complete even
+    // if it fails.
     if (!isDryRun && serverInfo.isOrdered) await deleteOldCheckpoints(failover.leaders.fallback).catch(() => {})
     saved?.remove()
   } catch (error) {

@@ -57,8 +57,8 @@ export function membersOf(bytes: Buffer): JsonMember[] {
 }
 
 /**
- * Returns the document's members whose name is a prefix of one of `fields`. The first other members are included
- * without their JSON, for error messages.
+ * Returns those members of a JSON document whose name is a prefix of one of `fields`. Other members are included by
+ * name only, up to `membersMax` in total, for use in error messages.
  */
 function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
   const members = new Map<string, JsonMember>()
@@ -92,7 +92,10 @@ function keyText({ name, json, at }: JsonMember): string {
   throw new RecordError(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
 }
 
-/** Members that only read responses have. An import ignores them, because it makes a new write. */
+/**
+ * JSON members that only the node's read responses have. An import ignores them, because each imported record is a new
+ * write.
+ */
 const responseMembers = new Set(['version', 'timestamp', 'found'])
 
 function siblingsJson(json: string): string {
@@ -162,7 +165,10 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Js
   }
 }
 
-/** Fast path for a line that is already a valid operation, as most are. Returns `undefined` for any other line. */
+/**
+ * Fast path for an input line that is already a valid `batch/write` operation, as most are. Returns `undefined` for any
+ * other line.
+ */
 function parseVerbatim({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: ImportRules): ImportWrite | undefined {
   if (keyPrefix !== '') return undefined
   try {
@@ -205,8 +211,8 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
     })
     scanner.finish()
   } catch (error) {
-    // Prefer a syntax error, because a missing bracket or line end explains the length. Ignore an error in the last
-    // token, which the truncated scan caused.
+    // Report a syntax error rather than the size, because a missing bracket or line end would explain the size. Ignore
+    // an error in the last token, which is caused by scanning only the start of the object.
     if (!(error instanceof JsonSyntaxError) || error.offset < end - 'false'.length) throw error
   }
   // A collection's line holds many values, so it may exceed the limit for one value.

@@ -3,25 +3,31 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HttpResponse, NodeClient } from '../node-client.js'
 import { checkResponse, type Failover, settleMs, transientStatuses } from './failover.js'
 
-/** HTTP statuses with which a node rejects a request because of its lines. */
+/** HTTP statuses with which a node rejects a write request because of its content. */
 const refusalStatuses = [400, 409, 412, 413]
 
 /**
- * Sends the NDJSON requests of `BatchSender`. Idempotent requests go to their slot's leader and are retried. Each
- * attempt carries a deadline, which limits how long a failed attempt can still take effect. See
+ * Sends the NDJSON write requests of `BatchSender`. Idempotent requests go to the leader of their hash slot and are
+ * retried. Each attempt carries a deadline, which limits how long a failed attempt can still take effect. See
  * docs/server/import-and-export.md#when-a-node-fails.
  */
 export class LeaderWriter {
   readonly #failover: Failover
   /** The node's clock minus the monotonic clock of this process. */
   #clockOffsetMs: number
-  /** Time allowed for a request to reach its node, which sets its deadline. Grows each time a deadline is missed. */
+  /**
+   * Time allowed for a request to reach its node. A request's deadline is its send time plus this allowance, which
+   * grows each time a deadline is missed.
+   */
   #transitMs = 5000
   /** Nodes of release 0.3.0 or earlier, which reject the `replace` parameter. */
   readonly #oldNodes = new WeakSet<NodeClient>()
   #warn: ((message: string) => void) | undefined
 
-  /** `warn` is called once, if a node cannot replace siblings. */
+  /**
+   * `warn` is called once if a node runs an earlier release, which adds imported values as siblings instead of
+   * replacing the existing ones.
+   */
   constructor(failover: Failover, nodeClockMs: number, warn?: (message: string) => void) {
     this.#warn = warn
     this.#failover = failover
@@ -29,8 +35,8 @@ export class LeaderWriter {
   }
 
   /**
-   * Sends the lines without retries. If `replaces` is false, they add siblings to their keys instead of replacing the
-   * values.
+   * Sends NDJSON write operations without retries. If `replaces` is false, their values are added as siblings instead
+   * of replacing the keys' existing values.
    */
   writeOnce(body: Buffer, replaces = true): Promise<HttpResponse> {
     const client = this.#failover.leaders.fallback
@@ -56,8 +62,8 @@ export class LeaderWriter {
   }
 
   /**
-   * Sends idempotent lines to the slot's leader, with retries. Resolves only when no failed attempt can still overwrite
-   * a later write.
+   * Sends idempotent NDJSON writes to the leader of `slot`, with retries. Resolves only when no failed attempt can
+   * still be applied, since that could overwrite a later write.
    */
   async writeWithRetry(body: Buffer, slot: number): Promise<HttpResponse> {
     const failover = this.#failover
@@ -81,8 +87,8 @@ export class LeaderWriter {
 
   #onDeadlineMissed({ headers }: HttpResponse, transitMs: number, deadlineMs: number): void {
     const nowMs = performance.now()
-    // If the deadline has not passed locally, the node's clock is ahead of the estimate, for example after this machine
-    // was suspended.
+    // The node reported a missed deadline. If the deadline has not passed locally, the node's clock is further ahead
+    // than `#clockOffsetMs`, for example after this machine was suspended.
     if (nowMs < deadlineMs && headers.date !== undefined) this.#clockOffsetMs = Date.parse(headers.date) - nowMs
     this.#transitMs = Math.max(this.#transitMs, nowMs < deadlineMs ? transitMs + 1000 : 2 * transitMs)
   }

@@ -38,8 +38,8 @@ export function bodyOf(lines: readonly PackedLine[]): Buffer {
 }
 
 /**
- * Groups lines into requests for one leader each, and interleaves the leaders round-robin. Lines are sorted by slot, so
- * a request has many lines for few partitions. Lines with the same key keep their order.
+ * Groups NDJSON writes into requests that each go to one leader, and interleaves the leaders round-robin. Writes are
+ * sorted by hash slot, so a request has many writes for few partitions. Writes to the same key keep their order.
  */
 export function requestsByLeader(
   lines: readonly PackedLine[],

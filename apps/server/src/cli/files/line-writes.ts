@@ -1,4 +1,5 @@
-// Every input format is converted into lines for `batch/write`, which are validated with the node's own parser.
+// Every import format is converted into NDJSON lines for the `batch/write` endpoint, which are validated with the
+// node's own parser.
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
 import { checkValueLength, readLine } from '../../http/write-decoder.js'
@@ -64,8 +65,8 @@ export const keyJson = (key: Buffer): string =>
 const memberText = ({ name, json }: JsonMember) => `"${name}":${json}`
 
 /**
- * Builds and validates a write from its members, and applies the key prefix. Throws a `RecordError` at the member that
- * the node would reject.
+ * Builds and validates a write from its JSON members, and applies the key prefix. Throws a `RecordError` that points to
+ * the JSON member that the node would reject.
  */
 export function writeOf(line: number, members: readonly JsonMember[], rules: ImportRules): ImportWrite {
   const write = checkedWrite(line, members, rules)

@@ -5,15 +5,15 @@ import { RecordError } from './line-writes.js'
 export const recordOverheadBytes: number = 1 << 20
 
 /**
- * Upper bound on a record's text, not counting whitespace and escapes. Base64 or an export's guard apostrophes enlarge
- * a value by at most half.
+ * Upper bound on a record's text, not counting whitespace and escapes. Base64, or the apostrophes that a CSV export
+ * adds for spreadsheets, enlarge a value by at most half.
  */
 export const recordTextBytesMax = (valueBytesMax: number): number =>
   Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + recordOverheadBytes
 
 /**
- * Upper bound on the text of a record with siblings. Each of five replicas can accept 4 MiB, and the line repeats the
- * latest value.
+ * Upper bound on the text of a record with siblings. Each of up to five replicas can accept 4 MiB of siblings, and the
+ * record's line also repeats the latest value.
  */
 export const siblingsTextBytesMax = (valueBytesMax: number): number =>
   recordTextBytesMax(Math.max(valueBytesMax, 24 << 20))

@@ -2,7 +2,7 @@ import { isLongPast, longPastText } from '../../http/past-expiry.js'
 import { countOf } from '../../number-text.js'
 import type { ImportWrite } from './line-writes.js'
 
-/** Duplicate keys are detected only within runs of this many records, which bounds the memory. */
+/** Duplicate keys are detected only within blocks of this many consecutive records, which bounds the memory. */
 const runRecords = 1000
 
 /**

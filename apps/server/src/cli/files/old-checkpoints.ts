@@ -5,7 +5,10 @@ import { linesOf } from '../record-pages.js'
 export const oldCheckpointPrefix = 'caskade/import/'
 const pattern = /^\{"key": ("caskade\/import\/[\da-f]{16}"), "value": \{"bytes":\d+,"lines":\d+\}\}\n?$/
 
-/** If an export line is an import checkpoint left by an earlier release, returns its key as JSON. */
+/**
+ * If an NDJSON line holds the progress record that an import of an earlier release left behind, returns the record's
+ * key as JSON.
+ */
 export const oldCheckpointKey = (line: Buffer): string | undefined =>
   line.length < 120 && line[16] === 0x2f ? pattern.exec(line.toString('latin1'))?.[1] : undefined
 

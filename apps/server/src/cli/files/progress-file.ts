@@ -11,14 +11,14 @@ import type { NodeClient } from '../node-client.js'
 
 const digest = (data: string | Buffer) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 
-/** Older progress is ignored, because the records may have changed too much to resume. */
+/** Progress files older than this are ignored, because the records may have changed too much to resume. */
 const ageMsMax = 7 * 86_400_000
-/** Larger files are ignored. A real progress file holds little more than a cursor and a key. */
+/** Progress files larger than this are ignored. A real one holds little more than a cursor and a key. */
 const fileBytesMax = 1 << 20
 
 /**
- * A record that the node had when the progress was saved. If the record is missing on resume, this is a different node,
- * or the node has lost writes.
+ * A sample record that the node had when an import or export saved its progress. If the record is missing on resume,
+ * the node is a different one or has lost writes.
  */
 export interface Witness {
   /** The record's key, percent-encoded. */
@@ -27,7 +27,8 @@ export interface Witness {
 }
 
 /**
- * Returns a witness for a write, or `undefined` if its record could disappear for other reasons or cannot be read back.
+ * Returns a `Witness`, with which a resumed job checks that the node still has this write. Returns `undefined` if the
+ * record could disappear for other reasons, such as expiry, or cannot be read back.
  */
 function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation): Witness | undefined {
   const expiresSoon = (expiresAt !== 0 && expiresAt < Date.now() + 60_000) || (ttlMs !== 0 && ttlMs < 60_000)
@@ -35,7 +36,10 @@ function witnessOf({ type, key, value, expiresAt, ttlMs, siblings }: Operation):
   return { key: percentEncode(key), valueDigest: digest(value) }
 }
 
-/** Returns a witness for an NDJSON line, or `undefined` if its record is unsuitable. */
+/**
+ * Returns a `Witness`, with which a resumed job checks that the node still has the record on this NDJSON line. Returns
+ * `undefined` if the record is unsuitable.
+ */
 export function witnessIn(line: Buffer): Witness | undefined {
   try {
     return witnessOf(readLine(new JsonScanner(line), Number.POSITIVE_INFINITY))
@@ -45,7 +49,10 @@ export function witnessIn(line: Buffer): Witness | undefined {
   }
 }
 
-/** Checks that the node still has the witness record, written at or after `sinceMs` by the node's clock. */
+/**
+ * Checks that the node still has the sample record (`Witness`) from the saved progress, with the same value and written
+ * at or after `sinceMs` by the node's clock.
+ */
 export async function hasWitness(client: NodeClient, { key, valueDigest }: Witness, sinceMs = 0): Promise<boolean> {
   const { status, headers, body } = await client.ask({
     path: `/api/v1/kv/${key}`,
@@ -66,8 +73,8 @@ export class ProgressFile<State> {
   #isCreated = false
 
   /**
-   * `job` lists everything that must be unchanged for a run to resume. The file contains a record's key, so it is
-   * encrypted with a key derived from `job`.
+   * `job` lists everything that must be unchanged for an import or export to resume. The progress file contains a
+   * user's record key, so it is encrypted, with an encryption key derived from `job`.
    */
   constructor(dataPath: string, job: readonly unknown[]) {
     this.#paths = [

@@ -24,7 +24,7 @@ export class RedisLink extends RedisConnection {
     this.#http = http
   }
 
-  /** Selects the database that a stored key belongs to, and returns the key without its database prefix. */
+  /** Selects the Redis database that is encoded in a stored key's prefix, and returns the key without that prefix. */
   async select(stored: Buffer): Promise<Uint8Array> {
     const database = Math.max(0, databaseOfKey(stored))
     if (database !== this.#database) await this.call('SELECT', `${database}`)
@@ -54,8 +54,8 @@ export class RedisLink extends RedisConnection {
     // Ignore the AUTH reply: a node may need no password, and a wrong password has already failed over HTTP.
     if (password !== undefined) await this.tryPipeline([['AUTH', user, password]])
     if (respPort !== undefined) return
-    // Verify that this is the same node. Behind a Docker port mapping or a tunnel, the reported port may lead to
-    // another one.
+    // Verify that the Redis port belongs to the node that answered over HTTP. Behind a Docker port mapping or a tunnel,
+    // the port number that the node reported may lead to another node.
     const { directory, pid } = await this.#http.json<{ directory: string; pid: number }>('/api/v1/status')
     const info = String(await this.call('INFO'))
     if (!info.includes(`\nprocess_id:${pid}\r`) || !info.includes(`\ndata_directory:${directory}\r`))

@@ -37,7 +37,7 @@ export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
   }
 }
 
-/** The prefixes of the buckets that keep siblings, as latin1. */
+/** Returns the key prefixes, as latin1, of the buckets that keep concurrent values as siblings. */
 export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
   const { status, body } = await client.ask({ path: '/api/v1/buckets', accept: [403, 404, 409] })
   const buckets: { prefix: string; rule?: string }[] = status === 200 ? JSON.parse(body.toString()).buckets : []
@@ -47,8 +47,8 @@ export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
 /** Fetches what the database holds besides records, such as indexes and users, as far as this user may see it. */
 export async function fetchSourceContents(client: NodeClient): Promise<SourceContents> {
   /**
-   * Fetches one field of a route. Returns `undefined` on 404 (an earlier release) or 409 (a store without the feature),
-   * and `'unknown'` on other failures.
+   * Fetches one field of an API endpoint's response. Returns `undefined` on 404 (an earlier release) or 409 (a store
+   * without the feature), and `'unknown'` on other failures.
    */
   async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
     return client

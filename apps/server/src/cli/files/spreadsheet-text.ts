@@ -1,10 +1,13 @@
-// Guards CSV cells with a leading apostrophe, which keeps them text. Otherwise a spreadsheet evaluates =A1, turns 007
-// into 7, and turns MARCH1 into a date.
+// Guards CSV cells with a leading apostrophe, so that a spreadsheet treats them as text. Otherwise it evaluates =A1,
+// turns 007 into 7, and turns MARCH1 into a date.
 
-/** First characters that require a guard, including the full-width forms of = + - and @. */
+/**
+ * Matches the first characters of a cell that needs a leading apostrophe to stay text in a spreadsheet, including the
+ * full-width forms of = + - and @.
+ */
 const activeStart = /^[\s'=+\-@＝＋－＠]/
 const constant = /^(?:true|false|#[\w/]+[!?]?)\s*$/i
-/** Integers that a spreadsheet displays and saves unchanged, so they need no guard. */
+/** Integers that a spreadsheet displays and saves unchanged, so they need no leading apostrophe. */
 const shortInteger = /^(?:0|[1-9]\d{0,10})$/
 const wordsOfNumbers =
   /(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}|[ap]m?\b|(?<=[\d.])(?:[et](?=[+\-\d])|z$)/gi
@@ -19,8 +22,8 @@ const needsGuard = (text: string) => activeStart.test(text) || constant.test(tex
 export const guarded = (text: string): string => (needsGuard(text) ? `'${text}` : text)
 
 /**
- * Strips the guard apostrophe. Some spreadsheets drop it on saving, so an apostrophe before text that needs no guard is
- * kept as data.
+ * Strips the leading apostrophe that `guarded` adds. Some spreadsheets drop it on saving, so an apostrophe is kept as
+ * data if `guarded` would not have added one before the remaining text.
  */
 export const unguarded = (cell: string): string =>
   cell.startsWith("'") && needsGuard(cell.slice(1)) ? cell.slice(1) : cell
@@ -29,9 +32,9 @@ export const unguarded = (cell: string): string =>
 export const guardedSuffix = '-guarded'
 
 /**
- * Guards the text after each semicolon, tab and line break inside a cell. A spreadsheet that splits at semicolons or
- * tabs ignores the quote after a comma, so it starts a new cell at these characters. It may drop quotes and spaces at
- * the start of that cell.
+ * Inserts a protective apostrophe, where needed, after each semicolon, tab and line break inside a cell. A spreadsheet
+ * that uses semicolons or tabs as the delimiter ignores a quote that follows a comma, so it starts a new cell at these
+ * characters. It may also drop quotes and spaces at the start of that new cell.
  */
 export const guardedInside = (text: string): string =>
   text.replace(/(?<=[;\t\r\n])[^;\t\r\n]+/g, (part) => (needsGuard(part.replace(/^[\s"]+/, '')) ? `'${part}` : part))

@@ -23,8 +23,8 @@ import {
 } from './value-pages.js'
 
 /**
- * Expiry times may differ by this much, because the two servers are queried at different times, and their clocks may
- * differ.
+ * A key's expiry times on the source Redis and on the node may differ by this much, because the two are queried at
+ * different times, and their clocks may differ.
  */
 const expiryToleranceMs = 2000
 /** Keys compared per batch, which limits the number of values in memory. */
@@ -132,8 +132,8 @@ async function collectionDifference(pair: ConnectionPair, key: Buffer, type: str
 }
 
 /**
- * Returns the keys' expiry times at the node, as PEXPIRETIME does. -2 means that the key is missing, or is invalid
- * there.
+ * Returns the keys' expiry times on the Caskade node, as PEXPIRETIME does. -2 means that the key is missing, or that
+ * the node rejects its name.
  */
 async function timesAt(node: RedisConnection, keys: readonly Buffer[], isExpiryHeld: boolean): Promise<number[]> {
   const replies = await node.tryPipeline(keys.map((key) => ['PEXPIRETIME', key]))
@@ -146,8 +146,8 @@ async function timesAt(node: RedisConnection, keys: readonly Buffer[], isExpiryH
 const isAboutToExpire = (time: number) => time >= 0 && time < Date.now() + expiryToleranceMs
 
 /**
- * Compares source keys with the node. Returns a description of the difference for each key, or `undefined` where there
- * is none.
+ * Compares keys on the source Redis with those on the Caskade node. Returns a description of the difference for each
+ * key, or `undefined` where there is none.
  */
 async function differencesOf(
   pair: ConnectionPair,
@@ -180,7 +180,7 @@ async function differencesOf(
   })
 }
 
-/** Returns the given keys that no master of the source has. */
+/** Returns those of the given keys that exist on no master of the source Redis. */
 async function keysOnlyOnNode(
   sources: readonly RedisSource[],
   database: number,

@@ -17,7 +17,10 @@ import type { Master } from './write-applier.js'
 
 const pollMs = 200
 const reportEveryMs = 5000
-/** Extra timeout for replicated writes. A cluster may need a minute to copy, rename or trim a large collection. */
+/**
+ * Extra timeout for applying the source Redis's writes. A Caskade cluster may need a minute to copy, rename or trim a
+ * large collection.
+ */
 const largeCommandMs = 120_000
 const resumeAdvice =
   'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
@@ -33,22 +36,22 @@ interface FollowDeps {
 }
 
 /**
- * Runs `caskade import --follow` and `--finish` for `importFrom`. It loads each master's snapshot, and then runs one
- * `Follower` per master until the user ends the import.
+ * Runs `caskade import --follow` and `--finish` for `importFrom`. It loads the snapshot of each source Redis master,
+ * and then applies each master's replication stream with a `Follower` until the user ends the import.
  *
- * All resume state is stored in the node under `positionKey`, so a retry or a later run can continue. If any master
- * needs a full resync, the node is emptied and all masters are reloaded. See docs/guides/move-from-redis.md.
+ * All resume state is stored in the Caskade node under `positionKey`, so a retry or a later invocation can continue. If
+ * any master needs a full resync, the node is emptied and all masters are reloaded. See docs/guides/move-from-redis.md.
  */
 export class FollowRun {
   readonly #deps: FollowDeps
   #counts: LoadCounts = { keys: 0, expired: 0, types: {} }
   #applied = 0
-  /** Whether the node holds data from this run, or from an earlier unfinished one. */
+  /** Whether the node holds data from this import, or from an earlier unfinished one. */
   #hasBegun = false
   #mustLoad: boolean
   /**
-   * Whether this run is emptying the node. FLUSHALL may delete the position keys before other keys, so a retry must
-   * accept a non-empty node without positions.
+   * Whether this import is emptying the node. FLUSHALL may delete the keys that store the replication positions before
+   * other keys, so a retry must accept a non-empty node that has no positions.
    */
   #isEmptying = false
   #stopped: Promise<void> | undefined
@@ -73,7 +76,7 @@ export class FollowRun {
     return report.end(this.#counts, this.#applied)
   }
 
-  /** Reads the value of each master's position key from the node. */
+  /** Reads the replication position that the node has stored for each source master. */
   async #storedPositions(node: RedisConnection): Promise<string[]> {
     const stored: string[] = []
     for (await node.call('SELECT', '0'); ; ) {
@@ -220,8 +223,8 @@ export class FollowRun {
   }
 
   /**
-   * Ends the import: restores the real expiry times, and deletes the position keys. Once `endingMarker` is set, no run
-   * applies source writes again.
+   * Ends the import: restores the real expiry times, which were shifted into the future, and deletes the stored
+   * replication positions. Once `endingMarker` is stored, a rerun of the import applies no more writes from the source.
    */
   async #finish(): Promise<void> {
     const { report, openNode } = this.#deps

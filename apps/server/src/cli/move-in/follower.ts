@@ -14,12 +14,15 @@ import { type SourceWrite, writeLabel } from './source-writes.js'
 import { type Master, WriteApplier } from './write-applier.js'
 import { type TranslatedCommand, translate } from './write-translation.js'
 
-/** Target number of commands per batch. A batch is one transaction, which is slow in a cluster if it has more keys. */
+/**
+ * Target number of source commands per batch. A batch is applied as one transaction, and in a cluster a transaction
+ * with more keys is slow.
+ */
 const batchCommands = 100
 const batchBytes = 1 << 20
 /**
- * Buffer limit for an incomplete source transaction. Beyond it, the import stops waiting for EXEC, because the
- * transaction would be split anyway.
+ * Buffer limit for a MULTI block from the source Redis. Beyond it, the import applies the buffered commands without
+ * waiting for EXEC, because so large a transaction would be split anyway.
  */
 const bufferedBytesMax = 16 << 20
 const nonDataCommands = /^(?:ping|replconf|publish|spublish|script|multi|exec|select|pfcount|pfdebug)$/
@@ -140,8 +143,8 @@ export class Follower {
   }
 
   /**
-   * Applies the batch, and stores `end` as the resume position. If `end` is `undefined`, the next run reloads
-   * everything.
+   * Applies the buffered writes, and stores `end` as the replication position to resume from. If `end` is `undefined`,
+   * a restarted import reloads everything.
    */
   async #commit(end: ReplicationPosition | undefined): Promise<void> {
     await this.#applier.apply(this.#batch, end)

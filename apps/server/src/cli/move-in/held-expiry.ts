@@ -4,14 +4,17 @@ import { scanKeys } from './key-scan.js'
 import { lower } from './source-writes.js'
 
 /*
- * While an import follows its source, keys must not expire on the node, because a renewal may still be in flight. The
- * source sends a DEL when a key expires there. Expiry times are therefore held: shifted 142,000 years ahead by
- * `holdOffsetMs`, and shifted back when the import ends.
+ * While `import --follow` replicates a source Redis, keys must not expire on the Caskade node, because a command that
+ * extends a key's expiry may still be in flight. The source sends a DEL when a key expires there. Expiry times are
+ * therefore "held": shifted 142,000 years ahead by `holdOffsetMs`, and shifted back when the import ends.
  */
 
 export const holdOffsetMs = 2 ** 52
 
-/** Converts a PEXPIRETIME reply to the key's real expiry time, by removing `holdOffsetMs` if the time is shifted. */
+/**
+ * Converts a PEXPIRETIME reply to the key's real expiry time, by subtracting `holdOffsetMs` if an import has shifted
+ * the time into the future.
+ */
 export const realExpiry = (ms: number): number => (ms >= holdOffsetMs ? ms - holdOffsetMs : ms)
 
 const units: Record<string, [ms: number, isRelative: boolean]> = {
@@ -35,8 +38,8 @@ function heldExpiryOf(unit: string, amount: Argument): string {
 }
 
 /**
- * Rewrites a source command so that its expiry time is shifted by `holdOffsetMs`. The node rejects the command if the
- * shifted time is out of range.
+ * Rewrites a command from the source Redis so that its expiry time is shifted `holdOffsetMs` into the future, which
+ * keeps the key from expiring during the import. The node rejects the command if the shifted time is out of range.
  */
 export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
   const name = lower(argv[0])
@@ -56,14 +59,14 @@ export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
 }
 
 /**
- * Restores one key's real expiry time. Clients may already be writing, so a script makes the read and the update
- * atomic.
+ * Restores one key's real expiry time, which the import had shifted into the future. Clients may already be writing, so
+ * a script makes the read and the update atomic.
  */
 const releaseExpiryScript = `local ms = redis.call('pexpiretime', KEYS[1]) if ms >= ${holdOffsetMs} then redis.call('pexpireat', KEYS[1], string.format('%d', ms - ${holdOffsetMs})) end`
 
 /**
- * Restores the real expiry times of all keys. Scans until a pass finds no shifted time, because a key that a client
- * renames can escape a pass.
+ * Restores the real expiry times, which the import had shifted into the future. Repeats the key scan until it finds no
+ * shifted time, because a scan can miss a key that a client renames meanwhile.
  */
 export async function releaseExpiry(node: RedisConnection, onKeys: (count: number) => void): Promise<void> {
   for (let [count, hasFound] = [0, true]; hasFound; ) {

@@ -82,7 +82,8 @@ async function snapshotOf(replica: Replica, report: ImportReport): Promise<RdbFi
 }
 
 /**
- * Copies all keys of the sources once, from snapshots or else with SCAN and DUMP. `node` is `undefined` for a dry run.
+ * Copies all keys of the source masters once, from their PSYNC snapshots or else with SCAN and DUMP. `node` is
+ * `undefined` for a dry run.
  */
 async function copyKeys(
   sources: readonly RedisSource[],

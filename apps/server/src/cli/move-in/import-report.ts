@@ -19,7 +19,10 @@ export class ImportReport {
    */
   readonly continuesOnError: boolean
   readonly rules: LoadRules
-  /** Rules for the second pass over a file. They ignore incompatible keys, which the first pass has reported. */
+  /**
+   * Rules for loading a file that has already been validated. They ignore incompatible keys, which the validation has
+   * reported.
+   */
   readonly rulesAfterCheck: LoadRules
   #incompatibleCount = 0
   readonly #warnings = new Set<string>()
@@ -60,7 +63,10 @@ export class ImportReport {
     return work().finally(() => this.#progress?.stop())
   }
 
-  /** Prints why the check starts over, and resets the count of incompatible keys, which will be found again. */
+  /**
+   * Prints why the validation of the source's keys starts over, and resets the count of incompatible keys, which will
+   * be found again.
+   */
   restart(reason: string): void {
     this.print(reason)
     this.#incompatibleCount = 0

@@ -14,13 +14,13 @@ import { isPositionKey } from './replication-position.js'
 
 export interface LoadRules {
   readonly valueBytesMax: number
-  /** Whether expiry times are shifted by `holdOffsetMs`, so that no key expires during `--follow`. */
+  /**
+   * Whether expiry times are shifted `holdOffsetMs` into the future, so that no key expires during `import --follow`.
+   */
   readonly holdsExpiry: boolean
   /** Called for each key or write that cannot be imported. It may throw to stop the import. */
   onIncompatible(message: string, isDamaged?: boolean): void
-  /**
-   * Called for a key that the node rejects, which the validation pass cannot predict. It may throw to stop the import.
-   */
+  /** Called for a key that the node rejects although it passed local validation. It may throw to stop the import. */
   onRefused(message: string): void
   /** Called for a key that is imported, but differs from the source in some detail. */
   onWarning(message: string): void
@@ -45,8 +45,8 @@ const newerAdvice =
   'The file is not damaged, but newer than this release. "caskade import --from URL --skip", without --follow, copies the other keys from a server that has loaded it'
 
 /**
- * Whether the node rejected the write itself. Other errors, such as a full disk, concern the node, and `--skip` never
- * skips writes because of them.
+ * Whether the node rejected a write because of the write itself. Other errors, such as a full disk, concern the node's
+ * state, and `--skip` never skips writes because of them.
  */
 export const isRefusal = ({ message }: RedisError): boolean =>
   /^(?:ERR|EXECABORT|WRONGBUCKET|NOPERM) /.test(message) && !/CASKADE_(?!TOO_LARGE)|internal error/.test(message)
@@ -68,7 +68,10 @@ export class KeyLoader {
   readonly #node: RedisConnection | undefined
   readonly #rules: LoadRules
   #database = -1
-  /** Number of commands generated so far, including those that are not sent. */
+  /**
+   * Number of commands generated so far, including those that are not sent because their key has expired or is only
+   * validated.
+   */
   #read = 0
   #batch: Argument[][] = []
   /** The key that each command in `#batch` belongs to. */
@@ -85,7 +88,8 @@ export class KeyLoader {
   }
 
   /**
-   * Loads all keys of the file. Returns the database that is selected in the replication stream after this snapshot.
+   * Loads all keys of an RDB file. If the file is a master's snapshot, the result is the Redis database to which the
+   * subsequent replication stream initially applies.
    */
   async loadFile(file: RdbFile): Promise<number> {
     const { name, size } = file
@@ -192,7 +196,8 @@ export class KeyLoader {
    * meanwhile.
    */
   async #send(): Promise<void> {
-    // Yield to the event loop even with nothing to send, so that the replication socket is still read.
+    // Yield to the event loop even with nothing to send, so that the replication connection to the source Redis is
+    // still read.
     if (this.#batch.length === 0) return setImmediate()
     const [batch, keys] = [this.#batch, this.#keys]
     this.#batch = []

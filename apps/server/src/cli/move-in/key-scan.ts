@@ -31,7 +31,8 @@ export async function* scanPages(
 }
 
 /**
- * Yields all keys of a server, page by page. Each page's database is selected on `link` while the page is processed.
+ * Yields all keys of a server, one SCAN reply at a time. While the caller processes a reply, its Redis database stays
+ * selected on `link`.
  */
 export async function* scanKeys(
   link: RedisConnection,

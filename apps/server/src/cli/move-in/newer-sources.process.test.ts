@@ -21,7 +21,10 @@ async function following(program: string, deployment = 0, ...flags: string[]) {
   return { ...source, node, end }
 }
 
-/** Splits lines into commands. `#` becomes a separate key for each line, so that no later write hides a wrong one. */
+/**
+ * Splits test lines into commands. `#` becomes a separate key for each line, so that no later line overwrites an
+ * incorrect result.
+ */
 const commandsOf = (lines: string[]) => lines.flatMap((line, i) => line.replaceAll('#', `key${i}`).split('; '))
 
 const commonWrites = [
@@ -61,7 +64,8 @@ function streamLine(random: SeededRandom): string {
   const changes = [
     () => `XTRIM # ${trim()}`,
     () => `XADD # ${trim()} 20-* a 1`,
-    // Always include an existing entry, because Redis replicates nothing if DELREF finds only references.
+    // Always include an existing entry, because Redis replicates nothing if DELREF finds only consumer group references
+    // to deleted entries.
     () => `XADD # 20-* a 1; XDELEX # ${mode()} IDS 3 ${id()} ${id()} 20-0`,
     () => `XACKDEL # ${group()} ${ids()} ${mode()}`,
     () =>
@@ -81,8 +85,8 @@ function streamLine(random: SeededRandom): string {
 }
 
 /**
- * Returns a server's content without the documented differences in streams: the highest deleted id, and the consumer of
- * released entries.
+ * Returns a server's content without the stream details in which an import is documented to differ: the highest deleted
+ * id, and the consumer of entries released by XNACK.
  */
 async function comparable(port: number): Promise<unknown> {
   const content = (await contentOf(port)) as Record<string, { type: string; value: unknown[] }>

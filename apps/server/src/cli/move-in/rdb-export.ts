@@ -46,7 +46,8 @@ const idIn = (reply: RedisReply | undefined): StreamId => idOf(`${reply}`)
 class KeyChangedError extends Error {}
 
 /**
- * Encodes pages of items, and throws `KeyChangedError` unless they add up to `count`, which the file already contains.
+ * Encodes a collection's items page by page. Throws `KeyChangedError` unless their number equals `count`, which has
+ * already been written to the RDB file.
  */
 async function* counted<Item>(
   count: unknown,
@@ -69,8 +70,8 @@ async function* groupParts(node: RedisConnection, key: Buffer, group: Record<str
     (group['entries-read'] as number | null) ?? undefined,
     count,
   )
-  // Redis rejects a file in which the consumers' pending entries differ from their group's, so compare the sums of
-  // their ids.
+  // Redis rejects a file in which the consumers' pending entries differ from those of their consumer group. To detect
+  // that, compare the sums of the entry ids on both sides.
   let [groupIdSum, consumerIdSum] = [0n, 0n]
   yield* counted(count, pendingPages(node, key, name), (page) =>
     page.map(([id, , idleMs, deliveries]) => {

@@ -87,8 +87,8 @@ export class RedisSource extends RedisConnection {
   }
 
   /**
-   * Returns a fingerprint of the master's slots, with which the import detects resharding. A key that moves between
-   * masters could be missed, or deleted after it has been imported.
+   * Returns a fingerprint of this Redis master's hash slots, with which the import detects resharding. Without that
+   * check, a key that moves between masters could be missed, or deleted after it has been imported.
    */
   async slots(): Promise<string> {
     if (!this.#isInCluster) return 'all'

@@ -10,8 +10,8 @@ export interface ReplicationPosition {
 }
 
 /**
- * Returns the key, in database 0 of the node, that stores how far a master's writes are applied. It is updated
- * atomically with those writes. Masters are numbered from 0.
+ * Returns the name of the key, in database 0 of the Caskade node, that stores how far a source master's replication
+ * stream has been applied. The key is updated atomically with the applied writes. Masters are numbered from 0.
  */
 export const positionKey = (master: number): string => `caskade:import:${master}`
 
@@ -19,21 +19,26 @@ export const isPositionKey = (database: number, key: Buffer): boolean =>
   database === 0 && key.length < 20 && /^caskade:import:\d+$/.test(key.toString('latin1'))
 
 /**
- * Stored instead of a position while the node's data matches no point in the source's stream. The next run reloads
- * everything.
+ * Stored instead of a replication position while the node's data matches no point in the source's replication stream. A
+ * restarted import then reloads everything.
  */
 export const incompleteMarker = 'incomplete'
 /**
- * Stored instead of the first master's position once all writes are applied. Clients may already have switched to the
- * node.
+ * Stored instead of the first master's replication position once the import has applied all writes and is finishing.
+ * Clients may already have switched to the Caskade node.
  */
 export const endingMarker = 'ending'
 
-/** Serialises a position. `slots` is the master's slot fingerprint from `RedisSource.slots`. */
+/**
+ * Serialises a replication position. `slots` is the fingerprint of the master's hash slots, from `RedisSource.slots`.
+ */
 export const positionText = ({ id, offset, database }: ReplicationPosition, slots: string): string =>
   `${id} ${offset} ${database} ${slots}`
 
-/** Parses a stored position. Returns `undefined` if the text is a marker, or if the master's slots have changed. */
+/**
+ * Parses a stored replication position. Returns `undefined` if the text is `incompleteMarker` or `endingMarker`, or if
+ * the master's hash slots have changed.
+ */
 export function parsePosition(text: string, slots: string): ReplicationPosition | undefined {
   const [id, offset, database, oldSlots] = text.split(' ')
   return oldSlots === slots ? { id: id!, offset: Number(offset), database: Number(database) } : undefined

@@ -18,8 +18,8 @@ const isTransient = (error: unknown): error is Error =>
  */
 export class Retrier {
   /**
-   * Failures since the last progress. `undefined` until the first successful connection: earlier failures are not
-   * retried, because an address may be wrong.
+   * Failures since the import last made progress. `undefined` until the first successful connection: failures before
+   * that are not retried, because they may be due to a wrong address.
    */
   #failures: number | undefined
   #open: { close(): void }[] = []

@@ -120,7 +120,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const node = await nodeWithCommands()
     const run = follow(replica.url, node.url)
     await run.waitForOutput('in step with the source')
-    // The key's first expiry time passes before the node receives the renewal.
+    // The key's first expiry time passes before the node receives the command that extends it.
     await link.run(
       'DEBUG SET-ACTIVE-EXPIRE 0',
       'MULTI',

@@ -2,7 +2,10 @@ import type { Argument } from '../../rdb/rdb-format.js'
 import { keyLabel } from './key-scan.js'
 import type { ReplicationPosition } from './replication-position.js'
 
-/* Writes replicated from a source, and the functions that split them until they fit the node's limits. */
+/*
+ * Writes replicated from a source Redis, and functions that split them until they fit the Caskade node's transaction
+ * limits.
+ */
 
 export interface SourceWrite {
   /** The command's name, in lower case. */
@@ -10,7 +13,10 @@ export interface SourceWrite {
   readonly database: number
   readonly argv: readonly Argument[]
   readonly keys: readonly Argument[]
-  /** Position to resume from if only the preceding writes are applied. `undefined` if that requires a full reload. */
+  /**
+   * Replication position to resume from if only the writes before this one are applied. `undefined` if resuming there
+   * requires a full reload.
+   */
   readonly from: ReplicationPosition | undefined
   /** Whether this write belongs to the same source transaction as the preceding write. */
   readonly continuesTransaction: boolean
@@ -23,8 +29,8 @@ const transactionBytesMax = 8 << 20
 const transactionKeysMax = 1000
 const transactionArgsMax = 200_000
 /**
- * A command below both of these limits is not split by member. Its size cannot have caused a rejection, so its halves
- * would be rejected too.
+ * A rejected command is split into commands with fewer members only if it reaches one of these limits. A smaller
+ * command was not rejected for its size, so its halves would be rejected too.
  */
 const splitMembersMin = 1000
 const splitBytesMin = 1 << 20
@@ -43,7 +49,10 @@ const itemLayouts = new Map(
   ).flatMap(([names, first, step]) => names.split(' ').map((name) => [name, { first, step }] as const)),
 )
 
-/** Decodes a command name, option or number to lower case. Returns an empty string for a missing or longer argument. */
+/**
+ * Decodes a command name, option or number to lower case. Returns an empty string if the argument is missing or longer
+ * than 20 bytes.
+ */
 export const lower = (arg: Argument | undefined): string =>
   arg === undefined || arg.length > 20 ? '' : Buffer.from(arg).toString().toLowerCase()
 
@@ -99,8 +108,8 @@ function splitBetweenItems(write: SourceWrite): Halves | undefined {
     argv: argv.slice(0, first).concat(argv.slice(first + start * step, first + end * step)),
     keys: areKeys ? keys.slice(start, end) : keys,
   })
-  // After an interruption between the halves, the entire command is replayed. That is harmless except for a push, which
-  // therefore forces a full reload.
+  // If the import is interrupted between the two halves, it replays the entire command. That is harmless except for a
+  // list push, which is not idempotent, so an interruption there forces a full reload.
   const from = name.includes('push') ? undefined : write.from
   return [[part(0, count >> 1)], [{ ...part(count >> 1, count), from }]]
 }

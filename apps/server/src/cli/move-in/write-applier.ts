@@ -22,13 +22,13 @@ import {
   writeLabel,
 } from './source-writes.js'
 
-/** One of the masters that an import follows. */
+/** One of the Redis masters whose replication stream an import applies. */
 export interface Master {
   readonly number: number
   readonly replica: Replica
-  /** The master's slot fingerprint, from `RedisSource.slots`. */
+  /** Fingerprint of the master's hash slots, from `RedisSource.slots`. */
   readonly slots: string
-  /** The value that the node is expected to hold under this master's `positionKey`. */
+  /** The replication position or marker that the Caskade node is expected to hold under this master's `positionKey`. */
   stored: string
 }
 
@@ -36,9 +36,9 @@ export interface Master {
 const argumentOverheadBytes = 15
 
 /**
- * Applies a `Follower`'s batches to the node. Each transaction also stores the stream position after its writes, so a
- * resumed import applies each write exactly once. A batch that is too large, or that the node rejects, is split and
- * retried.
+ * Applies batches of writes from a source Redis to the Caskade node, for a `Follower`. Each transaction also stores the
+ * replication position after its writes, so a resumed import applies each write exactly once. A batch that is too
+ * large, or that the node rejects, is split and retried.
  */
 export class WriteApplier {
   /** Number of commands that the node has executed. */
@@ -54,8 +54,8 @@ export class WriteApplier {
   }
 
   /**
-   * Applies the writes, and stores `end` as the position. A rejected transaction has no effect, so it is halved until
-   * it succeeds, or until a single write is left to report.
+   * Applies the writes in a transaction, and stores `end` as the replication position. A rejected transaction has no
+   * effect, so it is halved until it succeeds, or until a single write is left to report as incompatible.
    */
   async apply(writes: readonly SourceWrite[], end: ReplicationPosition | undefined): Promise<void> {
     const smaller = isLarge(writes) ? splitInHalf(writes) : undefined
@@ -69,16 +69,17 @@ export class WriteApplier {
       const halves = splitInHalf(writes)
       return halves ? this.#applyHalves(halves, end) : this.#skip(first, `the node answers ${error.message}`, end)
     }
-    // Split on TRYAGAIN, because several large commands together may never finish within the node's deadline.
+    // Split the batch on TRYAGAIN, because several expensive commands in one transaction may never finish within the
+    // node's deadline.
     const shorter = error.message.startsWith('TRYAGAIN') ? splitBetweenTransactions(writes) : undefined
     if (shorter !== undefined) return this.#applyHalves(shorter, end)
     throw new RedisError(`${error.message} (at ${writeLabel(first)})`)
   }
 
   /**
-   * Applies FLUSHALL or FLUSHDB, which cannot be part of a transaction, so the stored position must be
-   * `incompleteMarker`. A flush that covers database 0 deletes keys individually and spares the position key, without
-   * which an interrupted import could be neither resumed nor finished.
+   * Applies FLUSHALL or FLUSHDB. These cannot share a transaction with a position update, so the caller must first
+   * store `incompleteMarker` as the replication position. A flush that covers database 0 deletes keys individually and
+   * spares `positionKey`, without which an interrupted import could be neither resumed nor finished.
    */
   async flush(name: string, database: number): Promise<void> {
     const node = this.#node
@@ -117,8 +118,9 @@ export class WriteApplier {
   }
 
   /**
-   * Runs the writes and the position update in one transaction. Returns the error if the entire transaction failed. The
-   * position key is watched, so an in-flight transaction from an earlier connection cannot commit as well as this one.
+   * Runs the writes and the update of the stored replication position in one transaction. Returns the error if the
+   * entire transaction failed. The position's key is under WATCH, so this transaction and one still in flight from an
+   * earlier connection cannot both commit.
    */
   async #commit(writes: readonly SourceWrite[], end: ReplicationPosition | undefined): Promise<RedisError | undefined> {
     const [node, master] = [this.#node, this.#master]
@@ -147,7 +149,7 @@ export class WriteApplier {
           this.#rules.onIncompatible(`${writeLabel(write)}: the node answers ${result.message}`)
       }
     } catch (error) {
-      // Force a full reload, because the stored position is past a write that failed.
+      // Force a full reload, because the stored replication position is already past a write that failed.
       await this.#markIncomplete()
       throw error
     }

@@ -1,8 +1,8 @@
 /* Lua scripts that emulate the Redis 8 writes whose effect depends on the data. See write-translation.ts. */
 
 /**
- * Wraps a script whose last ARGV[1] keys are scratch keys for intermediate results, and deletes them afterwards. `last`
- * is the index of the last real key.
+ * Wraps a Lua script that needs scratch keys for intermediate results, and deletes them afterwards. ARGV[1] is the
+ * number of scratch keys, which come last in KEYS. The Lua variable `last` is the index of the last real key.
  */
 const withScratchKeys = (body: string): string => `
 local call, last = redis.call, #KEYS - ARGV[1]
@@ -48,8 +48,8 @@ for i = 3, #ARGV do table.insert(words, ARGV[i]) end
 call(unpack(words))`)
 
 /**
- * Shared start of the stream scripts. ARGV[1] is the mode for entries that a consumer group still needs: 'acked' keeps
- * them, and 'delref' removes the group's reference.
+ * Common prologue of the Lua scripts that delete stream entries. ARGV[1] is the mode for entries that a consumer group
+ * still needs: 'acked' keeps them, and 'delref' removes the group's reference.
  */
 const withGroups = `
 local call, key, mode, groups = redis.call, KEYS[1], ARGV[1], {}
@@ -82,8 +82,8 @@ for i = 4, #ARGV do
 end`
 
 /**
- * Emulates XADD and XTRIM with ACKED or DELREF. From ARGV[2]: 'maxlen' or 'minid', its value, and XADD's entry. Stream
- * pages that no group needs are trimmed without being read.
+ * Emulates XADD and XTRIM with ACKED or DELREF. From ARGV[2]: 'maxlen' or 'minid', its value, and XADD's entry. The
+ * oldest entries that no consumer group needs are trimmed in bulk, without being read.
  */
 export const trimScript: string = `${withGroups}
 if #ARGV > 3 then call('xadd', key, unpack(ARGV, 4)) end

@@ -19,7 +19,10 @@ export interface TranslatedCommand {
 }
 
 interface Translation {
-  /** The commands to run. After an interruption between two steps, all are replayed, so they must be idempotent. */
+  /**
+   * The commands that replace the source's command. If the import is interrupted between two of them, all are replayed,
+   * so they must be idempotent.
+   */
   readonly steps: readonly TranslatedCommand[]
   /** The reason why the command cannot be applied, if any. */
   readonly problem?: string
@@ -45,7 +48,10 @@ function script(
   return { steps: [{ name, keys, argv: ['EVAL', source, `${all.length}`, ...all, ...counts, ...args] }] }
 }
 
-/** Completes a stream id that has no sequence number. As both ends of a range, such an id would match many entries. */
+/**
+ * Appends `-0` to a stream id that has no sequence number. The Lua scripts use an id as both ends of a range, where an
+ * incomplete id would match many entries.
+ */
 const fullId = (id: Buffer): Argument => (id.includes('-') ? id : `${id}-0`)
 
 /** Maps each option to its number of arguments, or to a function that computes that number from the first argument. */
@@ -125,7 +131,8 @@ const addOrTrim: Rule = (argv, name) => {
   const { options, pick, rest } = parseOptions(argv, 2, trimOptions)
   const [key, bound, mode] = [argv[1]!, pick(bounds), lower(pick(references)[0])]
   const warning = pick(producers).length > 0 ? keyWarning.producers : undefined
-  // A master also replicates a duplicate entry that it did not add. Its id is still `*`, and it is skipped.
+  // A master also replicates an XADD that it ignored as a duplicate (IDMP). Such a command still has the id `*`, and is
+  // skipped.
   if (warning !== undefined && lower(rest[0]) === '*') return { steps: [], warning }
   const entry = [...(options.get('nomkstream') ?? []), ...rest]
   if (bound.length === 0 || (mode !== 'acked' && mode !== 'delref'))
@@ -180,7 +187,7 @@ const producerCommand: Rule = () => ({ steps: [], warning: keyWarning.producers 
 const rules = new Map(
   Object.entries<Rule>({
     set,
-    // MSETNX becomes MSET, which can be split.
+    // MSETNX becomes MSET, which can be split by key if it is too large for one transaction.
     msetnx: (argv) => command('mset', argv.slice(1)),
     msetex,
     delex: (argv) => command('del', [argv[1]!]),

@@ -16,16 +16,16 @@ interface Change {
 }
 
 /**
- * Recent changes are kept for the second reader, up to twice this many. It rereads at most a tenth of this number at a
- * time.
+ * Between this many and twice this many recent changes are kept, so that a second reader can reread them for
+ * comparison. It rereads at most a tenth of this number at a time.
  */
 const retainedMax = 5000
 const violationsMax = 10
 
 /**
- * Verifies the change stream, which requires history to be on. One reader applies the stream to a local copy of the
- * records, and keeps switching nodes. A second reader rereads parts of the stream from random cursors, and must get the
- * same changes.
+ * Verifies the change stream, which requires the cluster's write history to be enabled. One reader applies the stream
+ * to a local copy of the records, and keeps switching nodes. A second reader rereads parts of the stream from random
+ * cursors, and must get the same changes.
  */
 export class ChangeStreamLoad implements Load {
   readonly keys = []
@@ -39,8 +39,8 @@ export class ChangeStreamLoad implements Load {
   #sum = 0
   #count = 0
   /**
-   * Number of resets and clears seen. After one, readers may legitimately differ, because some saw writes that were
-   * then lost.
+   * Number of `reset` and `clear` events seen in the change stream. After such an event, the two readers may
+   * legitimately differ, because one may have seen writes that were then lost.
    */
   #resets = 0
   readonly #violations: string[] = []
@@ -56,8 +56,8 @@ export class ChangeStreamLoad implements Load {
   }
 
   /**
-   * Reads the stream from a random node until `onLine` returns false or the connection ends. Returns false if the
-   * history does not retain the cursor (410).
+   * Reads the change stream from a random node until `onLine` returns false or the connection ends. Returns false if
+   * the cursor `since` is outside the retained history (HTTP 410).
    */
   async #read(since: string, onLine: (line: string) => boolean): Promise<boolean> {
     const { random, target } = this.#context
@@ -101,7 +101,10 @@ export class ChangeStreamLoad implements Load {
     }
   }
 
-  /** Applies one change to the local copy. Returns false if the reader must restart from a snapshot. */
+  /**
+   * Applies one change stream event to the local copy of the records. Returns false if the reader must restart from a
+   * snapshot.
+   */
   #apply(line: string): boolean {
     const change: Change = JSON.parse(line)
     const { type, key, value, version, cursor, last } = change
@@ -153,7 +156,10 @@ export class ChangeStreamLoad implements Load {
     await this.#readers
   }
 
-  /** Describes how the local copy differs from the cluster's records, or returns `undefined` if they match. */
+  /**
+   * Describes how the records rebuilt from the change stream differ from the cluster's records, or returns `undefined`
+   * if they match.
+   */
   async #difference(): Promise<string | undefined> {
     const { random, target, prefix } = this.#context
     const records: Change[] = []
@@ -167,8 +173,8 @@ export class ChangeStreamLoad implements Load {
       records.push(...page.items)
       cursor = page.cursor
     } while (cursor !== undefined)
-    // Skip records dated far in the future. A write from a leader with a fast clock reaches the stream only when the
-    // other clocks catch up.
+    // Skip records dated far in the future. A write from a leader with a fast clock appears in the change stream only
+    // when the other nodes' clocks catch up.
     const due = records.filter(({ timestamp = 0 }) => timestamp < Date.now() + recoveryMsMax / 2)
     const wrong = due.find(({ key, value }) => this.#materialized.get(key)?.value !== value)
     if (wrong !== undefined)

@@ -11,7 +11,7 @@ const verdictOf = async (run: BugRun) =>
 
 const noOrder = /FAILED .*\n +No order of the commands explains these results:\n +[\d.]+ to [\d.]+: client/
 
-/** The deliberate bugs, each with a pattern that its verdict must match. */
+/** The bugs to inject, each with a pattern that the verification's output must match. */
 const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   'a leader answers reads without a lease': [
     {

@@ -4,8 +4,8 @@ import { ObservedKeys } from './observed-keys.js'
 
 const clients = 6
 /**
- * A key is replaced by a new one after this many commands, which keeps the linearizability check fast. A failed write
- * slows the check more, so it adds `weightOfFailure`.
+ * The workload moves on to a new key after this many commands, which keeps the linearizability check fast. A failed
+ * write slows that check more, so it counts as `weightOfFailure` additional commands.
  */
 const commandsPerKey = 100
 const weightOfFailure = 10

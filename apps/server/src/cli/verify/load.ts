@@ -39,7 +39,7 @@ export interface LateRequest {
 /** The state shared by all workloads of a verification. */
 export interface LoadContext {
   readonly target: Target
-  /** Prefix of all keys outside the multi-master buckets. */
+  /** Prefix of all test keys, except those in multi-master buckets. */
   readonly prefix: string
   readonly random: Random
   readonly pace: Pace

@@ -13,14 +13,14 @@ import {
 import { type BucketKey, fullKey, MultiMasterSession } from './multi-master-session.js'
 
 const clients = 4
-/** A key is replaced by a new one after about this many operations, which keeps the check fast. */
+/** The workload moves on to a new key after about this many operations, which keeps the consistency check fast. */
 const operationsPerKey = 40
 const keysPerBucket = 2
 const kinds = ['get', 'get', 'get', 'get', 'put', 'put', 'put', 'put', 'delete'] as const
 const levels = ['quorum', 'quorum', 'quorum', 'session', 'eventual', 'one', 'all'] as const
 /**
  * How long replicas may take to converge. If a node is killed just after acknowledging a write, a replica may miss that
- * write until the first anti-entropy pass that starts after the faults.
+ * write until the first anti-entropy exchange that starts after the faults have ended.
  */
 const convergenceMsMax = ({ repairIntervalSeconds = 600 }: Target) => 1000 * repairIntervalSeconds + 2 * recoveryMsMax
 
@@ -29,7 +29,10 @@ const convergenceMsMax = ({ repairIntervalSeconds = 600 }: Target) => 1000 * rep
  * through all nodes. It checks each level's guarantees, and that the replicas converge.
  */
 export class MultiMasterLoad implements Load {
-  /** Describes the injected faults to the checkers. The fields are those of `History`. */
+  /**
+   * Describes the injected faults to the consistency checkers. The fields are those of the checkers' input type,
+   * `History`.
+   */
   readonly faults = { clockErrorMaxMs: 0, damagedNodes: 0, lostDisks: 0, wasAnyOut: false }
   /** How long `check` waited for all replicas to converge, or `undefined` if they have not. */
   convergedAfterMs: number | undefined
@@ -57,7 +60,7 @@ export class MultiMasterLoad implements Load {
     return [...this.#keys.keys()]
   }
 
-  /** Writes keys at the level `eventual` through these nodes. Returns how many writes were acknowledged. */
+  /** Writes keys at the consistency level `eventual` through these nodes. Returns how many writes were acknowledged. */
   async writeEventually(keys: readonly string[], nodes: readonly TargetNode[]): Promise<number> {
     const session = this.#newSession()
     const writes = keys.map((key, i) => {

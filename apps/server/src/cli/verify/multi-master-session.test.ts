@@ -6,7 +6,7 @@ import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 import { MultiMasterSession } from './multi-master-session.js'
 
-/** Reads a context with this stamp, then writes with that context to a node that rejects it. */
+/** Reads a key whose causal context has this timestamp, then writes with that context to a node that rejects it. */
 async function refusedWrite(stampMs: number) {
   const context = Buffer.alloc(15)
   context[0] = 0xc2

@@ -13,12 +13,12 @@ export interface BucketKey {
 
 export const fullKey = ({ bucket, key }: BucketKey): string => `${bucket.name}/${key}`
 
-/** A session's state for one key. */
+/** What one client remembers about one key. */
 interface KeyState {
   /** Causal context of the last response. `values` are the values that it covers. */
   context: string | undefined
   values: readonly string[]
-  /** The contexts that a read at the `session` level must cover. */
+  /** The causal contexts that this client's next read at the `session` consistency level must reflect. */
   sessionContexts: string[]
 }
 
@@ -31,8 +31,8 @@ interface Body {
 }
 
 /**
- * A context stamped further ahead than this may be rejected: a node's limit is 5 seconds ahead of its own clock. See
- * docs/cluster/multi-master-formats.md.
+ * A node may reject a causal context whose timestamp is further in the future than this, because it accepts only up to
+ * 5 seconds ahead of its own clock. See docs/cluster/multi-master-formats.md.
  */
 const contextAheadMsMax = 4000
 
@@ -62,7 +62,8 @@ export class MultiMasterSession {
   ): Promise<Operation> {
     const state = this.#keyStates.get(fullKey(key)) ?? { context: undefined, values: [], sessionContexts: [] }
     this.#keyStates.set(fullKey(key), state)
-    // Read instead of deleting without a context, because the client would not know which values it deleted.
+    // If the client has no causal context for the key yet, read instead of deleting, because it would not know which
+    // values it deleted.
     const kind = requestedKind === 'delete' && state.context === undefined ? 'get' : requestedKind
     const id = this.#nextId()
     const operation: Operation = {

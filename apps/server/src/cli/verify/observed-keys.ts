@@ -10,15 +10,18 @@ interface ObservedKey {
   hasViolation: boolean
 }
 
-/** A counter's history is checked and condensed at multiples of this many operations. */
+/**
+ * A counter's recorded operations are checked for linearizability, and then condensed, whenever their number is a
+ * multiple of this.
+ */
 const operationsPerCheck = 32
 const readsPerPipeline = 500
 const violationsMax = 20
 
 /**
- * Sends commands for keys of a strong bucket, records each key's history, and checks that it is linearizable.
- * `PartitionLoad` and `HotKeyLoad` use it. A refused command is not recorded, and an uncertain write may take effect at
- * any later time.
+ * Sends commands for strongly consistent keys, records each key's operations, and checks that they are linearizable.
+ * `PartitionLoad` and `HotKeyLoad` use it. A refused command is not recorded, and a write with an unknown outcome may
+ * take effect at any later time.
  */
 export class ObservedKeys {
   /** Keys that could not be checked, because their commands have too many possible orders. */
@@ -122,9 +125,9 @@ export class ObservedKeys {
 }
 
 /**
- * Condenses a counter's history to an equivalent one: a single increment to the current value, plus the uncertain
- * increments by 1 that have not taken effect yet. Returns `undefined` if the key is not a counter, or if its current
- * value is unknown.
+ * Condenses a counter's operation history to an equivalent one: a single increment to the current value, plus those
+ * increments by 1 whose outcome is unknown and which have not taken effect yet. Returns `undefined` if the key is not a
+ * counter, or if its current value is unknown.
  */
 function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
   const last = operations.at(-1)!

@@ -13,7 +13,7 @@ import { Pace } from './pace.js'
 import { verdictText } from './verdict-text.js'
 import { Verification } from './verification.js'
 
-// Runs the checkers against other stores, whose guarantees are known.
+// Runs the consistency checkers of `caskade verify` against Redis and etcd, whose guarantees are known.
 
 const longTimeout = { timeout: 100_000 }
 

@@ -15,7 +15,10 @@ export class Pace {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Suspends pacing for `ms`, so that a fault hits requests in flight. */
+  /**
+   * Lets the clients send without waiting for the interval, for `ms` milliseconds, so that an injected fault hits
+   * requests in flight.
+   */
   hurry(ms: number): void {
     this.#hurriesUntilMs = performance.now() + ms
     this.#release()

@@ -26,7 +26,8 @@ test('a partition is writable at its first new write through the given nodes, ev
   vi.advanceTimersByTime(1000)
   const writableMs = load.untilWritable([nodes[1]!])
   const [earlier, probe] = pipelines
-  // Two writes of partition 0 do not count: one was sent before the call, and one goes through node 0.
+  // Two writes to partition 0 do not count as proof that it is writable: one was sent before `untilWritable` was
+  // called, and one goes through node 0.
   vi.advanceTimersByTime(1)
   earlier!(1, { result: 1 })
   for (const node of [1, 0, 1, 1, 1, 1]) await respondToNext(node)

@@ -30,7 +30,7 @@ type WriteListener = (written: PartitionCommand, node: number | undefined) => vo
 
 const newTally = () => ({ requests: 0, failedOnce: 0, failedTwice: 0, latenciesUs: createHistogram() })
 
-/** Number of pipelines over which one pass, with one write per partition, is spread. */
+/** Number of pipelines that it takes to write once to every partition. */
 const pipelinesPerPass = 20
 /** Delay before the retry, as in ioredis. An immediate retry could hit the same failure. */
 const retryMs = 50
@@ -45,7 +45,10 @@ export class PartitionLoad implements Load {
   readonly keys: readonly string[]
   readonly longestWithoutWriteMs: number[]
   readonly #writtenAtMs: number[]
-  /** Name of the current phase. A request's statistics count towards the phase in which it began. */
+  /**
+   * Name of the current test phase, by which `availability` groups its statistics. A request counts towards the phase
+   * in which it began.
+   */
   phase = 'all'
   readonly #tallies = new Map<string, ReturnType<typeof newTally>>()
   readonly #context: LoadContext
@@ -77,8 +80,8 @@ export class PartitionLoad implements Load {
 
   /**
    * Writes to all partitions through the given nodes. Returns the milliseconds until every partition had acknowledged a
-   * write, or until the timeout. The regular writes count too, because a busy node runs the long probe pipeline slowly
-   * even when all partitions work.
+   * write, or until the timeout. The workload's periodic writes through those nodes count too, because a busy node is
+   * slow to run this method's long pipeline even when all partitions work.
    */
   async untilWritable(nodes: readonly TargetNode[]): Promise<number> {
     const beganAt = performance.now()

@@ -5,7 +5,10 @@ import { ListClients, type ListCluster, type ListCommand, patienceMs } from '@ca
 import type { Check, Load, LoadContext } from './load.js'
 import { type Connection, failureOf, type RespConnections } from './resp-connections.js'
 
-/** After this many responses, a client group is replaced by a new one with new lists, which keeps the check fast. */
+/**
+ * After this many responses, the clients (`ListClients`) are replaced by new ones that use new keys, which keeps the
+ * serializability check fast.
+ */
 const responsesPerGroup = 300
 const partitions = 4
 
@@ -18,8 +21,8 @@ const unavailable: TransactionResult = { outcome: 'unavailable', values: [] }
 const uncertain: TransactionResult = { outcome: 'uncertain', values: [] }
 
 /**
- * A workload of Redis transactions over lists and accounts in several partitions, sent through all nodes. The
- * transactions must be strictly serializable.
+ * A workload of Redis transactions that append to lists and transfer money between accounts, across several partitions
+ * and through all nodes. The transactions must be strictly serializable.
  */
 export class TransactionLoad implements Load {
   readonly #context: LoadContext
@@ -35,7 +38,7 @@ export class TransactionLoad implements Load {
     this.#startGroup()
   }
 
-  /** The full keys of all lists and accounts. */
+  /** The keys of all lists and accounts that the transactions use, including their prefix. */
   get keys(): readonly string[] {
     return this.#keys
   }
@@ -43,7 +46,8 @@ export class TransactionLoad implements Load {
   #startGroup(): void {
     const { prefix, random, pace } = this.#context
     const number = this.#groups.length
-    // The first character of a `ListClients` key names its partition, so it becomes the hash tag.
+    // `ListClients` encodes a key's intended partition in its first character, so use that character's code as the
+    // Redis hash tag.
     const keyOf = (key: string) => `${prefix}{${key.charCodeAt(0)}}group${number}:${key.slice(1)}`
     const cluster: ListCluster = {
       random,

@@ -2,7 +2,10 @@ import { countOf, countText, latencyText } from '../../number-text.js'
 import type { Check } from './load.js'
 import type { Verdict } from './verification.js'
 
-/** Summarises a verdict. `unproven` means that there was no violation, but some guarantee had no responses to check. */
+/**
+ * Summarises the result of a verification. `unproven` means that there was no violation, but some guarantee had no
+ * responses to check.
+ */
 export function outcomeOf({ checks }: Verdict): 'passed' | 'failed' | 'unproven' {
   if (checks.some(({ violations }) => violations.length > 0)) return 'failed'
   return checks.every(({ operations }) => operations > 0) ? 'passed' : 'unproven'

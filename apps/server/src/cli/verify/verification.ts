@@ -35,7 +35,7 @@ export interface Verdict {
   /** Number of keys that could not be checked, because their commands have too many possible orders. */
   readonly undecided: number
   readonly late: readonly LateRequest[]
-  /** Availability statistics for each phase. */
+  /** Failure counts and latencies, by test phase (`PartitionLoad.phase`). */
   readonly availability: Readonly<Record<string, Availability>>
   /**
    * The longest gap between two acknowledged writes, measured per partition: the median over all partitions, and the
@@ -84,16 +84,16 @@ export class Verification {
   }
 
   /**
-   * Creates a bucket for the strong keys, which are otherwise in the default bucket. Do not call it for a standalone
-   * node, because creating a bucket turns that node into a cluster.
+   * Creates a bucket for the strongly consistent test keys, which are otherwise in the default bucket. Do not call it
+   * for a standalone node, because creating a bucket turns that node into a cluster.
    */
   async addStrongBucket(): Promise<void> {
     await this.#addBucket(this.context.prefix, { kind: 'strong' })
   }
 
   /**
-   * Creates a multi-master bucket for each conflict rule, and starts their clients. The cluster needs `n` replicas, and
-   * as many nodes.
+   * Creates a multi-master bucket for each conflict resolution rule (siblings and last write wins), and starts their
+   * clients. The cluster needs `n` replicas, and as many nodes.
    */
   async addMultiMaster(n = 3): Promise<void> {
     const majority = (n >> 1) + 1
@@ -106,8 +106,8 @@ export class Verification {
   }
 
   /**
-   * Starts the change stream readers if history is on. `switchesOn` enables history first, which is meant only for test
-   * clusters.
+   * Starts the change stream readers if the cluster's write history is enabled. `switchesOn` enables it first, which is
+   * meant only for test clusters.
    */
   async addChangeStream({ switchesOn = false } = {}): Promise<void> {
     const { random, target } = this.context
@@ -137,7 +137,8 @@ export class Verification {
   /** Stops the workloads, and checks their histories. Call it once the faults have ended. */
   async check(): Promise<Verdict> {
     await this.stop()
-    // Copy the late requests first. The checkers block the event loop, which can make later requests appear late.
+    // Copy the list of timed-out requests first. The checkers block the event loop, which can make further requests
+    // appear to time out.
     const late = [...this.context.late]
     const checks = await Promise.all(this.#loads.map((load) => load.check()))
     const { availability, observed, longestWithoutWriteMs } = this.partitions
