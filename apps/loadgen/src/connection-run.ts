@@ -16,7 +16,7 @@ import { readModifyWriteOperation, readOperation, scanOperation } from './worklo
 /** An operation counts as late if it starts more than this many milliseconds after its scheduled time. */
 const lateMs = 1
 
-/** State shared by all connections of a phase. */
+/** State shared by all connections of a phase (load, run or verify). */
 export interface PhaseContext {
   now: () => number
   times: PhaseTimes
@@ -37,7 +37,7 @@ export interface ConnectionPlan {
   driver: Driver
   stream: OperationStream
   pacer: Pacer
-  /** Number of operations to measure on this connection, or `Infinity` to run until the pacer ends the phase. */
+  /** Number of operations to measure on this connection, or `Infinity` to run until the phase's time is up. */
   quota: number
   pipeline: number
   readBatch: number

@@ -19,7 +19,10 @@ export class InFlightRing {
   readonly intendedMs: Float64Array
   readonly sequences: Uint32Array
   readonly records: Float64Array
-  /** `Verifier.floor` of each record when the request was sent. */
+  /**
+   * For each record read, the oldest write sequence number that the reply may contain: `Verifier.floor` when the
+   * request was sent.
+   */
   readonly floors: Uint32Array
   readonly #mask: number
   #head = 0

@@ -24,7 +24,7 @@ export interface ChooserPlan {
   /** Number of records expected by the end of the phase, inserts included. */
   countExpected: number
   hotspot: Hotspot
-  /** zeta(count) for the `latest` distribution, otherwise 0. */
+  /** The zipfian normalisation constant zeta(count) for the `latest` distribution, otherwise 0. */
   zeta: number
 }
 

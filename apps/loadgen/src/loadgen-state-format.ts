@@ -17,9 +17,9 @@ export interface LoadgenState {
   /** Number of records that the load phase inserted. */
   recordCount: number
   keyPrefix: string
-  /** By record number: the smallest sequence a read may return. 0: no write was acknowledged. */
+  /** By record number: the smallest write sequence number that a read may return, or 0 if no write was acknowledged. */
   acknowledged: Uint32Array
-  /** By record number: the highest sequence sent. */
+  /** By record number: the highest write sequence number sent to the server. */
   issued: Uint32Array
 }
 

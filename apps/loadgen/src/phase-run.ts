@@ -12,8 +12,8 @@ const intervalMs = 1000
 const checkMs = 100
 const readBytes = 256 * 1024
 /**
- * The open loop polls instead of sleeping if the next operation is due within this time, because timers may fire a
- * millisecond or more late.
+ * In a fixed-rate (open-loop) run, the dispatcher polls instead of sleeping if the next operation is due within this
+ * time, because timers may fire a millisecond or more late.
  */
 const pollMs = 2
 
@@ -26,7 +26,10 @@ export interface PhaseOptions {
   /** Operations per second across all connections (open loop). Without a rate, the phase runs as a closed loop. */
   rate?: number
   warmUpMs: number
-  /** Length of the phase after the warm-up, or `Infinity` to run until each connection has reached its quota. */
+  /**
+   * Length of the phase after the warm-up, or `Infinity` to run until each connection has sent its share of the
+   * operations.
+   */
   durationMs: number
   timeoutMs: number
   /** The phase ends when no connection was possible for this long. */
@@ -149,8 +152,8 @@ class PhaseRun {
   }
 
   /**
-   * Counts the open connections, and starts the phase once all are up. `#check` starts it after a second if only some
-   * are.
+   * Counts the open connections, and starts the phase once all are up. If only some are up after a second, `#check`
+   * starts the phase.
    */
   #onConnection(up: boolean): void {
     this.#up += up ? 1 : -1

@@ -13,7 +13,7 @@ export const violations: readonly Violation[] = ['wrong-key', 'corrupt', 'stale'
 
 interface PendingWrite {
   sequence: number
-  /** The record's floor once this write is acknowledged. */
+  /** The smallest sequence number that reads of the record may return once this write is acknowledged. */
   floor: number
 }
 
@@ -34,7 +34,7 @@ export class Verifier {
   #issued: Uint32Array
   #records: number
   readonly #pending = new Map<number, PendingWrite[]>()
-  /** By record: the smallest sequence whose outcome is unknown. */
+  /** By record number: the smallest sequence number among the record's writes whose outcome is unknown. */
   readonly #uncertain = new Map<number, number>()
   readonly #origin: ValueOrigin = { record: 0, sequence: 0 }
 
@@ -76,7 +76,10 @@ export class Verifier {
     return record < this.#records ? this.#acknowledged[record]! : 0
   }
 
-  /** Checks a read that found no value. `floor` is the record's floor when the read began. */
+  /**
+   * Checks a read that found no value. `floor` is above 0 if a write of the record was acknowledged before the read
+   * began, in which case the value is lost.
+   */
   checkAbsent(floor: number): Violation | undefined {
     return floor > 0 ? 'lost' : undefined
   }
@@ -104,8 +107,8 @@ export class Verifier {
   }
 
   /**
-   * Returns the floors and the highest issued sequences by record number, for the state file. The arrays are valid
-   * until the next write.
+   * Returns, by record number, the smallest sequence number that a read may return and the highest one sent, for the
+   * state file. The arrays are valid until the next write.
    */
   sequences(): { acknowledged: Uint32Array; issued: Uint32Array } {
     return {

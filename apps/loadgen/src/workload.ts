@@ -40,7 +40,9 @@ export interface Workload {
 
 const ycsb = { distribution: 'zipfian', fieldCount: 10, fieldBytes: 100, scanLengthMax: 100 } as const
 
-/** The core workloads of YCSB (Cooper et al., "Benchmarking Cloud Serving Systems with YCSB", 2010), and one more. */
+/**
+ * The core workloads of YCSB (Cooper et al., "Benchmarking Cloud Serving Systems with YCSB", 2010), plus `mix-70-30`.
+ */
 export const workloads: readonly Workload[] = [
   { ...ycsb, name: 'a', title: 'update heavy', proportions: [0.5, 0.5, 0, 0, 0] },
   { ...ycsb, name: 'b', title: 'read mostly', proportions: [0.95, 0.05, 0, 0, 0] },

@@ -21,15 +21,18 @@ const contentBytesMax = 2 ** 30
 const chunkSize = 1 << 20
 
 /**
- * The context that an object's authentication tag covers. An object that is renamed, or copied into the target of
+ * The context that a backup object's authentication tag covers. An object that is renamed, or copied into the backup of
  * another database, fails verification.
  */
 export interface ObjectBinding {
   readonly databaseId: string
   readonly name: string
-  /** Encryption key, or `undefined` if the target is not encrypted. */
+  /** Encryption key, or `undefined` if the backup is not encrypted. */
   readonly key: BackupKey | undefined
-  /** Whether the object is encrypted so that the write key, and not only the restore key, can decrypt it. */
+  /**
+   * Whether the write key can also decrypt this object. Normally that key only encrypts, and decrypting needs the
+   * restore key.
+   */
   readonly isForWriter?: boolean
 }
 
@@ -52,8 +55,8 @@ export function checkSha256(object: Uint8Array, name: string, sha256: string | u
 }
 
 /**
- * Compression functions. Jobs use `sync`, because the asynchronous calls of all threads in a process share libuv's
- * four-thread pool.
+ * Compression functions. Worker thread jobs use `sync`, because the asynchronous calls of all threads in a process
+ * share libuv's four-thread pool.
  */
 const zlib = {
   async: { deflate: promisify(deflateRaw), inflate: promisify(inflateRaw) },
@@ -64,7 +67,7 @@ const zlib = {
 }
 type ZlibMode = 'async' | 'sync'
 
-/** Compresses `content`, then encrypts it, or appends a checksum if the target has no key. */
+/** Compresses `content` and encrypts it. If the backup has no key, it appends a checksum instead of encrypting. */
 export async function sealObject(
   content: Uint8Array,
   binding: ObjectBinding,

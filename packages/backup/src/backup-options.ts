@@ -3,11 +3,12 @@ import type { TargetOptions } from './repository.js'
 
 /** An event that `backup` passes to `onEvent`. Switch on `type`. */
 export type BackupEvent =
-  /** The backup has started. `place` is the target's URL or absolute path. */
+  /** The backup has started. `place` is the URL or absolute path at which it is stored. */
   | { readonly type: 'begun'; readonly place: string }
   /**
-   * A base backup is in progress, and `records` of its records are in the target. `fraction` estimates the progress
-   * from 0 to 1, either through all strong buckets or through the multi-master `bucket` that is being scanned.
+   * A base (full) backup is in progress, and has uploaded `records` records. `fraction` estimates the progress from 0
+   * to 1: through the multi-master `bucket` if one is being scanned, and otherwise through all strongly consistent
+   * keys.
    */
   | { readonly type: 'progress'; readonly records: number; readonly fraction?: number; readonly bucket?: string }
   /** A base backup with `records` records is complete. `at` is its earliest recovery point. */
@@ -18,7 +19,7 @@ export type BackupEvent =
   | { readonly type: 'gap'; readonly reason: string }
   /** Changes are still archived, but a wrong clock prevents an exact restore to the current time. */
   | { readonly type: 'unsure'; readonly reason: string }
-  /** Pruning has deleted `objects` objects from the target. */
+  /** Pruning has deleted `objects` objects from the backup storage. */
   | { readonly type: 'pruned'; readonly objects: number }
   /** An operation has failed, and the backup will retry it. */
   | { readonly type: 'failure'; readonly error: Error }

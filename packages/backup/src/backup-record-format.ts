@@ -10,8 +10,8 @@ import { compareSlices, recordIs, tagIs } from '@caskade/engine/internal'
 
 /**
  * Record kinds, indexed by the lowest 3 bits of the flags byte.
- * - `sibling`: one value of a key in a multi-master bucket. A key's siblings are adjacent, newest first.
- * - `settings`: the catalog and bucket settings as JSON, at the start of a piece.
+ * - `sibling`: one of a key's concurrent values in a multi-master bucket. A key's siblings are adjacent, newest first.
+ * - `settings`: the database's metadata (`DatabaseSettings`) as JSON, at the start of an incremental backup object.
  */
 const kinds = ['put', 'delete', 'deleteRange', 'sibling', 'settings'] as const
 const hasTime = 8
@@ -27,7 +27,7 @@ export interface BackupRecord {
   readonly expiresAt: number
   /** The record's version if that is a hybrid timestamp, otherwise its write time in milliseconds. */
   readonly stamp: number
-  /** Hybrid timestamp of the commit, if the record is a change from the history. Otherwise 0. */
+  /** Hybrid timestamp of the commit, if the record is a change in an incremental backup. Otherwise 0. */
   readonly time: number
 }
 
@@ -142,7 +142,10 @@ export class RecordCursor {
     return this.bytes[this.start]! & hasTime ? this.#view.getFloat64(this.start + headerBytes, true) : 0
   }
 
-  /** Whether the current put or sibling counts in record totals. Collection pages, for example, do not. */
+  /**
+   * Whether the current record counts in the reported record totals. The B-tree pages that store a Redis collection,
+   * for example, do not.
+   */
   get isCounted(): boolean {
     return tagIs.counted(this.tag) || recordIs('counted', this)
   }
@@ -165,7 +168,10 @@ export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefi
   }
 }
 
-/** Returns the number of records in a list, excluding collection pages, and a copy of the last put's key. */
+/**
+ * Returns the number of records in an encoded list, excluding the B-tree pages of Redis collections, and a copy of the
+ * last put's key.
+ */
 export function tallyRecords(list: Uint8Array): { records: number; lastKey: Uint8Array | undefined } {
   const cursor = new RecordCursor(list)
   let [records, lastPut] = [0, -1]

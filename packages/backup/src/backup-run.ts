@@ -19,11 +19,14 @@ import { TargetMonitor } from './target-monitor.js'
 import { UnsureSpanWriter } from './unsure-span-writer.js'
 
 const proofsEveryMs = 60_000
-/** Initial polling interval while a fully scanned base backup waits for its last piece. The interval then grows. */
+/**
+ * Initial polling interval while a fully scanned base backup waits for the changes up to its end time to be uploaded.
+ * The interval then grows.
+ */
 const lastPiecePollMs = 20
 /**
- * Maximum time that a base backup waits for the clock to catch up with the database's timestamps, after which a `once`
- * backup fails. After a power loss, timestamps are up to 10 s ahead.
+ * Maximum time that a base backup waits for the system clock to catch up with the database's commit timestamps. A
+ * one-off backup (`once`) then fails. After a power loss, timestamps are up to 10 s ahead of the clock.
  */
 const clockAheadWaitMs = 12_000
 /** Delay before a failed prune is retried, as a multiple of `pieceEveryMs`. */
@@ -40,13 +43,13 @@ interface RunningBase {
 const endOf = ({ to, timeline }: Chain): TimelinePoint => ({ time: to, timeline })
 
 /**
- * The backup loop for one timeline of the database, that is, until the database restarts. It continuously archives the
- * history as pieces (incremental backups), takes a base (full) backup concurrently when one is due, prunes, and reports
- * status.
+ * The backup loop for one timeline of the database, that is, until the database restarts. It continuously uploads new
+ * changes as incremental backups ("pieces"), takes a base (full) backup concurrently when one is due, prunes, and
+ * reports status.
  *
- * `backup` calls `begin`, then `run`. After a timeline change or a failure it creates a new `BackupRun`, which resumes
- * from the contents of the target. A base's summary is written only once the target holds all of its parts and the
- * pieces up to its end time.
+ * `backup` calls `begin`, then `run`. After a database restart or a failure it creates a new `BackupRun`, which resumes
+ * from the objects in the backup storage. A base backup is committed by its summary object, which is written only once
+ * all its data objects and the changes up to its end time are uploaded.
  */
 export class BackupRun {
   readonly #source: Source
@@ -59,10 +62,11 @@ export class BackupRun {
   #lineage!: SourceLineage
   #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
-  /** The newest complete base backup in the current chain of pieces. */
+  /** The newest complete base backup that the current gapless series of incremental backups covers. */
   #base: Base | undefined
   /**
-   * The latest start time (`from`) of a base with a summary. Such a base is never resumed, even if it has lost a part.
+   * Start time (`from`) of the latest base backup that was finished by writing its summary. A finished base is never
+   * resumed, even if one of its data objects is lost.
    */
   #finishedFrom = 0
   #runningBase: RunningBase | undefined
@@ -97,8 +101,8 @@ export class BackupRun {
     const status = await history.status()
     const isTemporary = async () => hasTemporaryHistory((await this.#source.settings()).catalog)
     if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
-    // On the first run, call `set` even if history is on. The call rejects a read-only store, whose timestamps never
-    // advance.
+    // For a new backup, call `history.set` even if the change history is already on. That call rejects a read-only
+    // store, whose timestamps never advance.
     else if (!status.isOn || repository.databaseId === '' || (await isTemporary())) await history.set({})
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
@@ -107,7 +111,8 @@ export class BackupRun {
     const { catalog } = await this.#source.settings()
     if (catalog?.id !== repository.databaseId) throw new RestartRun()
     this.#lineage = new SourceLineage(this.#source, catalog)
-    // Read the current time after listing the target, so that no piece of this lineage can be later than it.
+    // Read the database's time after listing the backup objects, so that none that came from this copy of the database
+    // can end later than that time.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#lineage.revalidate()
     this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
@@ -125,7 +130,10 @@ export class BackupRun {
     this.#pieces = new PieceWriter(deps, chain?.from ?? end.time, end, (reason) => this.#reportGap(reason))
   }
 
-  /** Writes a takeover marker, which makes this database's lineage the current one in the target. */
+  /**
+   * Writes a takeover marker: an object that names this copy of the database as the backup's current source, in case
+   * the database was cloned or rolled back.
+   */
   async #takeOver(contents: RepositoryContents): Promise<void> {
     const { id, began } = this.#lineage.newestTimeline
     const last = contents.takeovers.at(-1)
@@ -143,7 +151,8 @@ export class BackupRun {
   #chainToContinue(contents: RepositoryContents, { latest }: HistoryPage): Chain | undefined {
     const lineage = this.#lineage
     const chains = chainsOf(contents)
-    // Prefer the chain of the current timeline, because a clone's runner may have written a later chain.
+    // Prefer the chain of incremental backups written since the database's last restart (its current timeline), because
+    // the backup of a clone may have written a later chain.
     const chain =
       chains.findLast(({ timeline }) => timeline !== '' && timeline === lineage.newestTimeline.id) ?? chains.at(-1)
     if (chain === undefined) return undefined
@@ -154,8 +163,8 @@ export class BackupRun {
   }
 
   /**
-   * Returns the start time of an unfinished first base backup that was interrupted before any piece was written. The
-   * chain of pieces must then begin at that time.
+   * Returns the start time of a first base backup that was interrupted before any incremental backup was written. The
+   * incremental backups must then begin at that time.
    */
   async #firstBaseStart(
     { bases, pieces }: RepositoryContents,
@@ -173,7 +182,8 @@ export class BackupRun {
 
   async run(): Promise<void> {
     try {
-      // Start the base backup first in a new chain, because pieces from before the first base are useless.
+      // If this chain has no incremental backup yet, start the base backup first: changes from before the first base
+      // backup cannot be restored.
       if (this.#pieces.written.time === this.#pieces.chainStart) await this.#beginBaseIfDue()
       for (;;) {
         await this.#pieces.catchUp(this.#signal)
@@ -195,7 +205,7 @@ export class BackupRun {
     }
   }
 
-  /** Waits until the next piece is due or the running base backup finishes its scan. */
+  /** Waits until the next incremental backup is due, or the running base backup finishes its scan. */
   async #wait(): Promise<void> {
     const result = this.#runningBase?.result
     const pollMs = result && lastPiecePollMs + (performance.now() - result.atMs) / 4
@@ -246,8 +256,8 @@ export class BackupRun {
   }
 
   /**
-   * Writes the summary of the running base backup once its scan is done and its pieces are uploaded. Resolves to that
-   * base, or to `undefined` if no base was completed.
+   * Commits the running base backup by writing its summary object, once its scan is done and the changes up to its end
+   * time are uploaded. Resolves to that base, or to `undefined` if no base was completed.
    */
   async #finishBase(): Promise<ScannedBase | undefined> {
     const running = this.#runningBase
@@ -266,7 +276,8 @@ export class BackupRun {
       if (this.#options.once && hasWaited && problem) throw new BackupError('CASKADE_UNAVAILABLE', problem)
       return undefined
     }
-    // If the clock has caught up, delay the summary, because an exact recovery point will follow soon.
+    // The base has no exact recovery point yet. If the clock has caught up with the database's timestamps, one will
+    // follow soon, so wait for it before finishing the base.
     if (!hasWaited && !this.#unsure.isAheadOfClock && this.#restorableFrom(listed.base) === undefined) return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base
@@ -313,7 +324,8 @@ export class BackupRun {
   async #prune(): Promise<void> {
     const { keepMs, onEvent } = this.#options
     if (keepMs === undefined || this.#base === undefined) return
-    // Use the earlier of the database's time and the clock, so that a clock far ahead cannot prune everything.
+    // Count the retention period back from the earlier of the base backup's end and the system clock, so that one of
+    // them being far ahead cannot cause everything to be pruned.
     const nowMs = Math.min(lastCompleteMs(this.#base.to), this.#source.clockMs())
     const objects = await pruneRepository(this.#repository, nowMs - keepMs)
     if (objects > 0) onEvent?.({ type: 'pruned', objects })
@@ -327,7 +339,7 @@ export class BackupRun {
         (await report.runNonFatal('proofs', this.#signal, () => this.#repository.lastProof())) ?? report.provenAt
     }
     report.recordClockProblem(this.#unsure.problemAt(this.#pieces.written.time))
-    // Report no new recovery point if listing the target failed, because any object may be missing.
+    // Report no new recovery point if listing the backup storage failed, because any object may be missing.
     const time = this.#base && !report.hasFailed('target') ? this.#restorableFrom(this.#base) : undefined
     if (time !== undefined) report.restorableAt = lastCompleteMs(time)
     else if (report.restorableAt !== 0)

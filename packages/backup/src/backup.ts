@@ -7,7 +7,10 @@ import { RunnerReport } from './runner-report.js'
 import { type Database, sourceOf } from './source.js'
 import { RestartRun } from './source-lineage.js'
 
-/** Errors that a running backup does not retry, such as a closed database or a target of another database or key. */
+/**
+ * Errors that a running backup does not retry, such as a closed database, or a backup location that belongs to another
+ * database or encryption key.
+ */
 const fatalCodes: ReadonlySet<unknown> = new Set([
   'CASKADE_BAD_TARGET',
   'CASKADE_WRONG_KEY',
@@ -68,7 +71,8 @@ export async function backup(database: Database, target: string, options: Backup
       if (hasFailed) {
         if (once || !hasBegun || !isTransient(error)) throw error
         report.fail('backup', error as Error)
-        // Ignore a failure to send the report, because the database itself may be the cause of the error.
+        // Ignore a failure to send the status report to the database, because the database itself may have caused the
+        // backup error.
         await report.send().catch(() => {})
       }
       await pause(hasFailed ? tuning.pieceEveryMs : restartDelayMs, signal).catch(() => {})

@@ -18,10 +18,11 @@ export interface BucketProgress {
 /** Consecutive records of a base backup, with the position at which the scan can resume. */
 interface ScannedWindow {
   readonly window: MergeWindow
-  /** Key after which any kind of scan can resume, or `undefined` at the end. */
+  /** Key after which the scan can resume, whether it reads in parallel or through one node. `undefined` at the end. */
   readonly after: Uint8Array | undefined
   /**
-   * Position within a multi-master bucket. While the bucket's partitions are scanned, `after` stays before the bucket.
+   * Scan progress within a multi-master bucket. While that bucket's partitions are scanned, `after` stays at a key
+   * before the bucket.
    */
   readonly bucket?: BucketProgress | undefined
 }
@@ -31,7 +32,10 @@ export interface ListingOptions {
   readonly bucket?: BucketProgress | undefined
   readonly buckets: readonly BucketSettings[]
   readonly windowBytes: number
-  /** Rate limiter, called after each page. `leaders` is the number of leaders that are being read in parallel. */
+  /**
+   * Rate limiter, called after each fetched page of records. `leaders` is the number of leader nodes that are being
+   * read in parallel.
+   */
   readonly pace: (bytes: number, leaders: number) => Promise<void>
 }
 
@@ -50,8 +54,8 @@ const scannedWindowOf = ({ records, last }: DumpPage): ScannedWindow => ({
 })
 
 /**
- * Reads in flight per leader. With two, a leader scans the next page while it waits for other replicas to compare the
- * previous one.
+ * Reads in flight per leader node. With two, a leader can scan the next page of records while the other replicas
+ * compare the previous page with their copies.
  */
 const readsPerLeader = 2
 
@@ -71,8 +75,8 @@ function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (strin
 const isUnsupportedCommand = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
 
 /**
- * Scans all records after `start`, reading from all leaders in parallel if the nodes support it. Records of strong
- * buckets come in key order.
+ * Scans all records after `start` for a base backup, reading from all leaders in parallel if the nodes support it.
+ * Records outside multi-master buckets come in key order.
  */
 export async function* scanWindows(
   source: ListedSource,
@@ -97,7 +101,10 @@ export async function* scanWindows(
   }
 }
 
-/** Scans a cluster in parallel, alternating between key ranges of strong buckets and multi-master buckets. */
+/**
+ * Scans a cluster in parallel, alternating between ranges of strongly consistent keys and the multi-master buckets
+ * between them.
+ */
 class ClusterScan {
   readonly #cluster: NonNullable<Source['cluster']>
   readonly #options: ListingOptions
@@ -130,8 +137,8 @@ class ClusterScan {
   }
 
   /**
-   * Scans strong keys up to `limit`, the prefix of the next multi-master bucket, with one stream per leader. The
-   * streams restart when leaders change. Returns the position reached.
+   * Scans strongly consistent keys up to `limit`, the prefix of the next multi-master bucket, with one stream per
+   * leader. The streams restart when leaders change. Returns the key reached.
    */
   async *#scanStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
@@ -146,14 +153,14 @@ class ClusterScan {
         const window = await streams.take(this.#options.windowBytes, limit)
         const { last } = window
         if (last === limit) {
-          // Resume after the last real key. The bucket's prefix would be read as a position inside the bucket, whose
-          // keys are in hash order.
+          // Use the last real key as the resume position, not `limit`. That bucket prefix would be taken for a position
+          // inside the multi-master bucket, whose keys are scanned in hash order.
           after = (limit && tallyRecords(mergeWindow(window)).lastKey) ?? after
           yield { window, after: limit && after, bucket: this.#progress }
           return after
         }
-        // Skip a window that ends among deleted strong keys under the previous bucket's prefix. Its last key would be
-        // read as a position inside that bucket.
+        // Skip a batch that ends under a multi-master bucket's prefix, among deleted strongly consistent keys. As a
+        // resume position, its last key would be taken for a position inside that bucket.
         if (this.#prefixes.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
         after = last!
         yield { window, after, bucket: this.#progress }
@@ -191,7 +198,10 @@ class ClusterScan {
     }
   }
 
-  /** Scans a multi-master bucket through a single node, as protocols before 9 require. Returns the position reached. */
+  /**
+   * Scans a multi-master bucket through a single node, as cluster protocol versions before 9 require. Returns the key
+   * reached.
+   */
   async *#scanBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const page = await this.#dump(0, 1, after)
@@ -202,8 +212,8 @@ class ClusterScan {
   }
 
   /**
-   * Fetches a page from the leader of `slot`. If that node's release does not support the arguments, retries at the
-   * other leaders, which fetch the page from it.
+   * Fetches a page of records from the leader of hash slot `slot`. If that node's release does not support the
+   * arguments, it asks the other leaders, which then fetch the page from that node.
    */
   async #dump(slot: number, leaders: number, ...args: (string | Uint8Array)[]): Promise<DumpPage> {
     let others: number[] | undefined

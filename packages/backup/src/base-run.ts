@@ -19,7 +19,10 @@ export interface BaseOptions extends BackupTuning, Pick<BackupOptions, 'onEvent'
   readonly signal: AbortSignal
 }
 
-/** Saved progress of a base backup. The write key can decrypt it, so that a later run can resume the base. */
+/**
+ * Saved progress of a base backup. Unlike the backup's data, it can be decrypted with the write key, so that a later
+ * run can resume the base backup.
+ */
 export interface BaseProgress {
   readonly from: number
   readonly settingsHash: string
@@ -27,12 +30,13 @@ export interface BaseProgress {
   /** Key after which the scan resumes, in base64. */
   readonly after: string
   readonly bucket?: BucketProgress | undefined
-  /** Upper bound on the versions in the uploaded parts. Absent in progress files from older releases. */
+  /** Upper bound on the record versions uploaded so far. Absent in progress files from older releases. */
   readonly latest?: TimelinePoint
 }
 
 /**
- * A base backup whose parts are all in the target. Its summary may be written once the pieces up to `base.to` are too.
+ * A base backup whose data objects are all uploaded. Its summary object, which commits it, may be written once the
+ * changes up to `base.to` are uploaded too.
  */
 export interface ScannedBase {
   readonly base: Base
@@ -40,11 +44,17 @@ export interface ScannedBase {
 }
 
 const leaderBytesPerSecond = 32 << 20
-/** Maximum number of parts in flight to the target, in addition to those that jobs are processing. */
+/**
+ * Maximum number of a base backup's data objects being uploaded, in addition to those that worker threads are
+ * preparing.
+ */
 const uploadsMax = 2
 const estimateEveryMs = 500
 
-/** Default interval between progress saves. Each save lists all parts, so the interval grows with their number. */
+/**
+ * Default interval between saves of a base backup's progress. Each save lists all uploaded objects (`parts`), so the
+ * interval grows with their number.
+ */
 const defaultProgressEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
 export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
@@ -55,8 +65,9 @@ export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
 }
 
 /**
- * Returns the last saved progress of the newest base backup, if it can be resumed: it began at or after `fromMin`, it
- * matches this lineage and these settings, and all its parts exist.
+ * Returns the last saved progress of the newest base backup, if that backup can be resumed: it began at or after
+ * `fromMin`, it holds no writes from a clone or from before a rollback, its settings match, and all its uploaded
+ * objects exist.
  */
 export async function unfinishedBase(
   repository: Repository,
@@ -106,8 +117,8 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Sc
     const bucket = buckets.find(
       ({ kind, prefix }) => kind === 'multi-master' && compareToPrefix(after, Buffer.from(prefix)) === 0,
     )
-    // Before protocol 9, a multi-master bucket is scanned one partition at a time, so the key's slot shows the
-    // progress.
+    // Before cluster protocol version 9, a multi-master bucket is scanned one partition at a time, so the key's hash
+    // slot shows the progress.
     if (bucket !== undefined) return { bucket: bucket.prefix, fraction: slotOfKey(after, 0, after.length) / slotCount }
     if (performance.now() >= dueMs) {
       const reported = await source.fractionAt(after)
@@ -119,8 +130,8 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Sc
 }
 
 /**
- * Scans the database and uploads its records as the parts of a base backup. The history must have been closed up to
- * `resumeFrom.from` (no earlier commit can still appear) before the first record was read.
+ * Scans the database and uploads its records as the data objects ("parts") of a base backup. All commits up to
+ * `resumeFrom.from` must have been visible before the first record was read.
  */
 export async function scanBase(
   source: Source,
@@ -132,7 +143,7 @@ export async function scanBase(
 ): Promise<ScannedBase> {
   const { from, settingsHash } = resumeFrom
   const parts = [...resumeFrom.parts]
-  // Part names include a random run id, because another runner may be writing the same base.
+  // Include a random id in the object names, because another backup process may be writing the same base backup.
   const runId = randomBytes(6).toString('hex')
   const nameOf = (number: number) => partName(from, number, runId)
   const latestTime = async () => {
@@ -182,7 +193,8 @@ export async function scanBase(
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
-    // Upload once half of `partBytes` has accumulated, because windows reach that size only on average.
+    // Upload once half of `partBytes` has accumulated, because the scan's batches (windows) reach `partBytes` only on
+    // average.
     if (bytes < partBytes / 2 && position.after !== undefined) continue
     await upload(nameOf(number++), windows.splice(0), bytes, position)
     bytes = 0

@@ -58,13 +58,14 @@ export async function proveBuckets(
 const expiryMarginMs = 60_000
 
 /**
- * A digest that depends on the order of each key's siblings, but not on the order of the keys. Values can expire during
- * the test, so it keeps a separate sum for each power of two of remaining lifetime.
+ * A digest of multi-master values. It depends on the order of each key's siblings, but not on the order of the keys.
+ * Values can expire during a test restore, so it groups them by remaining lifetime, in powers of two, and keeps one
+ * hash sum per group.
  */
 class SiblingDigest {
   readonly #startMs: number
   readonly #sums = new Map<number, bigint>()
-  /** For each sum, the last key added and how many of its siblings have been added. */
+  /** For each lifetime group in `#sums`, the last key added and how many of that key's siblings have been added. */
   readonly #last = new Map<number, { key: Uint8Array; count: number }>()
 
   constructor(startMs: number) {
@@ -84,7 +85,7 @@ class SiblingDigest {
     this.#sums.set(power, (this.#sums.get(power) ?? 0n) + BigInt(`0x${hash}`))
   }
 
-  /** Compares the values that cannot have expired by `nowMs`. */
+  /** Whether two digests are equal, ignoring the values that may have expired by `nowMs`. */
   equals(other: SiblingDigest, nowMs: number): boolean {
     return [...this.#sums.keys(), ...other.#sums.keys()]
       .filter((power) => this.#startMs + 2 ** power > nowMs + expiryMarginMs)

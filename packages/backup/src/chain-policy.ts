@@ -7,24 +7,32 @@ import type { Piece, RepositoryContents } from './object-name-format.js'
  * each chain is one branch.
  */
 
-/** A gapless series of pieces along one lineage of the database. */
+/**
+ * A gapless series of incremental backups ("pieces"). If the database was cloned or rolled back, it follows one branch
+ * of the database's history.
+ */
 export interface Chain extends TimeSpan {
   /**
-   * The pieces, ordered by `from`. In a piece marked `isTruncated`, the commits after `to` belong to another lineage.
+   * The incremental backups, ordered by `from`. In one marked `isTruncated`, the commits after `to` belong to another
+   * branch of the database's history.
    */
   readonly pieces: readonly (Piece & { readonly isTruncated?: true })[]
-  /** Timeline that contains the chain's end time, `to`. */
+  /** Id of the timeline (the period between two database restarts) that contains the chain's end time, `to`. */
   readonly timeline: string
-  /** Number of the last takeover marker of the chain's newest timeline that has one, or 0 if none does. */
+  /**
+   * Number of the takeover marker written when this branch of the database last became the backup's source, or 0 if
+   * there is none. The chain with the highest number is the current one.
+   */
   readonly takeover: number
   /**
    * Time spans that cannot be restored exactly, in ascending order. Spans recorded before the chain began are excluded:
-   * they may belong to an abandoned lineage, and the chain's runner has recorded its own.
+   * they may belong to an abandoned branch of the database's history, and the process that wrote this chain has
+   * recorded its own.
    */
   readonly unsure: readonly TimeSpan[]
 }
 
-/** Pieces of one timeline that touch or overlap. */
+/** Adjacent or overlapping incremental backups from one timeline (the period between two database restarts). */
 interface ChainSegment {
   readonly from: number
   to: number
@@ -32,7 +40,10 @@ interface ChainSegment {
   readonly parent: ChainSegment | undefined
 }
 
-/** Returns all chains in the target, ordered by `takeover` and then by end time, so the current lineage is last. */
+/**
+ * Returns all gapless series of incremental backups, ordered by `takeover` and then by end time, so the series of the
+ * current database is last.
+ */
 export function chainsOf({ pieces, takeovers, unsure }: RepositoryContents): Chain[] {
   const segments: ChainSegment[] = []
   const newest = new Map<string, ChainSegment>()
@@ -82,11 +93,17 @@ function chainUpTo(
   }
 }
 
-/** Returns the chain's timeline at `time`, or `undefined` if the chain does not cover that time. */
+/**
+ * Returns the id of the chain's timeline (period between two database restarts) at `time`, or `undefined` if the chain
+ * does not cover that time.
+ */
 export const timelineIn = ({ pieces }: Chain, time: number): string | undefined =>
   pieces.find(({ from, to }) => from < time && time <= to)?.timeline
 
-/** Greedily selects few pieces that together hold all commits in (`from`, `to`]. The chain must cover that span. */
+/**
+ * Greedily selects a small set of incremental backups that together hold all commits in (`from`, `to`]. The chain must
+ * cover that span.
+ */
 export function piecesBetween({ pieces }: Chain, from: number, to: number): Chain['pieces'] {
   const chosen: Piece[] = []
   for (let at = from, i = 0; at < to; at = chosen.at(-1)!.to) {
@@ -98,8 +115,9 @@ export function piecesBetween({ pieces }: Chain, from: number, to: number): Chai
 }
 
 /**
- * Whether another copy of the database holds the target: that copy used the target first, kept running after `timeline`
- * began, and has since taken the target back.
+ * Whether another copy of the database, such as the original of this clone, is being backed up to the same location.
+ * That is assumed if the other copy wrote there first, kept running after this copy started (`began`), and has since
+ * taken the location back.
  */
 export function isHeldByOtherCopy({ takeovers, pieces }: RepositoryContents, timeline: string, began: number): boolean {
   const order = takeovers.map((takeover) => takeover.timeline)

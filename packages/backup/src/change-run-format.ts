@@ -11,7 +11,10 @@ import type { DumpPage } from './source.js'
  *   block  length of the rest u32 | nonce, 12 bytes | encrypted: length of the last key u32, that key, records | tag, 16 bytes
  */
 
-/** Version of the run format. It is part of the file name, so that a restore ignores runs of another version. */
+/**
+ * Format version of the sorted run files that a restore writes. It is part of the file name, so that a restore ignores
+ * files of another version.
+ */
 export const runVersion = 1
 export const lengthBytes = 4
 const nonceBytes = 12

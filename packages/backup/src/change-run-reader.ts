@@ -6,9 +6,12 @@ import { type DeletedRange, type MergeWindow, rangesWithin } from './record-merg
 import { SortedStreams } from './sorted-streams.js'
 import type { DumpPage } from './source.js'
 
-/** Reads several sorted runs of changes in parallel, and cuts them into merge windows with one layer per run. */
+/**
+ * Reads several sorted run files of changes in parallel, and cuts them into key ranges that can be merged independently
+ * (`MergeWindow`), with one layer per run.
+ */
 export class ChangeRunReader implements AsyncDisposable {
-  /** The deleted key ranges of each run. */
+  /** The range tombstones of each sorted run file. */
   readonly ranges: DeletedRange[][] = []
   bytes = 0
   bytesRead = 0
@@ -49,7 +52,10 @@ export class ChangeRunReader implements AsyncDisposable {
     }
   }
 
-  /** Returns the next merge window, as `SortedStreams.take` does, with each run's deleted ranges added to its layer. */
+  /**
+   * Returns the next key range to merge, as `SortedStreams.take` does, with each run's range tombstones added to its
+   * layer.
+   */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const window = await this.#streams!.take(bytesMax, limit)
     const layers = window.layers.map(({ lists }, run) => ({ lists, ranges: rangesWithin(this.ranges[run]!, window) }))

@@ -28,7 +28,10 @@ function newDirectory(): string {
   return directory
 }
 
-/** Merges the base with all changes, using the smallest possible windows. Returns the resulting key-value pairs. */
+/**
+ * Merges the base backup's records with all changes, in the smallest possible key ranges. Returns the resulting
+ * key-value pairs.
+ */
 async function merged(reader: ChangeRunReader, base: readonly BackupRecord[]): Promise<string[][]> {
   const found: string[][] = []
   for (let isDone = false; !isDone; ) {

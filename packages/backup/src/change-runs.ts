@@ -11,7 +11,7 @@ import { OrderedTasks } from './ordered-tasks.js'
 import { bytesOfWindow, mergeRanges } from './record-merge.js'
 
 export interface RunOptions {
-  /** Directory for the run files. It must hold no runs of another restore. */
+  /** Directory for the sorted run files of the external merge sort. It must hold no files of another restore. */
   readonly directory: string
   /** AES-256 key for the run files, 32 bytes. */
   readonly key: Uint8Array
@@ -31,7 +31,7 @@ export interface RunOptions {
 export class ChangeRuns {
   readonly #options: RunOptions
   readonly #suffix: string
-  /** Time spans of the runs, consecutive and oldest first. */
+  /** Time spans of the commits in each sorted run file, consecutive and oldest first. */
   #runs: TimeSpan[] = []
 
   constructor(options: RunOptions) {
@@ -42,8 +42,8 @@ export class ChangeRuns {
   readonly #pathOf = ({ from, to }: TimeSpan): string => join(this.#options.directory, `${from}-${to}-${this.#suffix}`)
 
   /**
-   * Adopts the runs of an interrupted restore, and deletes the other run files. Resolves to the time up to which the
-   * runs hold all commits after `from`.
+   * Reuses the sorted run files of an interrupted restore, and deletes the other run files. Resolves to the time up to
+   * which the reused files hold all commits after `from`.
    */
   async resume(from: number): Promise<number> {
     const { directory } = this.#options
@@ -60,7 +60,9 @@ export class ChangeRuns {
     return time
   }
 
-  /** Sorts the remaining pieces into runs, then merges runs until at most `fanIn` remain. */
+  /**
+   * Sorts the changes of these incremental backups into run files, then merges the files until at most `fanIn` remain.
+   */
   async add(pieces: AsyncIterable<PieceChanges>): Promise<void> {
     const { fanIn } = this.#options
     await this.#sort(pieces)

@@ -4,7 +4,7 @@ import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
 import { concatLists, type DeletedRange, mergeRanges } from './record-merge.js'
 
-/** The records of a piece. Only commits in (`from`, `to`] apply. */
+/** The records of one incremental backup object. Only its commits in (`from`, `to`] are to be restored. */
 export interface PieceChanges extends TimeSpan {
   readonly records: Uint8Array
 }
@@ -12,8 +12,8 @@ export interface PieceChanges extends TimeSpan {
 type Change = Pick<RecordCursor, 'start' | 'keyStart' | 'keyEnd' | 'end'>
 
 /**
- * Returns the last change of each key, in key order, and the deleted ranges, which apply to all data older than the
- * pieces.
+ * Sorts the changes of some incremental backups. Returns the last change of each key, in key order, and the range
+ * tombstones, which apply to all older data.
  */
 export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Array; ranges: DeletedRange[] } {
   const bytes = concatLists(pieces.map(({ records }) => records))

@@ -24,8 +24,8 @@ const spans = (maxLength: number, longest: number) =>
 const anyContents = fc.tuple(spans(4, 3), spans(20, 8)).map(([bases, pieces]) => contentsWith(bases, pieces))
 
 /**
- * Reference definition of a restorable time: a base has ended by then, and pieces cover every millisecond since that
- * base began.
+ * Reference definition of a restorable time: a base backup has ended by then, and incremental backups cover every
+ * millisecond since that base began.
  */
 const isCovered = ({ bases, pieces }: RepositoryContents, ms: number) =>
   bases.some(

@@ -9,7 +9,10 @@ import { type Base, pieceName, type RepositoryContents } from './object-name-for
  * hybrid timestamps.
  */
 
-/** A base backup and a chain that together can restore every time from `from` to `to`, inclusive. */
+/**
+ * A base (full) backup and a gapless series of incremental backups, which together can restore every time from `from`
+ * to `to`, inclusive.
+ */
 export interface UsableBase extends TimeSpan {
   readonly base: Base
   readonly chain: Chain
@@ -21,7 +24,7 @@ export interface RecoveryPoint {
   readonly time: number
 }
 
-/** One minute in hybrid time units. A live runner writes pieces more often than that. */
+/** One minute in hybrid timestamp units. A running backup uploads changes more often than that. */
 const liveRunnerSpan = 60_000 * 4096
 
 /** Returns the last hybrid timestamp within a millisecond. */
@@ -30,14 +33,17 @@ export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
 export const lastCompleteMs = (time: number): number => wallMsOf(time + 1) - 1
 export const isoTimeOf = (time: number): string => new Date(lastCompleteMs(time)).toISOString()
 
-/** Returns the base backups whose start and end times the chain covers, newest last. */
+/** Returns the base backups whose start and end times are covered by this chain of incremental backups, newest last. */
 export const basesInChain = ({ bases }: RepositoryContents, chain: Chain): UsableBase[] =>
   bases
     .filter(({ from, to, timeline }) => chain.from <= from && timelineIn(chain, to) === timeline)
     .map((base) => ({ base, chain, from: base.to, to: chain.to }))
     .sort((a, b) => a.from - b.from)
 
-/** Returns the usable base backups of all chains. The last one is the newest base of the current lineage. */
+/**
+ * Returns the base backups that any chain of incremental backups covers. The last one is the newest base of the current
+ * chain.
+ */
 export const usableBases = (contents: RepositoryContents): UsableBase[] =>
   chainsOf(contents).flatMap((chain) => basesInChain(contents, chain))
 
@@ -45,13 +51,16 @@ export const completeBases = (contents: RepositoryContents): UsableBase[] =>
   usableBases(contents).filter(({ base }) => base.isComplete)
 
 /**
- * Returns the time up to which a restore to `time` contains every acknowledged write: `time` itself, or the start of
- * the `unsure` span that contains it.
+ * Returns the time up to which a restore to `time` contains every acknowledged write. That is `time` itself, unless it
+ * lies in an `unsure` span (one with a wrong clock or lost writes), in which case it is that span's start.
  */
 export const exactUpTo = (unsure: readonly TimeSpan[], time: number): number =>
   mergeSpans(unsure).find(({ from, to }) => from < time && time <= to)?.from ?? time
 
-/** Returns the parts of `span` that can be restored exactly, by removing the `unsure` spans in full milliseconds. */
+/**
+ * Returns the parts of `span` that can be restored exactly. It removes the `unsure` spans (those with a wrong clock or
+ * lost writes), in whole milliseconds.
+ */
 export function exactSpans(span: TimeSpan, unsure: readonly TimeSpan[]): TimeSpan[] {
   let parts = [span]
   for (const hole of mergeSpans(unsure))
@@ -70,9 +79,10 @@ export const restorableSpans = (contents: RepositoryContents): TimeSpan[] =>
 const refusal = (message: string) => new BackupError('CASKADE_NO_SUCH_MOMENT', message)
 
 /**
- * Chooses the base backup and chain from which to restore the time `atMs`, by default the end of the current lineage.
- * If two lineages cover that time, the one that took over the target later wins. `isInexact` allows a time that cannot
- * be restored exactly. Throws `CASKADE_NO_SUCH_MOMENT`.
+ * Chooses the base backup and the chain of incremental backups from which to restore the time `atMs`, by default the
+ * newest recovery point. If the database was cloned or rolled back and two branches cover that time, the one that
+ * became the backup's source later wins. `isInexact` allows a time that cannot be restored exactly. Throws
+ * `CASKADE_NO_SUCH_MOMENT`.
  */
 export function chooseRecoveryPoint(
   contents: RepositoryContents,
@@ -89,7 +99,8 @@ export function chooseRecoveryPoint(
         : `the base ${base.name} is of no use: ${gapAfter(contents, base.from)} are missing`,
     )
   }
-  // Never fall back silently to an older recovery point if the target has later changes. The user must request it.
+  // If the backup has later changes beyond a gap, never fall back silently to an older recovery point. The user must
+  // request that point explicitly.
   if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
       `the target has later changes than ${isoTimeOf(newest.to)}, but ${gapAfter(contents, newest.to)} are missing, and no base ` +
@@ -104,14 +115,16 @@ export function chooseRecoveryPoint(
       `${isoTimeOf(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack earlier writes. ` +
         `--inexact restores it all the same${nearestText(contents, time)}`,
     )
-  // Prefer a complete base. If there is none, use an incomplete one, so that the restore reports the missing part.
+  // Prefer a complete base backup. If there is none, use an incomplete one, so that the restore reports which object is
+  // missing.
   const { base, chain } = covering.findLast((each) => each.chain === last.chain && each.base.isComplete) ?? last
   return { base, chain, time }
 }
 
 function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: readonly UsableBase[]): boolean {
   const isLater = ({ takeover, to, timeline }: Chain) =>
-    // Chains without a timeline are compared by time, because runners of older releases write no takeover markers.
+    // Compare a chain without a timeline id by time. It comes from an older release, which writes no takeover markers
+    // to order the chains.
     (takeover - newest.takeover || to - newest.to) > 0 || (timeline === '' && to > newest.to + liveRunnerSpan)
   const isStranded = (base: Base) => base.to > newest.to && !usable.some((each) => each.base === base)
   return chainsOf(contents).some(isLater) || contents.bases.some(isStranded)
@@ -124,7 +137,7 @@ function nearestText(contents: RepositoryContents, time: number): string {
   return texts.length === 0 ? '' : `. The nearest moments that can: ${texts.join(' and ')}`
 }
 
-/** Describes, for an error message, the first changes after `time` that no piece contains. */
+/** Describes, for an error message, the first changes after `time` that are in no incremental backup. */
 export function gapAfter({ pieces }: RepositoryContents, time: number): string {
   const from = mergeSpans(pieces).find((span) => span.from <= time && time <= span.to)?.to ?? time
   const next = pieces.find((piece) => piece.from > from)
@@ -139,8 +152,8 @@ export function gapAfter({ pieces }: RepositoryContents, time: number): string {
  */
 export function pruneBefore(contents: RepositoryContents, oldest: number): number {
   const usable = completeBases(contents)
-  // Ignore the inexact tail of an abandoned lineage. Otherwise, a clock that was far ahead there would block all
-  // pruning.
+  // For an abandoned branch of the database's history, ignore the final span that cannot be restored exactly.
+  // Otherwise, timestamps from a clock that was far ahead there would block all pruning.
   const endOf = (chain: Chain) => (chain === usable.at(-1)!.chain ? chain.to : exactUpTo(chain.unsure, chain.to))
   const isNeeded = ({ chain }: UsableBase, next: UsableBase | undefined) =>
     next === undefined || (endOf(chain) >= oldest && (next.chain !== chain || next.from > oldest))

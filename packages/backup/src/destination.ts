@@ -14,11 +14,11 @@ export interface RestorePlan extends RestorePosition {
   /** Random id, which names the work directory for the sorted changes. */
   readonly id: string
   readonly databaseId: string
-  /** Object name of the base backup's summary. */
+  /** Name of the base backup's summary object, which lists its data objects. */
   readonly base: string
   /** The recovery point, as a hybrid timestamp. */
   readonly time: number
-  /** Timeline that contains `time`. */
+  /** Id of the timeline (the period between two database restarts) that contains `time`. */
   readonly timeline?: string | undefined
   /** Number of records written so far. */
   readonly records: number
@@ -49,7 +49,10 @@ export interface Destination extends AsyncDisposable {
   buckets?(): Promise<DatabaseSettings['buckets']>
 }
 
-/** Copies the backup's catalog to the destination, and resolves once the indexes are built. */
+/**
+ * Copies the backup's catalog (database metadata, such as index definitions) to the destination, and resolves once the
+ * indexes are built.
+ */
 export async function restoreCatalog(
   { copyMethod }: Destination,
   indexes: StoreIndexes,

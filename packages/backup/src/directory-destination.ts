@@ -17,7 +17,7 @@ import type { RestoreBatch } from './load-commands.js'
 import type { DatabaseSettings } from './repository.js'
 import { ifMissing } from './target.js'
 
-/** Marker file that prevents any store from opening the directory. */
+/** Name of the marker file that keeps a store from opening the directory while the restore is unfinished. */
 const unfinishedName = 'UNFINISHED'
 const workName = 'restoring'
 
@@ -63,7 +63,8 @@ export class DirectoryDestination implements Destination {
     await mkdir(this.#workPath(), { recursive: true, mode: 0o700 })
     await syncDirectory(dirname(this.#directory))
     if (existsSync(this.#workPath('built'))) return
-    // Open the store before saving the plan, because the store's lock excludes a concurrent restore.
+    // Open the store before saving the restore's progress file, because the store's lock keeps out a concurrent
+    // restore.
     this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
     await this.savePlan(plan)
     await writeAtomically(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
@@ -87,7 +88,8 @@ export class DirectoryDestination implements Destination {
 
   async finish({ catalog }: DatabaseSettings): Promise<void> {
     if (this.#store !== undefined) {
-      // Create a catalog, so that new writes get hybrid timestamps as versions, like the restored records.
+      // Create the catalog (the store's metadata record), because with one, new writes get hybrid timestamps as
+      // versions, like the restored records.
       await this.#store.catalog!.change((own) => own)
       await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
       await this[Symbol.asyncDispose]()

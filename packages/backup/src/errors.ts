@@ -29,8 +29,8 @@ export class BackupError extends Error {
 }
 
 /**
- * A rejection by the target that may be temporary, since permissions and credentials can change. A running backup
- * retries.
+ * A rejection by the backup storage that may be temporary, since permissions and credentials can change. A running
+ * backup retries after it.
  */
 export class TransientRefusal extends BackupError {
   constructor(message: string, options?: { cause?: unknown }) {

@@ -36,14 +36,14 @@ import { multiMasterPrefixes, Repository, type TargetOptions } from './repositor
 import { restoreTo } from './restore-run.js'
 import { clientOf, type Database } from './source.js'
 
-/* Operations that need only the backup target and no database: list, prune and verify. */
+/* Operations that need only the stored backup and no database: list, prune and verify. */
 
 /** The recovery points in a backup target, as returned by `listBackup`. */
 export interface BackupList {
   /** Time ranges within which any millisecond can be restored exactly, oldest first. */
   readonly spans: readonly { readonly from: Date; readonly to: Date }[]
   /**
-   * Time ranges of the current lineage in which a restore may miss earlier writes, because a clock was wrong or writes
+   * Time ranges in which a restore of the current database may miss earlier writes, because a clock was wrong or writes
    * were lost. Restoring to such a time needs the `inexact` option.
    */
   readonly unsure: readonly { readonly from: Date; readonly to: Date }[]
@@ -131,9 +131,10 @@ export interface VerifyOptions extends TargetOptions {
    */
   workDirectory?: string | undefined
   /**
-   * Starts an empty node in `directory`, with `encryption` as its file keys, and resolves to a connection from
-   * `open('caskade://…')` and a function that stops the node. The test restore needs a node for multi-master buckets.
-   * Without this option it skips such buckets, and a target that has any is not recorded as proven.
+   * Starts an empty node in `directory`, with `encryption` as its keys for encryption at rest. Resolves to a connection
+   * from `open('caskade://…')` and a function that stops the node. The test restore needs a node for multi-master
+   * buckets. Without this option it skips such buckets, and a backup that has any is not recorded as successfully
+   * test-restored.
    */
   startNode?:
     | ((
@@ -201,8 +202,8 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
     const earlier = await repository.target.list('proofs')
     const name = `proofs/${Date.now()}`
     await repository.write(name, Buffer.from(JSON.stringify(restored)))
-    // Delete older proofs on a best-effort basis: the credentials may not allow deletes, and only the newest proof
-    // matters.
+    // Delete the records of older test restores on a best-effort basis: the credentials may not allow deletes, and only
+    // the newest record matters.
     await repository.remove(earlier.filter((each) => each !== name)).catch(() => {})
     return { ...result, restored }
   } finally {
@@ -211,7 +212,7 @@ export async function verifyBackup(target: string, options: VerifyOptions = {}):
 }
 
 /**
- * Whether a runner has pruned a base backup since `contents` was listed. If so, missing objects do not indicate
+ * Whether another process has pruned a base backup since `contents` was listed. If so, missing objects do not indicate
  * corruption.
  */
 async function wasPruned({ target }: Repository, { bases }: RepositoryContents): Promise<boolean> {
@@ -291,11 +292,14 @@ interface Proof {
   readonly restored: NonNullable<Verified['restored']>
 }
 
-/** Returns a random file key if the target is encrypted, so that only this process can read the test restore. */
+/**
+ * Returns a random key for encrypting the test restore's files if the backup is encrypted, so that only this process
+ * can read them.
+ */
 const throwawayKeys = ({ key }: VerifyOptions): EncryptionOptions | undefined =>
   key === undefined ? undefined : { keys: [newEncryptionKey()] }
 
-/** Performs a test restore: strong keys go to a directory, and multi-master keys to a temporary node. */
+/** Performs a test restore: multi-master keys go to a temporary node, and all other keys to a directory. */
 async function prove(
   repository: Repository,
   contents: RepositoryContents,

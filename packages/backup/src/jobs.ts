@@ -53,7 +53,10 @@ export const jobs = {
     return { bytes: encodeRunBlocks(mergeWindow({ ...window, keepsDeletions: true }), key) }
   },
 
-  /** Merges a window into a restore batch: commands for a server if `leaders` is given, otherwise a list of records. */
+  /**
+   * Merges the records of one key range (`window`) into a batch to restore: commands for a server if `leaders` is
+   * given, otherwise a list of records.
+   */
   async batch({
     window,
     leaders,

@@ -2,12 +2,12 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBy
 import { BackupError } from './errors.js'
 
 /**
- * A parsed write key or restore key. Both kinds contain `secret`, without which an object that a restore accepts cannot
- * be forged.
+ * A parsed backup key: either a write key, which can only create backups, or a restore key, which can also read them.
+ * Both contain the shared `secret`, which is needed to create an object that a restore accepts.
  */
 export interface BackupKey {
   readonly publicKey: KeyObject
-  /** The X25519 private key, or `undefined` in a write key. */
+  /** The X25519 private key, or `undefined` in a write key, which cannot read backups. */
   readonly privateKey: KeyObject | undefined
   readonly secret: Buffer
   /** Identifies the key pair. A write key and its restore key have the same fingerprint. */

@@ -8,7 +8,7 @@ import { groupsOf } from './leader-groups.js'
 export interface RestoreBatch {
   /** A list of records for a directory, or RESP commands for a server. */
   readonly bytes: Uint8Array
-  /** Number of keys in the batch, excluding collection pages. */
+  /** Number of keys in the batch, excluding the B-tree pages that store Redis collections. */
   readonly records: number
   /** For each leader, the byte range of each of its commands in `bytes`, with a hash slot for routing the command. */
   readonly commands: readonly (readonly { readonly slot: number; readonly start: number; readonly end: number }[])[]
@@ -20,7 +20,10 @@ export interface RestoreBatch {
  */
 const commandBytes = 256 << 10
 const recordBytesMin = 256
-/** Minimum weight of a sibling in a command. It is higher because each multi-master key needs a quorum write. */
+/**
+ * Minimum size that one multi-master value counts as towards `commandBytes`. It exceeds `recordBytesMin`, because each
+ * multi-master key needs a quorum write.
+ */
 const siblingBytesMin = 512
 /** Maximum number of bytes that RESP framing adds for each record and for each command header. */
 const framingBytesMax = 40
@@ -29,7 +32,7 @@ const restoreKeyBytes = Buffer.from(restoreKey)
 
 /**
  * Encodes a list of records as `CASKADE.LOAD` commands. Each command holds records of only a few partitions of one
- * leader, so that each partition receives many records in one journal entry. `leaders` holds the leader of each
+ * leader, so that each partition receives many records in one replicated log entry. `leaders` holds the leader of each
  * partition.
  */
 export function loadCommands(list: Uint8Array, leaders: readonly number[]): RestoreBatch {

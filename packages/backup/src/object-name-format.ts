@@ -3,10 +3,14 @@ import type { TimeSpan } from '@caskade/engine'
 /*
  * docs/operations/backup-formats.md#object-name-format
  *
- * All times are hybrid timestamps. A timeline is given by its id, or '' for a database without timelines.
+ * All times are hybrid timestamps. A timeline (the period between two database restarts) is given by its id, or by ''
+ * for a database that records no timelines.
  */
 
-/** A hybrid timestamp with its timeline, which together identify a point in one lineage of a database. */
+/**
+ * A point in a database's history: a hybrid timestamp, and the id of its timeline (the period between two restarts).
+ * The id distinguishes equal timestamps after a clone or rollback.
+ */
 export interface TimelinePoint {
   readonly time: number
   readonly timeline: string
@@ -17,25 +21,26 @@ export interface NamedSpan extends TimeSpan {
   readonly timeline: string
 }
 
-/** An incremental backup object. It holds all commits in (`from`, `to`], which belong to one timeline. */
+/** An incremental backup object. It holds all commits in (`from`, `to`], and never spans a database restart. */
 export interface Piece extends NamedSpan {
-  /** Timeline that contains `from`. */
+  /** Id of the timeline (the period between two database restarts) that contains `from`. */
   readonly parent: string
 }
 
 /**
- * A base (full) backup. Its scan began after `from`, and it holds no version later than `to`. `timeline` is the
- * timeline that contains `to`.
+ * A base (full) backup. Its scan began after `from`, and it holds no version later than `to`. `timeline` is the id of
+ * the period between two database restarts that contains `to`.
  */
 export interface Base extends NamedSpan {
   /** Hash of the bucket settings and index definitions. A change of the hash triggers a new base backup. */
   readonly settingsHash: string
-  /** Whether the target holds all parts of the base. */
+  /** Whether all data objects of this base backup exist. */
   readonly isComplete: boolean
 }
 
 /**
- * A marker object recording that a runner began writing `timeline`. The highest number identifies the current lineage.
+ * A marker object, written when a backup process starts to back up `timeline` (a period between two database restarts).
+ * If the database was cloned or rolled back, the highest `number` identifies the current branch.
  */
 export interface Takeover {
   readonly name: string
@@ -43,14 +48,14 @@ export interface Takeover {
   readonly timeline: string
 }
 
-/** The objects in a target, parsed from their names. Each list is sorted by name. */
+/** The objects of a backup, parsed from their names. Each list is sorted by name. */
 export interface RepositoryContents {
   readonly bases: readonly Base[]
   readonly pieces: readonly Piece[]
   readonly takeovers: readonly Takeover[]
   /**
-   * Spans (`from`, `to`] in which a recovery point may miss writes acknowledged before it. `timeline` is the timeline
-   * of the runner that recorded the span.
+   * Time spans (`from`, `to`] in which a recovery point may miss writes acknowledged before it. `timeline` identifies
+   * the period between two database restarts in which the span was recorded.
    */
   readonly unsure: readonly NamedSpan[]
 }
@@ -78,13 +83,13 @@ export const takeoverName = (number: number, timeline: string): string =>
 export const unsureName = ({ from, to }: TimeSpan, timeline: string): string =>
   `unsure/${spanText(from, to)}-${idText(timeline)}`
 
-/** Parses object names into the contents of a target. Unrecognised names are ignored. */
+/** Parses a backup's object names into lists by kind of object. Unrecognised names are ignored. */
 export function contentsOf(names: readonly string[]): RepositoryContents {
   const sorted = names.toSorted()
   const matches = (pattern: RegExp) => sorted.map((name) => pattern.exec(name)).filter((match) => match !== null)
   const spanOf = ([name, from, to]: RegExpExecArray) => ({ name, from: Number(from), to: Number(to) })
-  // For each base: the number of consecutive parts present from part 0, and the minimum count implied by the highest
-  // part number.
+  // For each base backup: how many of its numbered data objects (parts) exist without a gap from 0, and how many must
+  // exist, judging by the highest number.
   const parts = new Map<string, { present: number; minimum: number }>()
   for (const [, from, digits] of matches(/^parts\/(\d{16})\/(\d{8})-\w+$/)) {
     const [number, present] = [Number(digits), parts.get(from!)?.present ?? 0]

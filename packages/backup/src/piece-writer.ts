@@ -9,10 +9,13 @@ import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
 
-/** Target size of a piece. A piece is written at a commit boundary once this many bytes are buffered. */
+/**
+ * Target size of an incremental backup object. One is uploaded, ending at a commit boundary, once this many bytes are
+ * buffered.
+ */
 const pieceBytes = 8 << 20
 
-/** Values of a piece's first byte, which says whether the piece has a predecessor. */
+/** Values of the first byte of an incremental backup object, which says whether the object continues an earlier one. */
 export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
 export const gapReasons = {
@@ -29,17 +32,19 @@ interface PieceWriterDeps {
 }
 
 /**
- * Archives the database's history to the target as pieces (incremental backups). `BackupRun` calls `catchUp`
- * periodically.
+ * Uploads the database's change history as incremental backups ("pieces"). `BackupRun` calls `catchUp` periodically.
  *
- * The target always holds every commit in (`chainStart`, `written`], and each piece ends at a commit boundary and lies
- * within one timeline. If changes are unavailable, because of a reset or trimmed history, the writer begins a new chain
- * and calls `onGap`.
+ * The uploaded pieces always hold every commit in (`chainStart`, `written`]. Each piece ends at a commit boundary, and
+ * never spans a database restart. If changes are unavailable, because writes may be lost or the history was trimmed,
+ * the writer begins a new gapless series (chain) and calls `onGap`.
  */
 export class PieceWriter {
   readonly #deps: PieceWriterDeps
   readonly #onGap: (reason: string) => void
-  /** Start of the current chain. The target holds all commits after this time, up to `written`. */
+  /**
+   * Start of the current gapless series of incremental backups. All commits after this time, up to `written`, are
+   * uploaded.
+   */
   chainStart: number
   written: TimelinePoint
   /** Changes that have been read from the history but not yet uploaded. */
@@ -54,8 +59,8 @@ export class PieceWriter {
   }
 
   /**
-   * Uploads everything committed before the call, up to the history's closed timestamp. The last piece includes the
-   * current database settings.
+   * Uploads everything committed before the call, up to the timestamp at or below which no further commit can appear.
+   * The last uploaded object includes the current database settings.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
     try {
@@ -95,9 +100,10 @@ export class PieceWriter {
   }
 
   /**
-   * Ends the chain at a reset, which means that acknowledged writes may be lost. A standalone store can lose only
-   * writes after its last commit. In a cluster, one partition may have lost any write after `start` while others kept
-   * committing, so that span is recorded as inexact.
+   * Ends the gapless series of incremental backups at a `reset` event of the change history, which means that
+   * acknowledged writes may be lost. A standalone store can lose only writes after its last commit. In a cluster, one
+   * partition may have lost any write after `start` while others kept committing, so that span is recorded as not
+   * exactly restorable.
    */
   async #endChain(reset: HistoryChange, start: number): Promise<void> {
     const { lineage, unsure } = this.#deps
@@ -106,13 +112,14 @@ export class PieceWriter {
       if (lineage.isCluster) await unsure.add({ from: start, to })
       await this.#writeUpTo(to)
     }
-    // A reset at the end of a timestamp is not a commit: it is the response to a cursor from another lineage.
+    // A reset positioned after all commits of its timestamp was not logged by the database. It is the database's
+    // response to a cursor from a clone or from before a rollback.
     this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherLineage : gapReasons.reset)
   }
 
   /**
-   * Uploads the buffered changes up to `end`, as one piece per timeline. The last piece begins with the records in
-   * `first`.
+   * Uploads the buffered changes up to `end` as incremental backups, starting a new object at each database restart.
+   * The last object begins with the records in `first`.
    */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
     const { lineage, unsure, repository } = this.#deps

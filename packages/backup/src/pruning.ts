@@ -11,7 +11,8 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
   const parts = await repository.target.list('parts')
   const keptTimelines = new Set([...pieces, ...unsure].filter(({ to }) => to > before).map(({ timeline }) => timeline))
   const namesOf = (objects: readonly { name: string }[]) => objects.map(({ name }) => name)
-  // Delete summaries first, so that an interrupted prune leaves no base backup without its parts.
+  // Delete the base backups' summary objects first, so that an interrupted prune leaves no summary that lists deleted
+  // data objects.
   const groups = [
     namesOf(bases.filter(({ from }) => from < before)),
     parts.filter((name) => Number(/^parts\/(\d{16})\//.exec(name)?.[1]) < before),

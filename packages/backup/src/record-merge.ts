@@ -10,20 +10,26 @@ export interface DeletedRange {
 }
 
 interface Layer {
-  /** Encoded lists of records, in ascending key order except for siblings. */
+  /** Encoded lists of records, in ascending key order except for the values (siblings) of multi-master keys. */
   readonly lists: readonly Uint8Array[]
   /** Range tombstones, which delete records of earlier layers only. */
   readonly ranges?: readonly DeletedRange[]
 }
 
-/** The input of one merge. A record replaces any record with the same key in an earlier layer. */
+/**
+ * The input of one merge: the records of one key range, in layers from oldest to newest. A record replaces any record
+ * with the same key in an earlier layer.
+ */
 export interface MergeWindow {
   readonly layers: readonly Layer[]
-  /** Only keys in (`after`, `last`] are merged. These bounds do not apply to siblings, which are not in key order. */
+  /**
+   * Only keys in (`after`, `last`] are merged. These bounds do not apply to multi-master values (siblings), which are
+   * not in key order.
+   */
   readonly after?: Uint8Array | undefined
   readonly last?: Uint8Array | undefined
   readonly keepsDeletions?: boolean
-  /** Prefixes of the multi-master buckets whose siblings are dropped. */
+  /** Prefixes of the multi-master buckets whose records are left out of the merge result. */
   readonly omittedBuckets?: readonly Uint8Array[]
 }
 
@@ -53,7 +59,7 @@ export function mergeRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
 interface MergeHead {
   readonly cursor: RecordCursor
   readonly layer: number
-  /** Range tombstones of later layers that the cursor has not yet passed, in descending order. */
+  /** Range tombstones of newer merge inputs that this input's cursor has not yet passed, in descending order. */
   readonly deleted: DeletedRange[]
 }
 
@@ -79,7 +85,10 @@ function siftDown(heap: MergeHead[], head: MergeHead): void {
   heap[at] = head
 }
 
-/** Merges a window into one list that holds the newest record of each key, in key order, and all siblings. */
+/**
+ * Merges the layers of one key range into one list, which holds the newest record of each key, in key order, and all
+ * multi-master values (siblings).
+ */
 export function mergeWindow(window: MergeWindow): Uint8Array {
   const { layers, after, last, keepsDeletions = false, omittedBuckets = [] } = window
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))

@@ -27,13 +27,13 @@ export interface RestoreProgress {
 }
 
 /**
- * How far a restore has read. The key space is divided into slices: the key range of each part of the base backup, and
- * then the keys after the last part.
+ * How far a restore has read. The key space is divided into slices: one key range per data object of the base backup,
+ * and a last one for all keys after those.
  */
 export interface RestorePosition {
-  /** Number of complete slices. */
+  /** Number of completely restored key ranges, one per data object of the base backup. */
   readonly slices: number
-  /** Key up to which the next slice is complete, in base64. */
+  /** Key up to which the next, partly restored key range is complete, in base64. */
   readonly after?: string | undefined
 }
 
@@ -46,7 +46,7 @@ export interface RecoveryPointOptions {
   readonly directory: string
   /** Secret from which the encryption key of the work files is derived. */
   readonly secret: string | Uint8Array | undefined
-  /** Prefixes of the multi-master buckets whose siblings are dropped. */
+  /** Prefixes of the multi-master buckets whose records are left out of the restore. */
   readonly omittedBuckets: readonly Uint8Array[]
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
@@ -54,7 +54,10 @@ export interface RecoveryPointOptions {
 
 interface RecoveryPointWindow {
   readonly window: MergeWindow
-  /** The position to save, and the `progress` to report, once the window has been written. */
+  /**
+   * The position to save, and the `progress` to report, once the records in `window` have been written to the
+   * destination.
+   */
   readonly position: RestorePosition
   readonly progress: Omit<RestoreProgress, 'records'>
 }
@@ -62,12 +65,12 @@ interface RecoveryPointWindow {
 const jobBytes = 8 << 20
 const fanIn = 32
 const noKey = new Uint8Array()
-/** A value for `omittedBuckets` that drops all siblings, because the empty prefix matches every key. */
+/** A value for `omittedBuckets` that omits all multi-master buckets, because the empty prefix matches every key. */
 export const allBuckets: readonly Uint8Array[] = [noKey]
 
 /**
- * Returns the last database settings that a runner recorded up to the recovery point, or `undefined` if it recorded
- * none since the base backup began.
+ * Returns the last database settings stored in an incremental backup up to the recovery point, or `undefined` if none
+ * were stored since the base backup began.
  */
 export async function settingsAt(
   repository: Repository,
@@ -81,7 +84,10 @@ export async function settingsAt(
   return undefined
 }
 
-/** Sorts the changes since the base backup into runs. Also returns the number of pieces that hold these changes. */
+/**
+ * Sorts the changes since the base backup into sorted run files. Also returns the number of incremental backup objects
+ * that hold these changes.
+ */
 async function sortedChanges(options: RecoveryPointOptions): Promise<{ runs: ChangeRuns; pieces: number }> {
   const { repository, recoveryPoint, summary, pool, directory, secret = 'none', signal, onProgress } = options
   const { base, chain, time } = recoveryPoint
@@ -104,8 +110,8 @@ async function sortedChanges(options: RecoveryPointOptions): Promise<{ runs: Cha
 }
 
 /**
- * Yields the records of a recovery point as merge windows over consecutive key ranges, beginning at `start`. Each
- * window holds a part of the base backup and the changes in its key range.
+ * Yields the records of a recovery point as merge inputs (`MergeWindow`) for consecutive key ranges, beginning at
+ * `start`. Each holds one data object of the base backup, and the later changes in that key range.
  */
 export async function* recoveryPointWindows(
   options: RecoveryPointOptions,
@@ -131,7 +137,8 @@ export async function* recoveryPointWindows(
       if (isSliceDone) done++
       const merged = (done * jobBytes + changes.bytesRead) / (slices.length * jobBytes + changes.bytes)
       yield {
-        // A part's siblings are emitted only with the part's last window, so that they are written once.
+        // One base backup object may be merged in several windows (key ranges). Emit its multi-master values only with
+        // the last window, so that they are written once.
         window: {
           layers: [{ lists: [records] }, ...layers],
           after,

@@ -21,7 +21,10 @@ export interface TargetOptions {
   signal?: AbortSignal | undefined
 }
 
-/** A bucket's settings in the form of the HTTP API, without its state. */
+/**
+ * The settings of a bucket (a key prefix with its own replication settings) as the HTTP API gives them, without the
+ * bucket's state.
+ */
 export interface BucketSettings {
   readonly prefix: string
   readonly kind: 'strong' | 'multi-master'
@@ -34,7 +37,9 @@ export interface BucketSettings {
 export const multiMasterPrefixes = ({ buckets }: DatabaseSettings): string[] =>
   buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
 
-/** A database's metadata: its catalog and bucket settings. */
+/**
+ * A database's metadata: its catalog (id, index definitions, history and eviction settings) and its bucket settings.
+ */
 export interface DatabaseSettings {
   readonly catalog: Catalog | undefined
   readonly buckets: readonly BucketSettings[]
@@ -45,7 +50,7 @@ export interface BasePart {
   /** SHA-256 of the stored object, in hexadecimal. */
   readonly sha256: string
   readonly records: number
-  /** The last key of a strong bucket in this part or an earlier one, in base64. */
+  /** The last key outside multi-master buckets in this data object or an earlier one, in base64. */
   readonly lastKey: string
 }
 
@@ -54,7 +59,10 @@ export interface BaseSummary extends DatabaseSettings {
 }
 
 const metadataName = 'repository.json'
-/** Newest format version of a target. Version 2 allows timeline ids in object names. */
+/**
+ * Newest format version of a backup. Version 2 allows object names to contain timeline ids, which identify the periods
+ * between database restarts.
+ */
 const format = 2
 
 interface RepositoryMetadata {
@@ -64,11 +72,11 @@ interface RepositoryMetadata {
 }
 
 /**
- * One database's backup in a target: see docs/operations/backup-formats.md. It owns the connection to the target and
- * the key, maintains `repository.json`, and encrypts and decrypts objects.
+ * One database's backup in S3 or a directory (the "target"): see docs/operations/backup-formats.md. It owns the
+ * connection to the target and the encryption key, maintains `repository.json`, and encrypts and decrypts objects.
  *
- * Backups, restores, verification and pruning all access the target through it. Objects are bound to the database id,
- * so `claim` or `attach` must be called before any object is read or written.
+ * Backups, restores, verification and pruning all access the target through it. Objects are authenticated together with
+ * the database id, so `claim` or `attach` must be called before any object is read or written.
  */
 export class Repository implements Disposable {
   readonly location: string
@@ -95,12 +103,14 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Checks that the target belongs to this database and key, before writing. An empty target is initialised for them.
+   * Checks before writing that the backup location belongs to this database and encryption key. An empty location is
+   * initialised for them.
    */
   async claim(databaseId: string): Promise<void> {
     let metadata = await this.#readMetadata()
     if (metadata === undefined) {
-      // Bases without `repository.json` could belong to any database, unless this runner has claimed the target before.
+      // Base backups without `repository.json` could belong to any database, unless this process has already confirmed
+      // that the location is this database's.
       if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
         throw damaged(metadataName, 'is missing')
       const initial: RepositoryMetadata = { format: 1, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
@@ -112,8 +122,8 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Raises the target's format. Call it before writing the first name with a timeline: releases that know only format 1
-   * would ignore such objects and silently restore an older recovery point.
+   * Raises the backup's format version. Call it before writing the first object whose name has a timeline id: releases
+   * that know only format 1 would ignore such objects, and silently restore an older recovery point.
    */
   async raiseFormat(): Promise<void> {
     const metadata = await this.#readMetadata()
@@ -140,8 +150,8 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Throws if the target belongs to another database or key. A backup calls it before enabling history, which gives the
-   * database an id. Resolves to whether `repository.json` exists.
+   * Throws if the backup location belongs to another database or encryption key. A backup calls it before enabling the
+   * change history, which gives the database an id. Resolves to whether `repository.json` exists.
    */
   async probe(databaseId: () => Promise<string | undefined>): Promise<boolean> {
     const metadata = await this.#readMetadata()
@@ -181,8 +191,8 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Lists the target. With the hybrid timestamp `from`, lists all bases but no markers, and may omit earlier pieces and
-   * parts.
+   * Lists the backup's objects. Given the hybrid timestamp `from`, it still lists all base backups, but omits the
+   * `unsure` and `takeovers` markers, and may omit data objects from before that time.
    */
   async contents(from?: number): Promise<RepositoryContents> {
     const { target } = this
@@ -204,7 +214,10 @@ export class Repository implements Disposable {
     return { databaseId: this.#databaseId, name, key: this.#key, isForWriter: name.endsWith('.progress') }
   }
 
-  /** Returns the object's binding in a form that can be sent to a job that encrypts or decrypts it. */
+  /**
+   * Returns the database id, name and key with which an object is encrypted, in a form that can be sent to a worker
+   * thread.
+   */
   serializedBindingOf(name: string): SerializedBinding {
     return { ...this.#bindingOf(name), key: this.#keyText }
   }

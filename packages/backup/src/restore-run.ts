@@ -184,7 +184,7 @@ export async function restoreTo(
     slices: 0,
     records: 0,
     ...interrupted,
-    // Plans saved by earlier releases have no id, so generate one.
+    // Restore progress saved by earlier releases has no id, so generate one.
     id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
   await destination.begin(plan, settings)
@@ -201,8 +201,7 @@ export async function restoreTo(
     signal,
     onProgress,
   }).catch(async (error: unknown) => {
-    // After a failure, delete the sorted runs from a server restore's work directory, because the restore may never be
-    // rerun.
+    // After a failed restore to a server, delete its temporary sort files, because the restore may never be rerun.
     if (destination.leaders !== undefined && !signal?.aborted) await removeRuns()
     throw error
   })
@@ -245,7 +244,7 @@ export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSett
 }
 
 /**
- * Merges windows in the job pool while writing earlier ones to the destination. Progress is saved in key order.
+ * Merges key ranges in worker threads while writing earlier ranges to the destination. Progress is saved in key order.
  * Resolves to the total number of restored records.
  */
 async function writeRecords(
@@ -286,8 +285,8 @@ async function writeRecords(
 }
 
 /**
- * Returns the recovery point of an interrupted restore. Throws `CASKADE_BAD_DESTINATION` if it differs from the
- * requested one or is missing from the target.
+ * Returns the recovery point of an interrupted restore. Throws `CASKADE_BAD_DESTINATION` if that point differs from the
+ * requested one, or is missing from the backup.
  */
 function recoveryPointOf(
   plan: RestorePlan,

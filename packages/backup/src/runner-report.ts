@@ -4,8 +4,8 @@ import type { BackupState, Source } from './source.js'
 type RunnerTask = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
 
 /**
- * The status that a backup runner reports to the database and, through `onEvent`, to its caller. It is shared by
- * successive `BackupRun`s, so it survives their failures.
+ * The status that a running backup reports to the database and, through `onEvent`, to its caller. Successive
+ * `BackupRun`s share it, so it survives their failures.
  */
 export class RunnerReport {
   /** Newest recovery point, in milliseconds since the epoch, or 0 if there is none. */
@@ -40,8 +40,8 @@ export class RunnerReport {
   }
 
   /**
-   * Runs work whose failure must not delay the upload of pieces. On failure, records the error and resolves to
-   * `undefined`.
+   * Runs work whose failure must not delay the upload of incremental backups. On failure, records the error and
+   * resolves to `undefined`.
    */
   async runNonFatal<T>(
     task: RunnerTask,

@@ -42,7 +42,8 @@ export function newS3Client({ endpoint, credentials, region: given }: S3Options)
       const response = result.response as HttpResponse
       // Remember the bucket's region. Otherwise the SDK would send every request to the wrong region first.
       redirectedRegion = response.headers['x-amz-bucket-region'] ?? redirectedRegion
-      // Buffer the body here, because the SDK retries a truncated response only if it fails within the attempt.
+      // Buffer the response body in this middleware, because the SDK retries a truncated response only if the error is
+      // thrown before the request returns.
       const chunks: Buffer[] = []
       for await (const chunk of response.body) pushChunk(chunks, chunk)
       response.body = Readable.from(chunks, { objectMode: false })

@@ -13,7 +13,7 @@ import { callOptionsWith, clientSource, type RawClient } from './source.js'
 const commandsMax = 2
 /** Errors that are retried, because they end with a leader change, or when a node recovers or is less busy. */
 const transientCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
-/** Maximum time for which one step is retried. */
+/** Maximum time for which one request of a restore to a server is retried. */
 const retryTimeoutMs = 300_000
 const pauseMsMax = 2000
 

@@ -9,14 +9,17 @@ export type ReadPage = (after: Uint8Array) => Promise<DumpPage>
 interface Stream {
   readonly read: ReadPage
   readonly prefetched: Promise<DumpPage>[]
-  /** Pages that may hold keys of the next window. Never empty. */
+  /** Fetched pages of records that may hold keys for the next `take` call. Never empty. */
   pages: DumpPage[]
-  /** Size of the last page in bytes, including records that earlier windows have consumed. */
+  /** Size of the most recently fetched page in bytes, including records that earlier `take` calls have consumed. */
   pageBytes: number
 }
 
 const pagesAhead = 4
-/** A stream prefetches only one page after a page larger than this, and at its start. */
+/**
+ * After a page of records larger than this, and at its start, a stream prefetches only one page instead of
+ * `pagesAhead`.
+ */
 const longPageBytes = 2 << 20
 /** Bytes counted for each page in addition to its records, because empty pages also use memory. */
 const pageOverheadBytes = 256
@@ -63,8 +66,8 @@ export class SortedStreams implements AsyncDisposable {
   }
 
   /**
-   * Returns the next window, of about `bytesMax` bytes. If the window reaches `limit`, its `last` is the `limit` object
-   * itself, so callers can compare by identity.
+   * Returns the records of the next key range, about `bytesMax` bytes in total. If the range reaches `limit`, its
+   * `last` is the `limit` object itself, so callers can compare by identity.
    */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const endOf = (stream: Stream | undefined) => stream?.pages.at(-1)?.last

@@ -5,15 +5,15 @@ import type { DatabaseSettings } from './repository.js'
 import type { Source } from './source.js'
 
 /**
- * Thrown to restart the backup run, which then compares the database with the target again. It is not reported as a
- * failure.
+ * Thrown to make `backup` start a new `BackupRun`, which compares the database with the stored backup again. It is not
+ * reported as a failure.
  */
 export class RestartRun extends Error {}
 
 /**
- * The database's sequence of timelines, as of the start of a backup run. A database that restarts may have been rolled
- * back or replaced by a copy. The runner therefore calls `revalidate` between reading data and writing the object that
- * makes the data restorable.
+ * The database's timelines (the periods between its restarts), as of the start of a `BackupRun`. A database that
+ * restarts may have been rolled back or replaced by a copy. The backup therefore calls `revalidate` between reading
+ * data and writing the object that makes the data restorable.
  */
 export class SourceLineage {
   readonly #source: Source
@@ -23,7 +23,10 @@ export class SourceLineage {
   spansAheadOfClock: readonly TimeSpan[] = []
   isCluster = false
 
-  /** Read the history before fetching `catalog`, because a timeline may get its id only at the first read. */
+  /**
+   * The caller must read the change history before it fetches `catalog`, because the current timeline (the period since
+   * the database started) may get its id only at that first read.
+   */
   constructor(source: Source, catalog: Catalog) {
     this.#source = source
     this.#catalog = catalog
@@ -34,7 +37,10 @@ export class SourceLineage {
     return this.#timelines.at(-1) ?? { id: '', from: 0, began: 0 }
   }
 
-  /** Resolves to the current database settings. Throws `RestartRun` if the database's id or timeline has changed. */
+  /**
+   * Resolves to the current database settings. Throws `RestartRun` if the database's id has changed, or the database
+   * has restarted and begun a new timeline.
+   */
   async revalidate(): Promise<DatabaseSettings> {
     const { catalog, buckets, isCluster = false } = await this.#source.settings()
     const history = catalog?.history
@@ -52,14 +58,18 @@ export class SourceLineage {
     return { time, timeline: timelineAt({ timelines: this.#timelines }, time)?.id ?? '' }
   }
 
-  /** Returns the last timestamp of the timeline that contains `time`, or infinity for the newest timeline. */
+  /**
+   * Returns the last timestamp of the timeline (the period between two restarts) that contains `time`, or infinity for
+   * the current timeline.
+   */
   endOfTimelineAt(time: number): number {
     return this.#timelines.find(({ from }) => from >= time)?.from ?? Number.POSITIVE_INFINITY
   }
 
   /**
-   * Whether the point may belong to this lineage. A point without a timeline always may: the database detects a
-   * mismatch later, and responds to its cursor with a reset.
+   * Whether the point may belong to this database's history, rather than to a clone's or a rolled-back one. A point
+   * without a timeline id is always accepted: if it does not belong, the database later answers a read from that point
+   * with a `reset` event.
    */
   mayContain({ time, timeline }: TimelinePoint): boolean {
     return timeline === '' || timeline === this.pointAt(time).timeline

@@ -36,25 +36,26 @@ export interface RawClient {
 }
 
 export interface DumpPage {
-  /** An encoded list of records. Records of strong buckets are in ascending key order. */
+  /** An encoded list of records. Records outside multi-master buckets are in ascending key order. */
   readonly records: Uint8Array
   /** Key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
 }
 
 /**
- * The status that a backup runner reports to the database. Times are in milliseconds since the epoch, and 0 means none.
+ * The status that a running backup reports to the database. Times are in milliseconds since the epoch, and 0 means
+ * none.
  */
 export interface BackupState {
-  /** Newest recovery point in the target. */
+  /** Time of the newest recovery point that the backup can restore. */
   readonly restorableAt: number
   /** Time of the last successful test restore. */
   readonly provenAt: number
   /** Time up to which the backup includes writes to multi-master buckets. Absent if there are no such buckets. */
   readonly multiMasterAt?: number | undefined
-  /** Error messages of the runner's tasks that are currently failing. */
+  /** Error messages of the backup's tasks, such as uploading or pruning, that are currently failing. */
   readonly problems: readonly string[]
-  /** Number of failures since the runner started. */
+  /** Number of failures since this `backup` call started. */
   readonly failures: number
   readonly lastFailure?: { readonly at: number; readonly reason: string } | undefined
 }
@@ -67,8 +68,8 @@ export interface Source {
   settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
   /**
-   * Estimates the fraction of the strong buckets that a scan has covered at this key. Resolves to `undefined` if the
-   * database gives no estimate.
+   * Estimates the fraction of the strongly consistent (not multi-master) records that a scan has covered at this key.
+   * Resolves to `undefined` if the database gives no estimate.
    */
   fractionAt(after: Uint8Array): Promise<number | undefined>
   /** Calls for reading leaders in parallel. Absent for an embedded database. */
@@ -78,7 +79,7 @@ export interface Source {
     /** Sends `CASKADE.DUMP` with these arguments, to the slot's leader if that node is reachable. */
     dump(slot: number, args: readonly (string | Uint8Array)[]): Promise<DumpPage>
   }
-  /** Sends the runner's status to the database, whose nodes expose it in their metrics. */
+  /** Sends the backup's status to the database, whose nodes expose it in their metrics. */
   report(state: BackupState): Promise<void>
 }
 

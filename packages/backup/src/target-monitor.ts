@@ -3,18 +3,24 @@ import { completeBases } from './coverage-policy.js'
 import { type Base, contentsOf, type TimelinePoint } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
-/** Interval between listings of the target, as a multiple of `pieceEveryMs`. `listEveryMsMax` caps it. */
+/**
+ * Interval between listings of the backup storage, as a multiple of the upload interval `pieceEveryMs`.
+ * `listEveryMsMax` caps it.
+ */
 const listEveryPieces = 4
 const listEveryMsMax = 20_000
 
 /**
- * Checks that a target still holds the objects that its runner has written, since operators or bucket lifecycle rules
- * may delete them.
+ * Checks that the backup storage still holds the objects that this backup has written, since operators or S3 lifecycle
+ * rules may delete them.
  */
 export class TargetMonitor {
   readonly #repository: Repository
   readonly #listEveryMs: number
-  /** The last listing that found all required objects. Those objects begin at the hybrid timestamp `from`. */
+  /**
+   * The last listing of the backup storage that found all objects needed for a restore. Those objects begin at the
+   * hybrid timestamp `from`.
+   */
   #listed: { base: Base; atMs: number; from: number } | undefined
 
   constructor(repository: Repository, pieceEveryMs: number) {
@@ -23,8 +29,9 @@ export class TargetMonitor {
   }
 
   /**
-   * Resolves to `lost` if the point `written` can no longer be restored, to `taken` if the last takeover marker is not
-   * for `timeline`, and otherwise to `held`.
+   * Checks the backup storage. Resolves to `lost` if objects needed to restore the point `written` are missing, to
+   * `taken` if the newest takeover marker names a source other than `timeline` (this database since its last restart),
+   * and otherwise to `held`.
    */
   async check(timeline: string, base: Base | undefined, written: TimelinePoint): Promise<'held' | 'lost' | 'taken'> {
     const { takeovers } = contentsOf(await this.#repository.target.list('takeovers'))
@@ -33,7 +40,8 @@ export class TargetMonitor {
     const isRecent = listed !== undefined && listed.base === base && performance.now() - listed.atMs < this.#listEveryMs
     if (base !== undefined && (isTakenOver || !isRecent)) {
       const atMs = performance.now()
-      // List only the newer objects first, and the entire target only if those are not enough.
+      // First list only the objects from the time that sufficed in the previous check. List the entire backup only if
+      // those cannot restore `written`.
       const from = (listed && (await this.#neededFrom(written, listed.from))) ?? (await this.#neededFrom(written))
       if (from === undefined || !(await this.#repository.probe(async () => this.#repository.databaseId))) return 'lost'
       this.#listed = { base, atMs, from }
@@ -43,7 +51,8 @@ export class TargetMonitor {
 
   async #neededFrom({ time, timeline }: TimelinePoint, listedFrom?: number): Promise<number | undefined> {
     const usable = completeBases(await this.#repository.contents(listedFrom)).findLast(
-      // Accept any complete base of this lineage, because a standby runner may have replaced the base with a later one.
+      // Accept any complete base backup on the same branch of history, because a standby backup process may have
+      // replaced this process's base with a later one.
       ({ chain }) => (time <= chain.from ? chain.timeline : timelineIn(chain, time)) === timeline,
     )
     return usable && piecesBetween(usable.chain, usable.base.from, usable.base.to)[0]!.from

@@ -106,7 +106,7 @@ class DirectoryTarget implements Target {
   async delete(name: string): Promise<void> {
     const path = join(this.#root, name)
     await rm(path, { force: true })
-    // Remove a base backup's parts directory once it is empty.
+    // Remove the directory of a base backup's data objects once it is empty.
     if (name.split('/').length > 2) await rmdir(dirname(path)).catch(() => {})
   }
 

@@ -6,17 +6,20 @@ import { type RepositoryContents, unsureName } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
 /**
- * Records in the target the "unsure" time spans, in which a recovery point may miss writes that were acknowledged
+ * Records in the backup the "unsure" time spans: those in which a recovery point may miss writes that were acknowledged
  * before it.
  */
 export class UnsureSpanWriter {
-  /** The merged spans that apply to the current chain. */
+  /** The time spans that the current series of incremental backups cannot restore exactly, with overlaps merged. */
   spans: readonly TimeSpan[]
-  /** Whether the database's timestamps were ahead of the runner's clock at the last `compareClocks`. */
+  /** Whether the database's timestamps were ahead of this process's clock at the last `compareClocks`. */
   isAheadOfClock = false
   readonly #repository: Repository
   readonly #timeline: string
-  /** Spans recorded under the current timeline. They also apply to a new chain. */
+  /**
+   * The not exactly restorable spans recorded since the database last restarted. They also apply to a new series of
+   * incremental backups.
+   */
   #written: readonly TimeSpan[]
   /** Hybrid timestamp up to which the database's timestamps were not ahead of the clock. */
   #clocksAgreedUpTo: number
@@ -36,8 +39,8 @@ export class UnsureSpanWriter {
   }
 
   /**
-   * Records a span if the database's timestamps are ahead of the clock. `latest` comes from a history page, and
-   * `clockMs` must have been read after that page.
+   * If the database's timestamps are ahead of the clock, records the affected span as not exactly restorable. `latest`
+   * comes from a read of the change history, and `clockMs` must have been taken after that read.
    */
   async compareClocks(latest: number, clockMs: number): Promise<void> {
     this.isAheadOfClock = isAheadOfClock(latest, clockMs)

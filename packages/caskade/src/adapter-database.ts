@@ -1,7 +1,10 @@
 import type { Database } from './database.js'
 import { isRetried, RetryableOpen } from './retryable-open.js'
 
-/** For each `open` call that has caused a warning, whether its latest warning announced retries. */
+/**
+ * For each failed `open` call that has caused a process warning, whether the latest warning said that the open will be
+ * retried.
+ */
 const warned = new WeakMap<object, boolean>()
 
 /**
@@ -41,7 +44,8 @@ export class AdapterDatabase {
   }
 
   /**
-   * Runs `listener` once the database is open and before any call gets it, even if another adapter retried the `open`.
+   * Runs `listener` once the database is open, before any pending adapter call receives the database. This also holds
+   * if another adapter retried the `open`.
    */
   whenOpen(listener: (database: Database) => void): void {
     if (this.#database === undefined) this.#listeners.push(listener)

@@ -104,7 +104,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return this.#call.session?.token as string
   }
 
-  // Reading
+  // Point reads, which fetch records from the server and decode them.
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('get', options)
@@ -144,7 +144,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return { ...record, value: Buffer.from(data), tag }
   }
 
-  // Writing
+  // Writes, including read-modify-write calls that retry after a conflict.
 
   async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
     checkOptions('put', options)
@@ -208,8 +208,8 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
         if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
         conflicts++
       } catch (error) {
-        // Concurrent writes since the read have filled the sibling limit. This write was not applied, so a retry is
-        // safe.
+        // Since the read, concurrent writes have brought the key to its maximum number of siblings. This write was not
+        // applied, so a retry is safe.
         if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs) throw error
         await backOff(++refusals)
       }
@@ -247,7 +247,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     await this.#client.clear(encodeRange(clearedRange(range)), this.#call)
   }
 
-  // Ranges
+  // Range scans and change streams.
 
   keys(options?: ScanOptions): Results<K> {
     checkOptions('keys', options)
@@ -311,7 +311,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return this.#client.history(this.#call)
   }
 
-  // Indexes
+  // Calls that manage and query secondary indexes.
 
   createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
     return createIndex(this.#indexes, name, options as IndexOptions)
@@ -342,7 +342,10 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 }
 
-/** Drops multi-master records from a snapshot, because the history does not contain their later changes. */
+/**
+ * Drops multi-master records from a change stream's initial snapshot, because the stream would not deliver their later
+ * changes.
+ */
 async function* strongOnly(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator<StoredRecord[], undefined> {
   for await (const records of pages) yield records.filter(({ context }) => context === undefined)
 }

@@ -125,7 +125,10 @@ export interface WatchOptions {
   signal?: AbortSignal
 }
 
-/** Options of `Database.watch` for a resumable change stream, which requires the history. */
+/**
+ * Options of `Database.watch` for a resumable change stream, which requires the change history to be on (see
+ * `Database.history`).
+ */
 export interface StreamOptions extends WatchOptions {
   /**
    * Where the stream starts:
@@ -156,7 +159,10 @@ export type StreamChange<V = unknown, K extends Key = string> = (
   last: boolean
 }
 
-/** Retention limits of the history. An omitted option keeps its current setting if the history is already on. */
+/**
+ * Retention limits of the history, the log of recent writes that change streams read. An omitted option keeps its
+ * current setting if the history is already on.
+ */
 export interface HistoryOptions {
   /**
    * How long changes are retained, in milliseconds. At least 1,000.

@@ -8,7 +8,7 @@ type Listener = (...values: unknown[]) => void
 
 /** Longest time to live, over 100,000 years. A longer one is treated as no expiry. */
 const ttlMaxMs = 2 ** 52
-/** How much longer a namespace marker lives than its record. See `#markerOf`. */
+/** Extra lifetime of the marker record that ties a key to its namespace, beyond the key's own TTL. See `#markerOf`. */
 const markerMarginMs = 60_000
 /** The separator that Keyv 6 puts between namespace and key. */
 const keyv6Separator = '::'
@@ -77,7 +77,7 @@ export class KeyvCaskade {
 
   /** Keyv 5 sets the namespace when it is given this store, and whenever its own namespace changes. */
   set namespace(namespace: string | undefined) {
-    // With at most one Keyv on this store, the new namespace replaces the old one.
+    // If at most one Keyv instance uses this store, the new namespace replaces the old one.
     if (this.#keyvCount <= 1) this.#namespaces.clear()
     this.#namespaces.add(namespace || undefined)
     this.#namespace = namespace
@@ -146,12 +146,14 @@ export class KeyvCaskade {
   }
 
   /**
-   * Reads a key's marker along with the key, so that LRU eviction counts both as used. In an embedded cache, a key
-   * whose marker was evicted is reported as missing, because `clear` could not find it.
+   * Reads a key together with its marker (the record that ties it to its namespace), so that LRU eviction counts both
+   * as used. In an embedded cache, a key whose marker was evicted is reported as missing, because `clear` could not
+   * find that key.
    */
   #withMarker<T>(database: Database, key: string, reading: Promise<T>): Promise<T | undefined> {
     const isCache = caches.has(database)
-    // A server may evict keys too, so remote databases also read the marker.
+    // A server may evict keys too, so a remote database also reads the key's namespace marker, to keep it recently
+    // used.
     const marker = isCache || !('getSync' in database) ? this.#markerOf(key) : undefined
     if (marker === undefined) return reading
     return Promise.all([reading, database.has(marker)]).then(([found, hasMarker]) =>

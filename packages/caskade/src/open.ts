@@ -28,9 +28,9 @@ export interface OpenOptions extends StoreOptions, Encodings, CacheOptions {}
 export type ServerUrl = `caskade://${string}` | `caskades://${string}`
 
 /**
- * Grows the log from its first 1 MiB segment straight to a large one, because flushing small segments costs more than
- * the puts that fill them. The second segment stays below 64 MiB, the size at which a new mapping makes V8 run a full
- * garbage collection.
+ * Default factor by which each log segment is larger than the previous one. It goes from the first 1 MiB segment
+ * straight to a large one, because flushing small segments costs more than the puts that fill them. The second segment
+ * stays below 64 MiB, the size at which a new mapping makes V8 run a full garbage collection.
  */
 const segmentGrowthDefault = 48
 

@@ -4,18 +4,22 @@ import type { Entry, Key } from './database.js'
 import type { Encodings, RecordDecoder } from './record-codec.js'
 
 const [comma, arrayOpen, arrayClose] = [0x2c, 0x5b, 0x5d]
-/** Buffer for pending JSON values. All sinks share it, because each query step finishes before the next one begins. */
+/**
+ * Buffer for JSON values that are not parsed yet. All `QuerySink`s share it, because each finishes its batch of results
+ * before another begins.
+ */
 const json = new Uint8Array(32 << 10)
 /**
- * Buffer for pending keys. It is small because each key sliced from the decoded string keeps that entire string alive.
+ * Buffer for keys that are not decoded yet. They are decoded as one string, which every key sliced from it keeps alive,
+ * so the buffer is small.
  */
 const keyBuffer = new Uint8Array(512)
 const keyEnds = new Uint16Array(keyBuffer.length)
 
 /**
- * Converts the borrowed records of one query step into entries. For speed, small JSON values are buffered and parsed
- * together as one array, and their keys are decoded as one string. Joining values is safe because only valid JSON is
- * indexed.
+ * Converts one batch of an index query's zero-copy records into result entries. For speed, small JSON values are
+ * buffered and parsed together as one array, and their keys are decoded as one string. Joining values is safe because
+ * only valid JSON is indexed.
  */
 export class QuerySink<K extends Key> implements QueryStepSink {
   readonly #decoder: RecordDecoder<K>

@@ -81,7 +81,8 @@ function findJsonViolation(value: unknown, depth: number): JsonViolation | undef
 function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
   if (tag === valueTag.binary) return keptBuffer(bytes, start, end)
   const text = textOf(bytes, start, end)
-  // For a collection, the caller has already replaced the head record with a JSON description.
+  // For a Redis collection (hash, list and so on), the caller has already replaced the stored value with a JSON
+  // representation.
   if (tag === valueTag.json || collectionTypeOf(tag) !== undefined) return JSON.parse(text)
   // Redis clients can store arbitrary bytes, so return a string only if the value is valid UTF-8.
   return isLossless(text, bytes, start, end) ? text : keptBuffer(bytes, start, end)
@@ -115,7 +116,10 @@ function decodeKey(bytes: Uint8Array, start: number, end: number): string {
 const isLossless = (text: string, bytes: Uint8Array, start: number, end: number) =>
   !text.includes(replacementCharacter) || isUtf8(bytes.subarray(start, end))
 
-/** Throws if the record is a Redis collection, which `call` would overwrite with the collection's JSON description. */
+/**
+ * Throws if the record is a Redis collection, such as a hash. Reads return a collection as JSON, so `call` would
+ * overwrite it with that JSON.
+ */
 export function refuseCollection(call: string, record: { readonly tag: number } | undefined): void {
   const type = record && collectionTypeOf(record.tag)
   if (type !== undefined) throw new TypeError(`this key has a ${type}, which ${call} cannot change: use Redis commands`)
@@ -172,7 +176,7 @@ export class RecordDecoder<K extends Key> {
       : decodeValue(bytes, valueStart, valueEnd, tag)
   }
 
-  /** Decodes the value of a record that holds it as a separate array, rather than as a borrowed slice. */
+  /** Decodes a record whose value is its own array, rather than a range within a shared buffer. */
   recordValue({ value, tag }: Pick<StoredRecord, 'value' | 'tag'>, options?: Encodings): unknown {
     return this.value({ bytes: value, valueStart: 0, valueEnd: value.length, tag }, options)
   }

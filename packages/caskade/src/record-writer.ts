@@ -24,8 +24,8 @@ const slackBytes = 64 + depthMax
 const scratch = new Uint8Array(bytesMax + slackBytes)
 const asBuffer = Buffer.from(scratch.buffer)
 /**
- * Preallocated views of the start of `scratch`, by length. The store can copy a complete array without allocating a
- * view.
+ * Preallocated views of the first `length` bytes of `scratch`, indexed by length. Given one, the store copies the whole
+ * array, and so need not allocate a subarray.
  */
 const views = Array.from({ length: 512 }, (_, length) => scratch.subarray(0, length))
 
@@ -155,8 +155,8 @@ function writeName(name: string, at: number): number {
 }
 
 /**
- * Adds the brackets of an array or object. Every element starts with a comma, and the opening bracket overwrites the
- * first.
+ * Adds the brackets of an array or object. Every element was written with a leading comma, so the opening bracket
+ * overwrites the first comma.
  */
 function enclose(start: number, end: number, opening: number, closing: number): number {
   const last = end === start ? end + 1 : end

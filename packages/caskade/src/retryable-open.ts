@@ -2,7 +2,10 @@ import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import type { Database } from './database.js'
 
-/** A call waits for the next attempt if that is due within this time. Otherwise the call fails with the last error. */
+/**
+ * A database call waits for the next retry of a failed `open` if that retry is due within this time. Otherwise the call
+ * fails with the last error.
+ */
 const shortPauseMs = 20
 
 /** The transient errors after which `open` is retried, each with the minimum time between two attempts. */

@@ -63,8 +63,9 @@ export function changesUnder(
 }
 
 /**
- * Returns a function that assigns each change its version, and drops changes to derived records and collection pages.
- * The log stores no hybrid time for a deletion, so a deletion gets a version between those of its neighbours.
+ * Returns a function that assigns each change its version, and drops changes to internal records, such as index entries
+ * and the B-tree pages of Redis collections. The log stores no timestamp for a deletion, so a deletion gets a version
+ * between those of the changes before and after it.
  */
 function versionAssigner(store: Store): (change: Change) => VersionedChange | undefined {
   let latest = store.catalog?.latest ?? 0

@@ -64,9 +64,10 @@ import { runTransaction, type TransactionKey } from './transaction.js'
 /**
  * Implements `EmbeddedDatabase` on an engine `Store`, for `open` with a directory or `:memory:`.
  *
- * It owns the store, its evictor and its page collector, and stops them in `close`. A condition is checked and its
- * write applied in one synchronous step, so no locks are needed. Asynchronous writes then wait for durability and
- * backpressure, and asynchronous reads and writes periodically yield to the event loop.
+ * It owns the store and two background tasks, and stops them in `close`: cache eviction, and a `Collector`, which
+ * deletes the B-tree pages of deleted Redis collections. A condition is checked and its write applied in one
+ * synchronous step, so no locks are needed. Asynchronous writes then wait for durability and backpressure, and
+ * asynchronous reads and writes periodically yield to the event loop.
  */
 export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #store: Store
@@ -74,7 +75,10 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #decoder: RecordDecoder<K>
   readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
-  /** Deletes orphaned collection pages. Only a server creates collections, so most directories need no collector. */
+  /**
+   * Deletes the B-tree pages that deleted Redis collections leave behind. Only a server creates collections, so for
+   * most directories this is `undefined`.
+   */
   readonly #collector: Collector | undefined
   readonly #finishEviction: (() => Promise<void>) | undefined
 
@@ -98,7 +102,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     this.#collector.wake()
   }
 
-  // Reading
+  // Point reads, which run synchronously on the store.
 
   getSync<T>(key: Key, options?: AsBytes): T {
     checkOptions('get', options)
@@ -156,7 +160,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return turn === undefined ? result : resolveAfter([turn], result)
   }
 
-  // Writing
+  // Writes, which are applied synchronously and acknowledged afterwards.
 
   putSync(key: Key, value: V, options?: PutOptions & Condition): number | undefined {
     checkOptions('put', options)
@@ -296,7 +300,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return (durable ?? pause ?? turn) === undefined ? result : resolveAfter([durable, pause, turn], result)
   }
 
-  // Ranges
+  // Range scans and change streams.
 
   keys(options?: ScanOptions): EmbeddedResults<K> {
     checkOptions('keys', options)
@@ -326,7 +330,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     keysOnly: boolean,
     toResult: (record: BorrowedEntry) => T,
   ): EmbeddedResults<T> {
-    // `StoreResults` applies the limit instead of the scan, because hidden records that it skips must not count.
+    // Apply the limit in `StoreResults`, not in the store's scan, because the internal records that `StoreResults`
+    // skips must not count towards it.
     const options = { ...encodeRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
     return new StoreResults(() => this.#store.borrowRange(options), limit, toResult, this.#turn)
   }
@@ -345,7 +350,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     for await (const change of stored) yield this.#decoder.change(change)
   }
 
-  // Indexes
+  // Calls that manage and query secondary indexes.
 
   createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
     return createIndex(this.#indexes, name, options as IndexOptions)
@@ -367,7 +372,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return indexesOf(this.#store)
   }
 
-  // History, backup and closing
+  // Calls that configure the change history, copy the database and close it.
 
   history(options?: HistoryOptions | boolean): Promise<HistoryState> {
     return changeHistory(this.rawHistory, options)

@@ -15,11 +15,17 @@ const skippedPerTurn = 1000
 
 const pageBytes = 256 << 10
 
-/** Whether a scan returns the record. A server's directory also holds hidden records and other Redis databases. */
+/**
+ * Whether a scan shows the record to the user. A directory that a server wrote also holds internal records, and keys of
+ * Redis databases other than 0.
+ */
 const isListed = (entry: Pick<Entry, 'key' | 'tag'>): boolean =>
   recordIs('listed', entry) && databaseOfKey(entry.key) === 0
 
-/** `isListed` for a borrowed record. For an ordinary record, it avoids allocating a view of the key. */
+/**
+ * Whether a scan shows this zero-copy record to the user, as in `isListed`. For an ordinary record, it avoids
+ * allocating a view of the key.
+ */
 function isBorrowedListed({ keyBytes, keyStart, keyEnd, tag }: BorrowedEntry): boolean {
   if (tagIs.listed(tag) && hiddenSpaceOf(keyBytes, keyStart, keyEnd) === 0)
     return databaseOfKey(keyBytes, keyStart, keyEnd) === 0
@@ -43,8 +49,8 @@ export async function* pagesUnder(store: Store, prefix: Uint8Array): AsyncGenera
 }
 
 /**
- * The results of `keys`, `entries` and `scan` on an embedded database. Records are borrowed, so in a forward scan of an
- * on-disk store, `toResult` makes the only copy of a value.
+ * The results of `keys`, `entries` and `scan` on an embedded database. Records are read without copying, so in a
+ * forward scan of an on-disk store, `toResult` makes the only copy of a value.
  */
 export class StoreResults<T> implements EmbeddedResults<T> {
   readonly #scan: () => BorrowedScan

@@ -103,7 +103,8 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
   }
 
   /**
-   * Returns a copy of the key, because the caller may modify its bytes, and the key's name in the read and write sets.
+   * Returns a copy of the key, because the caller may modify its bytes, and the string under which the read and write
+   * sets store that key.
    */
   #prepareKey(key: Key): { name: string; bytes: Uint8Array } {
     if (this.#hasEnded) throw new Error('the transaction has ended: its function must await all that it does with it')

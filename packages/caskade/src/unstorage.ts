@@ -125,8 +125,8 @@ function lazySource({ base, driver: _, ...options }: BaseOptions): DatabaseSourc
       current ??= new AdapterDatabase(open(location, options), { warns: false })
       const used = current
       return used.get().catch((error: unknown) => {
-        // After a failure, the next call starts a new `open`. After a lock timeout, keep this one, whose retries do not
-        // wait for the lock again.
+        // Discard the failed `open`, so that the next call starts a new one. After a lock timeout, keep it instead: its
+        // retries do not wait for the lock again.
         if (current === used && !(error instanceof LockedError)) current = undefined
         throw error
       })

@@ -225,8 +225,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Chooses the connection. A cross-partition command is a slower transaction, so it avoids the leader's main
-   * connection.
+   * Chooses which of the leader's connections to use. A command that spans partitions runs as a slower transaction, so
+   * it gets a secondary connection, where it delays no short commands.
    */
   #routeOf(slots: readonly number[]): 'leader' | 'spare' {
     const map = this.#map
@@ -299,10 +299,11 @@ export class Client implements AsyncDisposable {
     const isStandalone = this.#map.hello.epoch === 0
     const slot = anySlot()
     const poll = (handle: string) => this.#request(['CASKADE.CLEAR', ...bounds, handle], 'read', call, slot)
-    // A session must see the version of each deletion, so it skips the cluster's range job and deletes key by key.
+    // A session must record the version of each deletion, so it deletes key by key instead of using the cluster's
+    // server-side range deletion.
     let reply = isStandalone || call.session !== undefined ? undefined : await this.#clears.run(poll)
-    // In a cluster, CASKADE.CLEAR without a handle deletes nothing. It only checks the permission to delete all keys,
-    // and logs who does so.
+    // In a cluster, CASKADE.CLEAR without a job handle argument deletes nothing. It only checks the permission to
+    // delete all keys, and logs who does so.
     if (isStandalone || bounds[1] === '')
       reply ??= await this.#request(['CASKADE.CLEAR', ...bounds], isStandalone ? 'write' : 'read', call)
     if (reply === 1) return

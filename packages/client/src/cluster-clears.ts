@@ -3,20 +3,24 @@ import { hasCode, unavailable } from './errors.js'
 import type { Reply } from './resp.js'
 
 /**
- * Maximum number of concurrent clears. Their polls share a few connections, so with many more, leases would expire in
- * the queue.
+ * Maximum number of concurrent range deletions. Each must poll the cluster to renew its lease, over a few shared
+ * connections, so with many more the leases would expire while the polls are queued.
  */
 const clearsMax = 8
 /**
- * Maximum number of range jobs for one clear. A new job starts when the previous job's node fails or its lease expires.
+ * Maximum number of server-side deletion jobs for one `clear` call. A new job starts when the previous job's node fails
+ * or its lease expires.
  */
 const jobsMax = 20
 
-/** Sends CASKADE.CLEAR with a job handle, to the same node each time if possible. The empty handle starts a job. */
+/**
+ * Polls a range deletion job: sends CASKADE.CLEAR with the handle from the previous reply, to the same node each time
+ * if possible. An empty handle starts a job.
+ */
 type Poll = (handle: string) => Promise<Reply>
 
 /**
- * Runs a client's clears as range jobs on the cluster's leaders, and polls each to its end. See
+ * Runs a client's `clear` calls as deletion jobs on the cluster's leaders, and polls each job until it finishes. See
  * docs/cluster/range-jobs.md#the-clients-clear.
  */
 export class ClusterClears {

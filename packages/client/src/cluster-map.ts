@@ -13,7 +13,10 @@ interface Hello {
   /** The topology's epoch, or 0 for a standalone node, which lists no `nodes` and no `owners`. */
   readonly epoch: number
   readonly nodes: readonly { number: number; id: string; zone: string; address?: string }[]
-  /** Each partition's replicas as member numbers, the leader first. Absent if the client already has this epoch. */
+  /**
+   * Each partition's replicas as node numbers (see `nodes`), the leader first. Absent if the client already has the
+   * topology of this epoch.
+   */
   readonly owners?: readonly (readonly number[])[]
 }
 
@@ -73,8 +76,8 @@ export class ClusterMap {
   }
 
   /**
-   * Waits for the first seed to respond. If that seed is standalone, the others get `replyTimeoutMs` to report a
-   * cluster.
+   * Waits for the first seed node to respond. If that node is standalone, waits up to `replyTimeoutMs` longer, in case
+   * another seed reports a cluster.
    */
   async #handshake(connections: readonly Connection[]): Promise<void> {
     const replies = connections.map((connection) => connection.request('CASKADE.HELLO', ''))

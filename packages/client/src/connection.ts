@@ -28,8 +28,8 @@ export interface ConnectionOptions {
   onHello(hello: Reply): void
   onFailure(): void
   /**
-   * The address may belong to another cluster, so a rejected login is reported as unavailability, not as wrong
-   * credentials.
+   * Set while the address may still belong to another cluster. A rejected login is then reported as unavailability, not
+   * as wrong credentials.
    */
   readonly isUnconfirmed?: boolean
 }
@@ -38,7 +38,8 @@ export interface ConnectionOptions {
 export const replyTimeoutMs = 2000
 const checkEveryMs = 250
 /**
- * Number of queued commands that triggers a flush before the end of the turn, so that the node can start on them early.
+ * Number of queued commands that triggers a socket write before the end of the event loop turn, so that the node can
+ * start on them early.
  */
 const flushCommandsMax = 64
 

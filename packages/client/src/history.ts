@@ -18,7 +18,10 @@ const retryMs = 100
 const waitMsMax = 5000
 const idleMax = 4
 
-/** Sends history commands to any node. A read may long-poll, so each in-flight request has its own connection. */
+/**
+ * Sends the commands that configure and read the change history to any node. A read may long-poll, so each in-flight
+ * request has its own connection.
+ */
 export class HistoryRequests {
   readonly #map: ClusterMap
   readonly #idle: Connection[] = []

@@ -18,7 +18,7 @@ export class PendingRequests {
   readonly #map: ClusterMap
   readonly #bytesMax: number
   readonly #all = new Set<Request>()
-  /** Requests that are not queued on a connection, because they await a retry or the end of a hold. */
+  /** Requests that are not queued on a connection, because they await a retry or are held back by `holdUntil`. */
   readonly #waiting = new Set<Request>()
   /** Requests by abort signal, so that each signal needs only one listener. */
   readonly #bySignal = new Map<AbortSignal, Set<Request>>()

@@ -9,8 +9,8 @@ export interface RequestPlan<T> {
   readonly command: Encoded
   readonly slot: number
   /**
-   * `leader`: the leader's main connection. `owner`: any replica. `spare`: a secondary connection to the leader, for
-   * slow commands.
+   * Where the command is sent. `leader`: the leader's main connection. `owner`: any replica. `spare`: a secondary
+   * connection to the leader, for slow commands.
    */
   readonly route: 'leader' | 'owner' | 'spare'
   /** Determines the retry rule: a `write` without an idempotency token is resent only if it has certainly not run. */
@@ -27,7 +27,10 @@ interface RequestTracker {
 
 /** Estimated memory of a request, in addition to its command. */
 const requestBytes = 1000
-/** The lowest assumed bandwidth. A large command's reply timeout grows by its transfer time at this rate. */
+/**
+ * The lowest assumed bandwidth. A command's reply timeout is extended by the time that sending its bytes takes at this
+ * rate.
+ */
 const slowBytesPerMs = 1000
 
 /**

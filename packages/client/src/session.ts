@@ -11,7 +11,10 @@
  * ```
  */
 export class Session {
-  /** The version from the token, which applies to every slot without an entry in `#bySlot`. */
+  /**
+   * The version from the session token given to the constructor. It applies to every hash slot without an entry in
+   * `#bySlot`.
+   */
   readonly #initialVersion: number
   readonly #bySlot = new Map<number, number>()
   #latest: number

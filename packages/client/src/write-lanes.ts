@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto'
 
-/** Number of slots that share a free list of lanes: the size of a partition with the default of 1,024 partitions. */
+/**
+ * Number of hash slots that share a free list of lanes (the reusable ids in idempotency tokens). It is the size of one
+ * partition, with the default of 1,024 partitions.
+ */
 const slotsPerGroup = 16
-/** Maximum number of free lanes kept for one group of slots. */
+/** Maximum number of unused lanes (the reusable ids in idempotency tokens) kept for one group of hash slots. */
 const freeLanesMax = 1024
 
 /**
@@ -14,12 +17,15 @@ const freeLanesMax = 1024
  */
 export class WriteLanes {
   readonly #clientId = randomBytes(12).toString('base64url')
-  /** The free lanes of each group of slots. */
+  /** The unused lanes (reusable idempotency token ids) of each group of hash slots. */
   readonly #free: string[][] = []
   #lanes = 0
   #serial = 0
 
-  /** Returns a token for a write to `slot`. Call its `release` once the write will not be retried again. */
+  /**
+   * Returns an idempotency token for a write to hash slot `slot`. Call its `release` once the write will not be retried
+   * again.
+   */
   acquire(slot: number): { lane: string; serial: number; release: () => void } {
     const group = Math.floor(slot / slotsPerGroup)
     this.#free[group] ??= []

@@ -354,7 +354,8 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     const reset = (): void => {
       this.#closing = new AbortController()
     }
-    // Return the original promise: a derived one would settle only after a queued `open()` had changed the status.
+    // Return the original promise: one chained with `then` would settle only after a queued `open()` had changed the
+    // database's status.
     closed.then(reset, reset)
     return closed
   }

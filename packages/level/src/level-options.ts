@@ -187,7 +187,8 @@ export interface StartEndOptions<K> {
 }
 
 /**
- * Smaller than the engine's default, because programs often have many databases open, and each allocates a log segment.
+ * Default log segment size. It is smaller than the engine's default, because programs often have many databases open,
+ * and each allocates a segment.
  */
 const writeBufferSizeDefault = 16 << 20
 

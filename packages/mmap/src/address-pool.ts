@@ -13,9 +13,12 @@ import { keepMapped, unmapWhenCollected } from './unmap-later.js'
  * size.
  */
 const hugePageBytes = 2 << 20
-/** Upper bound on a range's size. Below it, V8 represents an offset as a small integer (Smi). */
+/** Upper bound on the size of a reserved address range. Below it, V8 represents an offset as a small integer (Smi). */
 const offsetLimit = 2 ** 31
-/** Headroom that `rangeBytes` leaves for the program's other buffers. */
+/**
+ * Margin that `rangeBytes` subtracts from the size of a reserved address range, to leave room for the program's other
+ * buffers.
+ */
 const otherBuffersBytes = 192 << 20
 /**
  * Free address space required to reserve a range. Where addresses are scarce (`ulimit -v`), the heap and threads need
@@ -43,8 +46,8 @@ export function mapInPool(
   extent: number,
   mapAt: (address: number) => boolean,
 ): { range: AddressRange; address: number } | undefined {
-  // Pool only in Node's main thread. A worker may exit before its ranges are collected, and the sizes here are tuned
-  // for Node's collector.
+  // Use the address pool only in Node's main thread. A worker may exit before its address ranges are garbage-collected,
+  // and the sizes here are tuned for Node's garbage collector.
   if (!isMainThread || 'bun' in process.versions || 'deno' in process.versions) return undefined
   const step = extent < hugePageBytes ? calls.pageSize : hugePageBytes
   if (current === undefined || roundUp(nextAddress, step) + extent > current.base + current.buffer.byteLength) {

@@ -313,7 +313,7 @@ test('readCached reads what is in the page cache, up to the end of the file', ()
     expect(readCached(fd, target, 5)).toBe(content.length - 5)
     expect(Buffer.compare(target.subarray(0, -5), content.subarray(5))).toBe(0)
   } catch (error) {
-    // The temporary directory may be on tmpfs or overlayfs.
+    // The temporary directory may be on tmpfs or overlayfs, where non-blocking reads can be unsupported.
     expect(error).toMatchObject({ syscall: 'preadv2', code: expect.stringMatching(/^E(OPNOTSUPP|NOSYS)$/) })
   }
   closeSync(fd)

@@ -432,7 +432,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       })
 
       test('of many records, in both directions', async () => {
-        // A server's hidden records sort between the first of these keys.
+        // Add keys that sort on both sides of a server's internal records, which scans must skip.
         const many = ['\0a', '\0caskade\0e', '\0z', ...Array.from({ length: 1100 }, (_, i) => `${1000 + i}`)]
         await Promise.all(many.map((key) => db.put(key, 1)))
         expect(await db.keys().toArray()).toEqual([...many, ...all])

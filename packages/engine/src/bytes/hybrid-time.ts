@@ -33,7 +33,8 @@ export const writtenAtOf = ({ stamp }: { readonly stamp: number }): number =>
   stamp < versionMin ? stamp : wallMsOf(stamp)
 
 /**
- * Returns an entry's stamp: its assigned version, or else its write time. The inverse of `versionOf` and `writtenAtOf`.
+ * Returns the number stored with a record about its write (its stamp): the assigned version, or else the write time.
+ * The inverse of `versionOf` and `writtenAtOf`.
  */
 export const stampOf = ({ version, writtenAt }: { readonly version: number; readonly writtenAt: number }): number =>
   version < versionMin ? writtenAt : version

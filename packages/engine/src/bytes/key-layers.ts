@@ -9,18 +9,23 @@ import { sharedLength } from './bytes.js'
  */
 
 const wordBytes = 6
-/** Maximum number of keys that may share a word without getting a child layer. The caller compares such ties itself. */
+/**
+ * Maximum number of keys that may share their next six bytes without getting a child trie node. The caller compares
+ * such keys itself.
+ */
 const tiedMax = 2
-/** Limits on the nesting depth and on a layer's prefix length, which bound the time and memory spent on long keys. */
+/**
+ * Limits on the trie's depth and on a trie node's prefix length, which bound the time and memory spent on long keys.
+ */
 const depthMax = 8
 const prefixBytesMax = 256
 /**
- * A layer's words form groups of 16. A search first selects a group from a separate array of each group's first word,
- * which is small enough to stay in the CPU cache.
+ * A trie node's words (six key bytes as a number) form groups of 16. A search first selects a group from a separate
+ * array of each group's first word, which is small enough to stay in the CPU cache.
  */
 const groupShift = 4
 
-// Field offsets within a layer's header in `BuiltLayers.heads`.
+// Field offsets within a trie node's header in `BuiltLayers.heads`.
 const firstKeyAt = 0
 const keyCountAt = 1
 const firstWordAt = 2
@@ -39,16 +44,21 @@ export interface SortedKeys {
 /** The arrays of a `KeyLayers`. They are plain data, so that a worker thread can build them. */
 export interface BuiltLayers {
   readonly heads: Int32Array
-  /** Each layer's distinct words in ascending order, followed by infinity as a sentinel. */
+  /**
+   * Each trie node's distinct words (six key bytes as a number) in ascending order, followed by infinity as a sentinel.
+   */
   readonly words: Float64Array
   readonly groups: Float64Array
-  /** Two numbers per word: the index of its first key, and the offset of its child layer in `heads` (0 if none). */
+  /**
+   * Two numbers per entry of `words`: the index of the first key with that word, and the offset of the child trie node
+   * in `heads` (0 if none).
+   */
   readonly links: Int32Array
 }
 
 /**
- * Reads six bytes as a big-endian number, padded with zeros. A smaller word implies a smaller key, but equal words do
- * not imply equal keys.
+ * Reads six key bytes as a big-endian number (a "word"), padded with zeros. A smaller word implies a smaller key, but
+ * equal words do not imply equal keys.
  */
 function wordOf(bytes: Uint8Array, at: number, end: number): number {
   if (at + wordBytes <= end) {
@@ -124,8 +134,8 @@ function lastBelow(numbers: Float64Array, first: number, count: number, word: nu
 }
 
 /**
- * A stepwise version of `KeyLayers.groupOf`. The caller interleaves the searches for several keys, so that their cache
- * misses overlap.
+ * The binary search of `KeyLayers.groupOf`, run one step at a time. The caller interleaves the searches for several
+ * keys, so that their cache misses overlap.
  */
 export class GroupSearch {
   groups: Float64Array = new Float64Array(1)
@@ -147,9 +157,9 @@ export class GroupSearch {
 }
 
 /**
- * Finds a key's position among immutable sorted keys, using the arrays from `buildLayers`. Table block indexes, sorted
- * memtable runs and the table search of a version use it. It does not store entire keys, so the caller must compare any
- * `tied` keys itself.
+ * Finds a key's position among immutable sorted keys, using the trie from `buildLayers`. It serves table block indexes,
+ * sorted memtable runs, and the search for the table that covers a key. It does not store entire keys, so the caller
+ * must itself compare the keys that a search leaves undecided (`tied`).
  */
 export class KeyLayers {
   /**
@@ -161,7 +171,7 @@ export class KeyLayers {
   readonly #words: Float64Array
   readonly #groups: Float64Array
   readonly #links: Int32Array
-  // Fields of the root layer, cached because reading them from `#heads` would cause two more cache misses.
+  // Fields of the trie's root node, cached because reading them from `#heads` would cause two more cache misses.
   readonly #prefixLength: number
   readonly #groupCount: number
 
@@ -178,7 +188,10 @@ export class KeyLayers {
     return this.#heads.byteLength + this.#words.byteLength + this.#groups.byteLength + this.#links.byteLength
   }
 
-  /** Returns the index of the first word in the root layer's group that `find` would search for this key. */
+  /**
+   * Runs the first step of `find`: returns the start index of the group of 16 entries in the trie's root node that must
+   * be searched for this key.
+   */
   groupOf(source: Uint8Array, start: number, end: number): number {
     const word = wordOf(source, start + this.#prefixLength, end)
     return lastBelow(this.#groups, 0, this.#groupCount, word) << groupShift
@@ -192,8 +205,8 @@ export class KeyLayers {
   }
 
   /**
-   * Prefetches a group of words into the CPU cache, together with the matching part of `pairs`, which holds two numbers
-   * per key plus two at the end. The return value is meaningless.
+   * Prefetches a group of 16 entries of the trie's root node into the CPU cache, together with the matching part of
+   * `pairs`, which holds two numbers per key plus two at the end. The return value is meaningless.
    */
   touch(group: number, pairs: Uint32Array): number {
     const words = this.#words
@@ -232,7 +245,8 @@ export class KeyLayers {
           : (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
       let position = lastBelow(words, firstWord + groupStart, Math.min(1 << groupShift, wordCount - groupStart), word)
       position += +(words[position]! < word)
-      // If all keys have distinct words, compute the key index directly, which avoids a cache miss in `links`.
+      // If each key in this trie node has its own entry in `words`, compute the key index directly, which avoids a
+      // cache miss in `links`.
       if (words[position] !== word)
         return wordCount === keyCount ? firstKey + position - firstWord : links[2 * position]!
       head = links[2 * position + 1]!

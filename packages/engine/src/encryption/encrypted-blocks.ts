@@ -5,8 +5,8 @@ import { checkKeyIsGiven, headerBytes, keyIdsIn, newHeader, openHeader, partOver
 
 /*
  * Encryption for auxiliary files, such as `BUCKETS`, that consist of non-empty blocks. The encrypted file is also a
- * list of blocks: the header, one encrypted part per block with the block number as its offset, and a final empty part,
- * which makes truncation detectable.
+ * list of blocks: the header, one AES-GCM message ("part") per block with the block number in its nonce, and a final
+ * empty message, which makes truncation detectable.
  */
 
 type Blocks = AsyncIterable<Uint8Array>

@@ -20,7 +20,7 @@ const keyIdAt = 16
 const randomAt = 24
 const checkAt = 56
 export const headerBytes = 2 * copyBytes
-/** Bytes that an encrypted part adds to its content. */
+/** Bytes that each AES-GCM message ("part") of an encrypted file adds to its content: the nonce and the tag. */
 export const partOverhead = nonceBytes + tagBytes
 
 /** The user's encryption keys, and the AES-GCM implementation to use. */
@@ -30,8 +30,8 @@ export interface Secrets {
 }
 
 /**
- * Derives a file's key and a 16-byte key check value from a header copy. The file name is an input, so that one file
- * cannot be substituted for another.
+ * Derives a file's key and a 16-byte key check value from one of the two copies of its header. The file name is an
+ * input, so that one file cannot be substituted for another.
  */
 function derive(key: Uint8Array, copy: Uint8Array, name: string): { fileKey: Uint8Array; check: Uint8Array } {
   const info = Buffer.concat([copy.subarray(0, randomAt), Buffer.from(name)])
@@ -39,12 +39,12 @@ function derive(key: Uint8Array, copy: Uint8Array, name: string): { fileKey: Uin
   return { fileKey: derived.subarray(0, 32), check: derived.subarray(32) }
 }
 
-/** Encrypts (`seal`) and decrypts (`open`) the parts of one file. */
+/** Encrypts (`seal`) and decrypts (`open`) the AES-GCM messages ("parts") of which one file consists. */
 export class PartCipher {
   readonly #cipher: AesGcm
   readonly #nonce = new Uint8Array(nonceBytes)
   readonly #nonceView = viewOf(this.#nonce)
-  /** Nonce counter. It increases with each part, so that a retried write never reuses a nonce. */
+  /** Nonce counter. It increases with each encrypted message, so that a retried write never reuses a nonce. */
   #count = randomInt(2 ** 32)
 
   constructor(newCipher: NewAesGcm, fileKey: Uint8Array) {
@@ -53,8 +53,8 @@ export class PartCipher {
   }
 
   /**
-   * Encrypts one part into `length + partOverhead` bytes at `stored[at]`. `offset` is the content's offset in the
-   * plaintext file.
+   * Encrypts `length` bytes as one AES-GCM message ("part") of `length + partOverhead` bytes at `stored[at]`. `offset`
+   * is the content's offset in the plaintext file.
    */
   seal(offset: number, source: Uint8Array, start: number, length: number, stored: Uint8Array, at: number): void {
     const nonce = this.#nonce
@@ -67,8 +67,8 @@ export class PartCipher {
   }
 
   /**
-   * Decrypts the part at `stored[at]` into `target[start]`. Returns `false` if its offset, length or tag does not
-   * match, in which case the output must not be used.
+   * Decrypts the AES-GCM message ("part") at `stored[at]` into `target[start]`. Returns `false` if its offset, length
+   * or tag does not match, in which case the output must not be used.
    */
   open(offset: number, length: number, stored: Uint8Array, at: number, target: Uint8Array, start: number): boolean {
     const nonce = this.#nonce
@@ -161,6 +161,7 @@ export function checkKeyIsGiven(keys: KeyRing | undefined, header: Uint8Array, p
 }
 
 /**
- * Filler that readers return for bytes that cannot be decrypted. It never forms a valid header, frame or manifest edit.
+ * Filler that readers return for bytes that cannot be decrypted. It never forms a valid file header, log write or
+ * manifest edit.
  */
 export const damagedByte = 0xff

@@ -13,7 +13,7 @@ import { encryptedManifestPrefix } from './encrypted-names.js'
 
 const partsStart = encryptedManifestPrefix.length + headerBytes
 
-/** Writes an encrypted manifest. Each `append` call becomes one encrypted part. */
+/** Writes an encrypted manifest. Each `append` call becomes one AES-GCM message. */
 export class EncryptedManifestWriter implements AppendFile {
   length = 0
   readonly #file: AppendFile
@@ -53,8 +53,8 @@ export class EncryptedManifestWriter implements AppendFile {
 }
 
 /**
- * Decrypts a manifest up to its first torn or corrupt part. The remainder is returned as `damagedByte`, which is never
- * a valid edit.
+ * Decrypts a manifest up to its first torn or corrupt AES-GCM message. The remainder is filled with `damagedByte`,
+ * which never forms a valid edit.
  */
 export function decryptManifest(file: ReadFile, header: OpenedHeader | undefined): Uint8Array {
   const stored = new Uint8Array(file.size)

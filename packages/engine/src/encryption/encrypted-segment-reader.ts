@@ -13,39 +13,40 @@ import {
   watermarks,
 } from './segment-layout.js'
 
-/** Size of one file read. A longer part is still read in one call. */
+/** Size of one file read. A longer AES-GCM message is still read in one call. */
 const windowBytes = 64 << 10
 /** Approximate distance between seek points, which bounds how far before the requested offset a read must start. */
 const seekPointBytes = 32 << 10
 const zeros = new Uint8Array(windowBytes)
 
-/** A range of the segment that contains no valid part. */
+/** A torn or corrupt range of an encrypted log segment, which contains no valid AES-GCM message. */
 interface Gap {
   /** Plaintext offset at which the gap ends. The bytes in the gap read as `damagedByte`. */
   readonly end: number
-  /** The first valid part after the gap, or `undefined` if only zeros follow. */
+  /** Position of the first valid AES-GCM message after the corrupt range, or `undefined` if only zeros follow. */
   readonly next: PartPosition | undefined
 }
 
 /**
- * Presents an encrypted segment as its plaintext. A torn or corrupt frame reads as `damagedByte`, and reading resumes
- * at the next valid part. The log's usual recovery rules can therefore distinguish a torn tail from corruption.
+ * Presents an encrypted log segment as its plaintext. Each write (frame) is one AES-GCM message ("part"). A torn or
+ * corrupt one reads as `damagedByte`, and reading resumes at the next valid one. The log's usual recovery rules can
+ * therefore distinguish a torn tail from corruption.
  */
 export class EncryptedSegmentReader implements ReadFile {
   readonly size: number
   readonly mapping: undefined
   readonly #file: ReadFile
   readonly #header: OpenedHeader | undefined
-  /** Known start positions of parts, in ascending order. */
+  /** Known start positions of AES-GCM messages in the file, in ascending order. */
   readonly #seekPoints = [firstPartPosition()]
-  /** Gaps found so far, keyed by their start offset in the encrypted file. */
+  /** Torn or corrupt ranges found so far, keyed by their start offset in the encrypted file. */
   readonly #gaps = new Map<number, Gap>()
   #window = new Uint8Array(0)
   #view = viewOf(this.#window)
   #windowAt = 0
   #windowEnd = 0
   /**
-   * Plaintext of the most recently cached part, for reads that cover only some of it. `#cachedAt` is the part's file
+   * Plaintext of one AES-GCM message, cached for reads that cover only some of it. `#cachedAt` is the message's file
    * offset, or 0 if nothing is cached.
    */
   #cachedPart = new Uint8Array(0)
@@ -81,7 +82,7 @@ export class EncryptedSegmentReader implements ReadFile {
     ) {
       const length = this.#lengthAt(position)
       if (length > 0 && this.#readPart(position, length, target, offset)) {
-        // Stop at the seal. Any bytes after it are left over from a torn frame.
+        // Stop at the seal, the empty frame that ends a segment. Any bytes after it are left over from a torn write.
         if (length === frameHeaderBytes) return
         advancePastPart(position, length)
         continue
@@ -106,8 +107,8 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Returns the position after all parts that start before `offset`, which is where a part for `offset` would be
-   * written.
+   * Returns the position after all AES-GCM messages that start before plaintext offset `offset`, which is where a
+   * message for `offset` would be written.
    */
   positionOf(offset: number): PartPosition {
     for (let position = this.#positionBefore(offset); ; ) {
@@ -123,9 +124,9 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Returns the position of a part at or before `offset`. It skips parts without decrypting them, as long as each next
-   * part starts where expected. Trusting these headers is safe, because the tag authenticates a part's offset when it
-   * is read.
+   * Returns the position of an AES-GCM message at or before plaintext offset `offset`. It skips messages without
+   * decrypting them, as long as each next one starts where expected. Trusting their headers is safe, because the tag
+   * authenticates a message's offset when that message is decrypted.
    */
   #positionBefore(offset: number): PartPosition {
     const seekPoints = this.#seekPoints
@@ -148,7 +149,10 @@ export class EncryptedSegmentReader implements ReadFile {
     return position
   }
 
-  /** Returns the content length from the part header at this position, or 0 if there is no plausible header. */
+  /**
+   * Returns the content length from the header of the AES-GCM message at this position, or 0 if there is no plausible
+   * header.
+   */
   #lengthAt({ offset, at }: PartPosition): number {
     if (at + partOverhead > this.#file.size) return 0
     const windowOffset = this.#load(at, 8)
@@ -158,8 +162,8 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Decrypts the bytes of a part that overlap `target`, which starts at plaintext offset `offset`. Returns `false` if
-   * the tag is wrong.
+   * Decrypts the bytes of one AES-GCM message that overlap `target`, which starts at plaintext offset `offset`. Returns
+   * `false` if the tag is wrong.
    */
   #readPart(position: PartPosition, length: number, target: Uint8Array, offset: number): boolean {
     const start = position.offset - offset
@@ -209,8 +213,8 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Scans every aligned offset after `from` for the next valid part. A candidate's distance from `from` in the file
-   * must exceed its distance in the plaintext by a multiple of `partOverhead`.
+   * Scans every aligned offset after `from` for the next valid AES-GCM message. Each message adds `partOverhead` bytes,
+   * so a candidate's distance from `from` in the file must exceed its distance in the plaintext by a multiple of that.
    */
   #search(from: PartPosition): Gap {
     const { size } = this.#file
@@ -248,8 +252,8 @@ export class EncryptedSegmentReader implements ReadFile {
 }
 
 /**
- * Whether a buffer is long enough to reuse, and not oversized. A buffer that grew for one long part is replaced
- * afterwards.
+ * Whether a buffer is long enough to reuse, and not oversized. A buffer that grew for one long AES-GCM message is
+ * replaced afterwards.
  */
 const isReusable = (buffer: Uint8Array, length: number): boolean =>
   buffer.length >= length && buffer.length <= Math.max(length, 16 * windowBytes)

@@ -22,8 +22,9 @@ export interface ResumedSegment {
 }
 
 /**
- * An encrypted segment that is open for writing. `bytes` is a private plaintext buffer, and `commit` encrypts a frame
- * from it into the file's mapping, without a system call. Frames must be committed in order, one per call.
+ * An encrypted log segment that is open for writing. `bytes` is a private plaintext buffer, and `commit` encrypts one
+ * frame (a write or atomic batch) from it into the file's mapping, without a system call. Frames must be committed in
+ * order, one per call.
  */
 export class EncryptedSegment implements SegmentFile {
   readonly capacity: number
@@ -59,8 +60,8 @@ export class EncryptedSegment implements SegmentFile {
   }
 
   /**
-   * Allocates disk space up to plaintext offset `end`, plus the overhead of the parts written so far. If later parts
-   * need more space, `commit` allocates it.
+   * Allocates disk space up to plaintext offset `end`, plus the encryption overhead of the writes so far. If later
+   * writes need more space, `commit` allocates it.
    */
   allocate(end: number): void {
     const { offset, at } = this.#position
@@ -84,7 +85,10 @@ export class EncryptedSegment implements SegmentFile {
     advancePastPart(this.#position, end - start)
   }
 
-  /** Seeks to the end of the existing frames, in order to seal a segment that an earlier process wrote. */
+  /**
+   * Seeks to the end of the existing writes, so that an end marker (seal) can be appended to a segment that an earlier
+   * process wrote.
+   */
   #moveTo(offset: number): void {
     const position = this.#resumed?.positionOf(offset)
     if (position?.offset !== offset)

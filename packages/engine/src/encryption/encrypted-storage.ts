@@ -79,7 +79,8 @@ class EncryptedFiles {
   }
 
   /**
-   * Among encrypted files, this supports only truncating a segment, after the last frame that starts before `length`.
+   * Truncates a file and opens it for appending. Among encrypted files, it supports only log segments, which it
+   * truncates after the last write that starts before `length`. Appending to them throws.
    */
   append(path: string, length: number): AppendFile {
     const encryptable = encryptableFileOf(path)
@@ -143,7 +144,8 @@ class EncryptedFiles {
     // A call with `alreadyAllocated` only allocates space, so it needs no cipher.
     const resumed = alreadyAllocated === undefined ? this.#resumed(path, encryptable) : undefined
     try {
-      // The allocated range must cover all existing parts, because later allocations may write zeros beyond it.
+      // The allocated range must cover all existing ciphertext, because later allocations may write zeros after that
+      // range.
       const stored = resumed === undefined ? allocated : resumed.positionOf(allocated).at + sealPartBytes
       const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), alreadyAllocated)
       return new EncryptedSegment(file, this.#secrets, encryptable.name, allocated, resumed)

@@ -11,12 +11,12 @@ import {
 } from './encrypted-file-format.js'
 
 /**
- * Plaintext size of every part of a table except the last. The fixed size lets a reader locate any byte without an
- * index.
+ * Plaintext size of every AES-GCM message ("part") of a table except the last. The fixed size lets a reader locate any
+ * byte without an index.
  */
 const partBytes = 4096
 const storedPartBytes = partBytes + partOverhead
-/** Maximum number of parts per file read or write. */
+/** Maximum number of 4 KiB AES-GCM messages per file read or write. */
 const partsMax = 256
 /**
  * Length of a table's magic. If a copy of the encryption header is corrupt, these bytes read as zeros, so that the
@@ -40,15 +40,15 @@ function scratch(): Uint8Array {
 }
 
 /**
- * Writes an encrypted table in fixed-size parts. The first sync writes the final, shorter part. After that, or after a
- * failed write, appends throw.
+ * Writes an encrypted table as fixed-size AES-GCM messages ("parts"). The first sync writes the final, shorter message.
+ * After that, or after a failed write, appends throw.
  */
 export class EncryptedTableWriter implements AppendFile {
   length = 0
   readonly #file: AppendFile
   readonly #header: Uint8Array
   readonly #cipher: PartCipher
-  /** Plaintext buffered after the last full part. */
+  /** Plaintext that is buffered until it fills the next fixed-size AES-GCM message. */
   readonly #tail = new Uint8Array(partBytes)
   /** Number of encrypted bytes in the scratch buffer that are not written yet. */
   #pending = 0
@@ -125,9 +125,9 @@ export class EncryptedTableWriter implements AppendFile {
 }
 
 /**
- * Presents an encrypted table as its plaintext. A part with a wrong tag reads as random bytes, and `isForged` reports
- * it. One read can therefore span both corrupt and intact blocks, as in a plaintext file, and only the corrupt blocks
- * are rejected.
+ * Presents an encrypted table as its plaintext. An AES-GCM message with a wrong tag reads as random bytes, and
+ * `isForged` reports it. One read can therefore span both corrupt and intact blocks, as in a plaintext file, and only
+ * the corrupt blocks are rejected.
  */
 export class EncryptedTable implements ReadFile {
   readonly size: number
@@ -135,7 +135,7 @@ export class EncryptedTable implements ReadFile {
   readonly readNow?: NonNullable<ReadFile['readNow']>
   readonly #file: ReadFile
   readonly #header: OpenedHeader | undefined
-  /** Indexes of the parts whose tag was wrong when they were last read. */
+  /** Indexes of the table's AES-GCM messages whose tag was wrong when they were last read. */
   readonly #forged = new Set<number>()
   #isClosed = false
 
@@ -189,8 +189,8 @@ export class EncryptedTable implements ReadFile {
   }
 
   /**
-   * Decrypts the plaintext range `[from, to)` into `target[start]`. `stored` starts with the part that contains byte
-   * `from`.
+   * Decrypts the plaintext range `[from, to)` into `target[start]`. `stored` starts with the AES-GCM message that
+   * contains byte `from`.
    */
   #decrypt(stored: Uint8Array, from: number, to: number, target: Uint8Array, start: number): void {
     for (let part = Math.floor(from / partBytes), at = 0; part * partBytes < to; part++, at += storedPartBytes) {

@@ -162,7 +162,7 @@ describe('a changed byte', async () => {
     }
     const disk = copyOf(intact)
     const [segment] = encryptableFiles.findLast(([name]) => name.endsWith('.log'))!
-    // Corrupt the first part's length, so that the reader must search for the second part.
+    // Corrupt the length of the first AES-GCM message, so that the reader must search for the second.
     disk.contentOf(`/store/${segment}`)[framesStart + 4]! ^= 8
     await repair(encryptedOn(disk))
     const found = (await readAll(disk)) as Map<string, string>

@@ -77,8 +77,8 @@ export async function rewriteFiles(
 }
 
 /**
- * Copies a segment into an encrypted file, with one part per valid frame. Torn and corrupt bytes keep their offsets,
- * and are included in the next frame's part.
+ * Copies a log segment into an encrypted file, with one AES-GCM message per valid frame (write or atomic batch). Torn
+ * and corrupt bytes keep their offsets, and are included in the next valid frame's message.
  */
 function copySegment(source: Storage, from: string, target: Storage, to: string): void {
   const plain = readWhole(source, from)

@@ -10,22 +10,28 @@ import { headerBytes, partOverhead } from './encrypted-file-format.js'
 
 export const plainHeaderBytes = 32
 export const plainHeaderAt = headerBytes
-/** The range of the watermarks in the plaintext segment, and the `shift` to their offset in the encrypted file. */
+/**
+ * Byte range of the fsync watermarks in the plaintext segment's header page, and the `shift` to add for their offset in
+ * the encrypted file.
+ */
 export const watermarks = { start: 64, end: 140, shift: 192 } as const
 
 /**
- * Size of an encrypted seal. This much space is always kept allocated, so that a segment can be sealed on a full disk.
+ * Encrypted size of the seal, the marker that ends a log segment. This space is always kept allocated, so that a
+ * segment can be ended on a full disk.
  */
 export const sealPartBytes = sealBytes + partOverhead
 
 /**
- * Returns the file size for a plaintext capacity. Doubling suffices, because a frame has at least 32 bytes, more than
- * `partOverhead`. The unused rest of the file stays sparse.
+ * Returns the encrypted file size for a segment's plaintext capacity. Doubling suffices, because each write takes at
+ * least 32 bytes, more than the `partOverhead` that encrypting it adds. The unused rest of the file stays sparse.
  */
 export const storedCapacityFor = (capacity: number): number => 2 * capacity
 export const capacityIn = (storedCapacity: number): number => Math.floor(storedCapacity / 2)
 
-/** A boundary between two parts: `offset` in the plaintext segment, and `at` in the encrypted file. */
+/**
+ * A boundary between two AES-GCM messages ("parts"): `offset` in the plaintext segment, and `at` in the encrypted file.
+ */
 export interface PartPosition {
   offset: number
   at: number
@@ -33,7 +39,7 @@ export interface PartPosition {
 
 export const firstPartPosition = (): PartPosition => ({ offset: framesStart, at: framesStart })
 
-/** Advances `position` past the part that starts there, whose content has `length` bytes. */
+/** Advances `position` past the AES-GCM message that starts there, whose content has `length` bytes. */
 export function advancePastPart(position: PartPosition, length: number): void {
   const aligned = (length + 7) & ~7
   position.offset += aligned

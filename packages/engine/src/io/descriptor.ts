@@ -20,7 +20,10 @@ export class Descriptor {
   readonly fd: number
   #open = true
   #syncFailure: CaskadeError | undefined
-  /** The most recent `syncLater`. These syncs run one at a time, so that all later ones see a failure. */
+  /**
+   * Settles when the most recent `syncLater` has finished. These fsyncs run one at a time, so that after one fails, all
+   * later ones fail too.
+   */
   #syncing: Promise<void> = Promise.resolve()
   /** Number of asynchronous syncs and reads in flight. */
   #pending = 0

@@ -11,14 +11,15 @@ import type { MappedPages, PageLoader } from './storage.js'
  */
 const stepBytes = 2 << 20
 /**
- * How far ahead of the load position small pages are evicted, so that they are gone before the kernel's readahead
- * arrives.
+ * How far ahead of the load position cached small pages are evicted. They prevent huge pages, so they must be gone
+ * before the kernel's readahead reaches them.
  */
 const aheadBytes = 3 * stepBytes
 
 /**
- * The `PageLoader` for real files. It reads from disk through a separate mapping that requests huge pages. Giving that
- * advice on the target mapping would make each later fault on an evicted page block its thread for a 4 MiB read.
+ * The `PageLoader` for real files, which prefaults the mapping that readers use. It reads from disk through a separate
+ * mapping that requests huge pages. Requesting them on the readers' mapping would make each later fault on an evicted
+ * page block its thread for a 4 MiB read.
  */
 export class NodePageLoader implements PageLoader {
   readonly #mmap: MmapModule
@@ -64,14 +65,15 @@ export class NodePageLoader implements PageLoader {
     const isRead = hugeMapping.populate(start, length)
     // Release each step's pages right away, or `close` would unmap all of them in one long call.
     hugeMapping.advise('dont-need', start, length)
-    // Release the target's pages too: a page table left by earlier faults would prevent a huge page entry.
+    // Also release this range in the mapping that readers use (`#target`): a page table left there by earlier faults
+    // would prevent a huge page entry.
     if (start + length <= this.#coldBytes) this.#mmap.releasePages(this.#target, start, length)
     return isRead
   }
 
   /**
-   * Evicts partly cached 2 MiB ranges. A single cached small page, such as a client read leaves, prevents a huge page
-   * there.
+   * Evicts partly cached 2 MiB ranges from the page cache. A single cached small page, for example from a client's
+   * read, would prevent a huge page in its range.
    */
   #evictSmallPages(hugeMapping: Mapping, end: number): void {
     for (; this.#evictedTo + stepBytes <= end; this.#evictedTo += stepBytes) {

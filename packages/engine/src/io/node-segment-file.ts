@@ -23,7 +23,8 @@ const closedLaterBytesMin = 16 << 20
 /** The size of a huge page. */
 const hugeBytes = 2 << 20
 /**
- * How many bytes ahead of each 2 MiB boundary the writer decides whether to use a huge page. Few records are longer.
+ * How many bytes before each 2 MiB boundary the writer decides whether to use a huge page there. Few records are
+ * longer, so a write rarely crosses the boundary before the decision.
  */
 const hugeDecisionLeadBytes = 64 << 10
 /**

@@ -13,7 +13,7 @@ test.skipIf(process.platform !== 'linux').each(['auto', 'off'] as const)(
     witness.set(2 ** 40 + 1)
     expect(witnesses.read(witness.id)).toBe(2 ** 40 + 1)
     witness.close()
-    // Replace the witness with a file of the same name but without the secret.
+    // Overwrite the shared-memory file with zeros, which removes the secret that authenticates it.
     writeFileSync(path, Buffer.alloc(24))
     expect(witnesses.read(witness.id)).toBeUndefined()
     witnesses.remove(witness.id)

@@ -23,7 +23,10 @@ interface WitnessMemory {
   remove(name: string): void
 }
 
-/** Stores witnesses as files in /dev/shm, as on Linux. A system without that directory has no witnesses. */
+/**
+ * Stores witnesses (log end positions that survive a crash but not a reboot) as files in /dev/shm, as on Linux. A
+ * system without that directory has none.
+ */
 export function fileWitnesses(createFile: (path: string, bytes: number) => SegmentFile): Witnesses {
   const pathOf = (name: string): string => `/dev/shm/caskade-${name}`
   return witnessesIn({
@@ -44,7 +47,10 @@ export function fileWitnesses(createFile: (path: string, bytes: number) => Segme
   })
 }
 
-/** Stores witnesses in POSIX shared memory, for macOS, which has no /dev/shm and limits names to 31 characters. */
+/**
+ * Stores witnesses (log end positions that survive a crash but not a reboot) in POSIX shared memory. This is for macOS,
+ * which has no /dev/shm and limits names to 31 characters.
+ */
 export function posixWitnesses(mmap: MmapModule): Witnesses {
   const objectOf = (name: string): string => `/caskade-${name.slice(0, 20)}`
   return witnessesIn({
@@ -76,7 +82,7 @@ function witnessesIn(memory: WitnessMemory): Witnesses {
     },
     remove(id) {
       const [, name] = idPattern.exec(id) ?? []
-      // Ignore errors: another user's witness cannot be removed, and remains until the next reboot.
+      // Ignore errors: shared memory that another user created cannot be removed, and remains until the next reboot.
       if (name !== undefined) ignoringErrors(() => memory.remove(name))
     },
   }

@@ -11,7 +11,10 @@ export type ReadNow = (file: Descriptor, target: Uint8Array, position: number) =
 const cachedReadMs = 0.05
 /** The threshold for a slow read grows by `cachedReadMs` per this many bytes. */
 const bytesPerReadTime = 64 << 10
-/** Number of reads that are refused after a slow read. */
+/**
+ * After a slow read, this many further reads are assumed to miss the page cache, and return `false` without being
+ * tried.
+ */
 const refusedAfterWait = 64
 
 /**

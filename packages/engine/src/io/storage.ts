@@ -98,9 +98,15 @@ export interface Storage {
  * position in one. The next process compares the recovered log with that position to detect lost unsynced writes.
  */
 export interface Witnesses {
-  /** Creates a witness, or returns `undefined` if this system does not support them. */
+  /**
+   * Creates a witness (a shared-memory cell for a log's end position), or returns `undefined` if this system does not
+   * support that.
+   */
   create(): Witness | undefined
-  /** Returns the witness's last value, or `undefined` if the witness is gone, as after a reboot. */
+  /**
+   * Returns the last value stored in the shared-memory cell `id`, or `undefined` if the cell is gone, as after a
+   * reboot.
+   */
   read(id: string): number | undefined
   remove(id: string): void
 }

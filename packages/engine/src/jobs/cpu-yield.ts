@@ -4,8 +4,8 @@ const [contendedSliceMs, uncontendedSliceMs] = [0.4, 8]
 const idlePauseMsMax = 0.2
 
 /**
- * Returns the next time slice, after a pause that took `pauseMs`. The slice grows only slowly, because requests come in
- * bursts.
+ * Returns how long this thread may run before it next yields the CPU, after a pause that took `pauseMs`. That time
+ * grows only slowly after contention, because client requests come in bursts.
  */
 const nextSliceMs = (sliceMs: number, pauseMs: number): number =>
   pauseMs > idlePauseMsMax ? contendedSliceMs : Math.min(uncontendedSliceMs, 1.03 * sliceMs)

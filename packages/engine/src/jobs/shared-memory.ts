@@ -14,7 +14,7 @@ export function countSharedMemory(data: unknown): void {
     for (const buffer of sharedBuffersIn(data))
       if (!ballast.has(buffer)) ballast.set(buffer, Buffer.allocUnsafeSlow(buffer.byteLength))
   } catch {
-    // Address space has run out. The job works without the ballast.
+    // Address space has run out. The job still works, but V8 does not account for its shared buffers.
   }
 }
 

@@ -74,7 +74,7 @@ interface Thread {
   readonly queue: JobQueue
   readonly worker: Worker
   readonly port: MessagePort
-  /** The runner whose job this thread is running, or `undefined` if it is idle. */
+  /** The `JobRunner` whose job this thread is running, or `undefined` if the thread is idle. */
   runner: PooledRunner | undefined
   idle: NodeJS.Timeout | undefined
 }
@@ -131,8 +131,8 @@ export class WorkerPool {
   }
 
   /**
-   * Removes a waiting runner from its queue. Returns `false` if its job is already running, in which case that thread
-   * keeps the process alive until it responds.
+   * Removes a `JobRunner` that waits for a thread from its queue. Returns `false` if its job is already running, in
+   * which case the job's thread keeps the process alive until it responds.
    */
   dequeue(runner: PooledRunner): boolean {
     const waiting = this.#waiting[runner.queue]

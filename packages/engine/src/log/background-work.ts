@@ -13,19 +13,19 @@ export const wakeLater: WakeLater = (run, delayMs) => {
   return () => clearTimeout(timer)
 }
 
-/** Minimum delay of the expiry timer, so that it fires at most once a second. */
+/** Minimum delay of the timer that schedules work for expired records, so that it fires at most once a second. */
 const wakeMsMin = 1000
 /**
- * Maximum delay of the expiry timer. The clock may jump forwards during the wait, as a cluster member's does once its
- * time is confirmed.
+ * Maximum delay of the timer that schedules work for expired records. The cap is needed because the store's clock may
+ * jump forwards during the wait, as a cluster member's does once its time is confirmed.
  */
 const wakeMsMax = 60_000
 
 /** Controls background work right after a store is opened. See docs/engine/lsm.md#short-lived-processes. */
 export interface StartOptions {
   /**
-   * Period after the open in which only owed (overdue) compactions start. A short-lived process would exit before the
-   * others finish.
+   * Period after the open in which only overdue compactions start, because a short-lived process would exit before the
+   * other compactions finish.
    */
   startDelayMs: number
   /**
@@ -92,7 +92,10 @@ export abstract class BackgroundWork implements Background {
   abstract flushed(): Promise<void>
   abstract stop(): Promise<void>
 
-  /** Whether small files are accumulating because even server processes exit before compacting them. */
+  /**
+   * Whether small files have accumulated because earlier processes exited before compacting them. Even a server's open
+   * then waits for overdue compactions.
+   */
   protected abstract get hasManySmallFiles(): boolean
 
   /** Starts the overdue flushes and compactions, and resolves when they have finished. */
@@ -123,7 +126,7 @@ export abstract class BackgroundWork implements Background {
     this.schedule()
   }
 
-  /** Prevents new compactions from starting, because `stop` would only cancel them. */
+  /** Prevents new compactions from starting when the store begins to close, because `stop` would cancel them anyway. */
   beginClose(): void {
     this.#cancelStart()
     this.#phase = 'closing'
@@ -176,7 +179,10 @@ export abstract class BackgroundWork implements Background {
     this.throwIfHalted()
   }
 
-  /** Schedules due work and wakes the callers of `progress`. Call it after any change that may affect either. */
+  /**
+   * Schedules due work and wakes the callers of `progress`. Call it after any change that may make work due or end a
+   * caller's wait.
+   */
   protected changed(): void {
     this.schedule()
     for (const resolve of this.#waiting.splice(0)) resolve()

@@ -9,7 +9,8 @@ import type { StoreEvent } from '../store.js'
 import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.js'
 
 /**
- * Persists a store's `ExpiryClock` in the CLOCK file. `LogStore` flushes it every second and closes it.
+ * Persists the time by which a store expires records (`ExpiryClock`) in the CLOCK file. `LogStore` flushes the file
+ * every second and closes it.
  *
  * Like a log record, a written time immediately survives a process crash, and needs no system call if files are mapped.
  * No record depends on this file, so write failures are only reported as warnings.
@@ -20,7 +21,7 @@ export class ClockFile implements ClockPersistence {
   readonly #directory: string
   readonly #onEvent: (event: StoreEvent) => void
   #open: { file: SegmentFile; view: DataView } | undefined
-  /** The slot to write next, which holds the older time. */
+  /** Which of the file's two slots to write next: the one with the older time. */
   #slot: number
   /** The time still to be written after a failed write, or 0. */
   #unwrittenMs = 0
@@ -42,7 +43,8 @@ export class ClockFile implements ClockPersistence {
   }
 
   persist(timeMs: number): void {
-    // After a failed write, leave retries to `flush`, so that store reads do not keep retrying.
+    // After a failed write, leave retries to the periodic `flush`. Reads of the store also lead here, and should not
+    // each retry the write.
     if (this.#unwrittenMs === 0) this.#write(timeMs)
     else this.#unwrittenMs = timeMs
   }

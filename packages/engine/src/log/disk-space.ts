@@ -6,13 +6,16 @@ import type { StoreEvent } from '../store.js'
 import { spaceDelayPerMiB, toleratesShortage } from './space-policy.js'
 
 /**
- * Minimum size of the reserve file: enough for the new manifest and small segment needed to open and close a small
- * store.
+ * Minimum size of the reserve file, a placeholder that is deleted to free space on a full disk. It covers the new
+ * manifest and small segment needed to open and close a small store.
  */
 const reserveBytesMin = 64 << 10
-/** Size of the reserve file once the store has written a significant amount, and so may have a larger manifest. */
+/**
+ * Size of the reserve file (a placeholder that is deleted on a full disk) once the store has written a significant
+ * amount, and so may have a larger manifest.
+ */
 const reserveBytesMax = 1 << 20
-/** Maximum fraction of a small disk that the reserve file takes. */
+/** Maximum fraction of a small disk for the reserve file, the placeholder that is deleted when the disk is full. */
 const reserveRatio = 1 / 8
 
 /** The statistics that `DiskSpace` needs from its store. */
@@ -47,9 +50,15 @@ const withoutJobs: SpaceConsumer = {
 export class DiskSpace {
   /** The error with which puts are currently rejected, or `undefined` if there is enough space. */
   refusal: CaskadeError | undefined
-  /** Whether `refusal` is set early, at twice the needed space. See `Store.keepMargin`. */
+  /**
+   * Whether `refusal` is set early, once free space falls below twice what background work needs. See
+   * `Store.keepMargin`.
+   */
   hasMargin = false
-  /** Whether the store still accepts puts despite a `refusal`, because only the margin is used up. */
+  /**
+   * Whether the store still accepts puts although `refusal` is set early (`hasMargin`), because the free space still
+   * covers what background work needs.
+   */
   isInMargin = false
   /**
    * Write delay in milliseconds per MiB, from `spaceDelayPerMiB`. It is 0 while puts are rejected, so that deletes run
@@ -61,7 +70,10 @@ export class DiskSpace {
   readonly #consumer: SpaceConsumer
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
-  /** The value of `writtenBytes` when the current shortage began, if it began during a background job. */
+  /**
+   * The value of `writtenBytes` when free space fell below the needed amount, if that happened while a background job
+   * was running.
+   */
   #toleratedFrom: number | undefined
 
   constructor(
@@ -106,8 +118,8 @@ export class DiskSpace {
   }
 
   /**
-   * Creates or enlarges the reserve file if there is space. `written` selects the full size, for a store that has
-   * written a significant amount.
+   * Creates or enlarges the reserve file (a placeholder that is deleted on a full disk) if there is space. `written`
+   * selects the full size, for a store that has written a significant amount.
    */
   reserve(written: boolean): void {
     if (this.#reserveBytes >= (written ? reserveBytesMax : reserveBytesMin) || this.refusal !== undefined) return

@@ -5,9 +5,9 @@ import type { SegmentBytes } from './segment-record.js'
 const stepBytes = 1024
 
 /**
- * Makes it cheap to reverify single records of a mapped segment, for `SegmentReader`. A frame has one checksum for all
- * its records. For a large frame, this class caches the running CRC every `stepBytes`, and verifies only the steps that
- * contain the record.
+ * Makes it cheap to reverify single records of a mapped log segment, for `SegmentReader`. A frame (one atomic batch)
+ * has one checksum for all its records. For a large frame, this class caches the running CRC every `stepBytes`, and
+ * verifies only the steps that contain the record.
  */
 export class FrameChecksums {
   readonly #salt: number

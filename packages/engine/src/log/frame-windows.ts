@@ -3,12 +3,12 @@ import type { Kernel } from '../kernel/kernel.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import type { SegmentBytes } from './segment-record.js'
 
-/** Window size, chosen to fit in the CPU's L2 cache. */
+/** Number of log bytes verified at a time, chosen to fit in the CPU's L2 cache. */
 const windowBytes = 128 << 10
 
 /**
- * Verifies a segment's frames with the WebAssembly kernel, copying one window of consecutive frames at a time into its
- * memory.
+ * Verifies a log segment's frames (checksummed write batches) in WebAssembly, copying one window of consecutive frames
+ * at a time into the WebAssembly memory.
  */
 export class FrameWindows {
   /** End offset and frame count of the most recently checked window. */
@@ -32,8 +32,8 @@ export class FrameWindows {
   }
 
   /**
-   * Whether the window at `start` contains at least one frame, and all its frames are valid. A seal, or a frame longer
-   * than a window, is never included.
+   * Whether the `windowBytes` bytes from `start` contain at least one complete frame (write batch), and all those
+   * frames are valid. The segment's end marker, or a frame longer than `windowBytes`, is never included.
    */
   isValid(start: number): boolean {
     return this.#check(start, 0) >= 0
@@ -68,7 +68,7 @@ export class FrameWindows {
   }
 }
 
-/** Whether all frames up to `limit` are valid. */
+/** Whether all frames (checksummed write batches) of a log segment up to offset `limit` are valid. */
 export function areFramesValid(kernel: Kernel, segment: SegmentBytes, salt: number, limit: number): boolean {
   const windows = new FrameWindows(kernel, segment, salt, limit)
   let position = framesStart

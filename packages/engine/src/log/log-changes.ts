@@ -97,7 +97,7 @@ export class LogChanges {
   }
 
   /**
-   * Returns the segment with the first write after `sequence`, or `undefined` if there is no such write yet. Throws
+   * Returns the log segment with the first write after `sequence`, or `undefined` if there is no such write yet. Throws
    * `TooOldError` if that write is not retained.
    */
   #partAfter(sequence: number): ChangeLogSegment | undefined {

@@ -64,11 +64,11 @@ export interface StoreRunners {
   allocator: JobRunner
   /** Deletes obsolete files. */
   remover: JobRunner
-  /** Runs the jobs of explicit calls: verification, checkpoint copies and ingest. */
+  /** Runs the jobs that API calls request: verification, checkpoint copies and bulk ingest. */
   onDemand: JobRunner
-  /** Builds an ingest's tables while `onDemand` is busy, and samples tables for garbage. */
+  /** Builds tables for a bulk ingest while the `onDemand` runner is busy, and samples tables for obsolete records. */
   builder: JobRunner
-  /** Finds and repairs corruption for `StoreHealing`. */
+  /** Finds and repairs corruption while the store is open, for `StoreHealing`. */
   healer: JobRunner
   /** Loads mapped tables into memory. */
   warmer: JobRunner
@@ -93,7 +93,10 @@ export interface Background {
  */
 const deletionWaitMs = 100
 const deletionWaitsMax = 20
-/** How far the system clock may lag behind store time before the `clock-behind` event is reported. */
+/**
+ * How far the system clock may lag behind the latest time that the store has used for expiry, before the `clock-behind`
+ * event is reported.
+ */
 const clockBehindMsMax = 1000
 
 /**
@@ -110,7 +113,10 @@ export abstract class LogStore<S extends SegmentWriter> {
   readonly clock: ExpiryClock
   readonly #clockFile: ClockFile
   #stopTimer: (() => void) | undefined
-  /** Per-key marks for detecting puts. Created by the first `putMark` call. */
+  /**
+   * Numbers that change when a key is put, through which `WATCH` detects writes to an absent key. Created by the first
+   * `putMark` call.
+   */
   protected marks: PutMarks | undefined
   protected readonly storage: Storage
   protected readonly live: LiveFiles
@@ -201,7 +207,10 @@ export abstract class LogStore<S extends SegmentWriter> {
   /** Starts the background work that reclaims the space of deleted records. Called every second. */
   protected abstract reclaim(): void
 
-  /** Reports `clock-behind` once each time the system clock falls behind store time. */
+  /**
+   * Reports `clock-behind` once each time the system clock falls behind the latest time that the store has used for
+   * expiry.
+   */
   #warnIfClockBehind(): void {
     const { behindMs, latestMs } = this.clock
     const wasBehind = this.#isClockBehind
@@ -223,13 +232,16 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.marks.markOf(markedHash(key, 0, key.length))
   }
 
-  /** Number of writes since the store was created: the sequence number minus all sequence jumps. */
+  /**
+   * Number of writes since the store was created: the sequence number minus the numbers that were skipped at opens to
+   * keep versions unique.
+   */
   protected get writes(): number {
     const { sequence } = this.log
     return sequence - skippedSequences(this.live.manifest.state.leap, sequence)
   }
 
-  // Writing
+  // The write API, with its checks for disk space, read-only state and throttling.
 
   abstract putFrom(
     keySource: Uint8Array,
@@ -262,7 +274,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#space.reserve(false)
   }
 
-  /** Recreates a used reserve file once there is space, before puts or another program take that space. */
+  /**
+   * Recreates the reserve file (a placeholder that is deleted on a full disk) once there is space, before puts or
+   * another program take that space.
+   */
   protected restoreReserve(): void {
     if (this.isClosed || this.readOnlyReason !== undefined) return
     if (this.isSpaceShort) this.#space.check()
@@ -279,15 +294,16 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Frees the reserve file if a delete failed with a disk-full `error`. Returns whether the delete should be retried.
+   * If a delete failed with a disk-full `error`, frees space by removing the reserve (placeholder) file. Returns
+   * whether the delete should be retried.
    */
   protected canRetry(error: unknown): boolean {
     return this.#space.release(error)
   }
 
   /**
-   * Retries a delete that failed with `error` on a full disk, after freeing the reserve file. Without a reserve file,
-   * it waits for background jobs, which may free space.
+   * Retries a delete that failed with `error` on a full disk, after freeing space by removing the reserve (placeholder)
+   * file. Without that file, it waits for background jobs, which may free space.
    */
   protected retryDelete<T>(error: unknown, apply: () => T): T {
     let failure = error
@@ -445,7 +461,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.feed.changes(since, options)
   }
 
-  // Durability
+  // Calls that fsync the log, and the handling of storage failures.
 
   durable(): Promise<void> | undefined {
     return this.#options.durability === 'sync' ? this.syncToDisk() : undefined
@@ -506,7 +522,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     if (error instanceof FilesLostError) onEvent({ level: 'error', name: 'files-lost', details: { reason } })
   }
 
-  // Segments
+  // Creation and removal of log segments, on behalf of the backends.
 
   /**
    * Creates a segment with at least `capacityMin` bytes allocated, and lists it in the manifest. A failed call has no
@@ -517,8 +533,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Drops a segment that was created but never used. If it stayed in the manifest, recovery would treat it as a gap
-   * before later segments.
+   * Drops a segment that was created but never used. If it stayed in the manifest, recovery would take it for missing
+   * writes before the later segments.
    */
   protected dropUnused({ number, file }: S): void {
     if (number === 0) return
@@ -529,7 +545,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  // Maintenance
+  // Explicit maintenance calls: flushes, format upgrades, checkpoints and verification.
 
   protected admitMaintenance(operation: string): void {
     this.admitWrite()
@@ -651,7 +667,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  // Closing
+  // Shutdown: flushing the log, stopping background work, and releasing the files and the lock.
 
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -731,8 +747,8 @@ export abstract class LogStore<S extends SegmentWriter> {
 }
 
 /**
- * Locks a directory and calls `open`, releasing the lock if that fails. On a full disk, it frees the reserve file and
- * retries once.
+ * Locks a directory and calls `open`, releasing the lock if that fails. On a full disk, it frees space by removing the
+ * reserve (placeholder) file, and retries once.
  */
 export async function openLocked<T>(
   storage: Storage,
@@ -755,8 +771,9 @@ export async function openLocked<T>(
 }
 
 /**
- * Returns the inputs for choosing a sequence jump, or `undefined` if the store makes none. It ignores the `clock`
- * option, with which a test could give two opens the same time.
+ * Returns the time and random number that decide how many sequence numbers an open skips to keep versions unique, or
+ * `undefined` if the store skips none. It ignores the `clock` option, with which a test could give two opens the same
+ * time.
  */
 export const sequenceJumpInputs = (
   options: LogStoreOptions,

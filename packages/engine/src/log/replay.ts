@@ -96,8 +96,8 @@ export function replayLog<T>(
 }
 
 /**
- * Flags valid frames after the truncation point. A process crash tears at most one frame, so later frames indicate
- * corruption or a power loss.
+ * Returns `hasLaterFrames` for the warning if valid frames (write batches) follow the point where replay stopped. A
+ * process crash tears at most one frame, so later ones indicate corruption or a power loss.
  */
 function framesAfter({ file: { bytes }, salt }: RecoveredSegment, end: number, limit: number): { hasLaterFrames?: 1 } {
   return nextFrame({ bytes, view: viewOf(bytes) }, salt, end + 8, limit) < limit ? { hasLaterFrames: 1 } : {}
@@ -172,8 +172,8 @@ export function openSynced(storage: Storage, path: string, entry: SegmentEntry):
 }
 
 /**
- * Throws if a segment's salt differs from its manifest entry. The file number is not enough, because another store, or
- * another history of this store, uses the same numbers.
+ * Throws if a segment's random salt differs from the one in the manifest. The file number alone does not identify a
+ * segment, because another store, or a diverged copy of this store, uses the same numbers.
  */
 export function checkSalt(path: string, salt: number, entry: SegmentEntry | undefined): void {
   if (entry !== undefined && entry.salt !== salt)

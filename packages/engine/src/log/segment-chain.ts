@@ -44,7 +44,10 @@ export class SegmentChain<S extends SegmentWriter> {
     this.sealed = this.sealed.filter((segment) => !segments.includes(segment))
   }
 
-  /** Switches to a new segment for a record of `bytes` that does not fit into the active one. No frame may be open. */
+  /**
+   * Switches to a new segment for a record of `bytes` that does not fit into the active one. No atomic batch may be in
+   * progress.
+   */
   makeRoom(bytes: number): void {
     if (this.active.number === 0) this.replaceBlank(segmentCapacityFor(bytes))
     else this.#replaceActive(segmentCapacityFor(bytes))

@@ -12,7 +12,7 @@ export interface ChangeSegment extends SegmentBytes {
   readonly path: string
 }
 
-/** A frame boundary in a segment. */
+/** The start offset of a frame (one checksummed write or atomic batch) in a log segment. */
 export interface FramePosition {
   offset: number
 }

@@ -22,14 +22,15 @@ export const segmentBytesMax = 0x7fff_f000
 
 // Field offsets within a record header.
 export const flagsAt = 0 // bit 0: delete, bit 1: expires, bit 2: has a stamp, bit 3: delete range, bits 4-7: tag
-/** Bits 48 to 52 of the stamp (see `hybrid-time.ts`). */
+/** Offset of the byte with bits 48 to 52 of the record's stamp: its version or write time (see `hybrid-time.ts`). */
 export const stampHighAt = 1
 export const keyLengthAt = 2
 export const valueLengthAt = 4
 /**
- * In an LSM store, this field holds the offset of the key's previous record in this segment, or 0. Snapshot reads
- * follow that chain. In Bitcask, it holds the offset of the record's frame, or 0 for a single-record frame. In a record
- * log, it always holds the frame's offset.
+ * Offset of a record header field whose meaning depends on the backend. In an LSM store, it holds the offset of the
+ * key's previous record in this segment, or 0. Snapshot reads follow that chain. In Bitcask, it holds the offset of the
+ * record's frame (its write batch), or 0 for a single-record frame. In a `RecordLog`, it always holds the frame's
+ * offset.
  */
 export const previousAt = 8
 export const sequenceLowAt = 12
@@ -131,8 +132,8 @@ export function timeFlags(expiresAt: number, stamp: number): number {
 }
 
 /**
- * Returns the size of the optional fields between a record's header and its key: 8 bytes for the expiry, 6 for the
- * stamp. It is branchless, because every key comparison calls it.
+ * Returns the size of the optional fields between a record's header and its key: 8 bytes for the expiry, and 6 for the
+ * version or write time (stamp). It is branchless, because every key comparison calls it.
  */
 export function timeBytes(flags: number): number {
   return ((flags & flagExpires) << 2) + (flags & flagStamp) + ((flags & flagStamp) >>> 1)
@@ -164,7 +165,7 @@ export function frameEnd(view: DataView, bytes: Uint8Array, salt: number, start:
   return view.getUint32(start, true) === crc32(bytes, view, start + 4, end, (salt ^ start) >>> 0) ? end : 0
 }
 
-/** Reserved at the end of every segment for the frame that seals it. */
+/** Bytes reserved at the end of every segment for its seal, an empty frame that marks the segment as complete. */
 export const sealBytes = 16
 
 /**

@@ -4,25 +4,25 @@ import { FrameWindows } from './frame-windows.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
 import { recordEnd, recordSequence, type SegmentBytes } from './segment-record.js'
 
-/** The result of a walk over a segment's frames. */
+/** The result of reading a log segment's frames (checksummed write batches) from start to end. */
 export interface FrameWalk {
   /** Where the next frame would start. */
   end: number
-  /** Whether the segment ends with a seal, which proves that its tail is complete. */
+  /** Whether the segment ends with its end marker (seal), which proves that no writes are missing from its tail. */
   sealed: boolean
   frames: number
 }
 
 /**
- * Offset from which the WebAssembly kernel takes over. JavaScript walks a shorter segment faster than that kernel can
- * start.
+ * Offset from which a segment's frames are verified in WebAssembly. JavaScript verifies a shorter segment in less time
+ * than the WebAssembly module needs to start.
  */
 const kernelBytesMin = 32 << 10
 
 /**
- * Visits the records of all valid frames in order, up to the first invalid frame, the seal or `limit`. Throws if a
- * valid frame's records do not fill it exactly, which is corruption that the checksum missed. Records verified by the
- * WebAssembly kernel go to `onHashed` in batches, as pairs of offset and key hash.
+ * Visits the records of a log segment's valid frames (write batches) in order, up to the first invalid frame, the end
+ * marker or `limit`. Throws if a valid frame's records do not fill it exactly, which is corruption that the checksum
+ * missed. Records that were verified in WebAssembly go to `onHashed` in batches, as pairs of offset and key hash.
  */
 export function walkFrames(
   segment: SegmentBytes,

@@ -15,7 +15,10 @@ import type { SegmentWriter } from './segment-writer.js'
 export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S> {
   /** Sequence number of the newest write. */
   sequence: number
-  /** The next write gets a sequence number above this floor, which implements the sequence jump after an open. */
+  /**
+   * The next write gets a sequence number above this value. An open raises it to skip sequence numbers, which keeps
+   * versions unique.
+   */
   sequenceFloor = 0
   /** Whether the function given to `atomic` is running. */
   inAtomic = false
@@ -24,7 +27,10 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   bytesWritten = 0
   /** Called after each single write or atomic batch. */
   onWrite: (() => void) | undefined
-  /** The error that made the open frame lose records. If it is set, the frame must not be committed. */
+  /**
+   * The error that made the current atomic batch lose records while it was moved to a new segment. If it is set, the
+   * batch must not be committed.
+   */
   #frameFailure: unknown
 
   constructor(host: SegmentChainHost<S>, active: S, sealed: readonly S[], sequence: number) {
@@ -32,10 +38,10 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.sequence = sequence
   }
 
-  /** Removes all but the first `kept` records of the open frame, from both the index and the frame. */
+  /** Removes all but the first `kept` records of the current atomic batch, from both the index and the log. */
   protected abstract rollBack(kept: number): void
 
-  /** Appends the record at `offset` of an aborted frame in segment `from` to the active segment. */
+  /** Appends the record at `offset` in segment `from` to the active segment, when an atomic batch is moved there. */
   protected abstract rewriteRecord(from: S, offset: number): void
 
   get nextSequence(): number {
@@ -53,7 +59,10 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     if (this.onWrite !== undefined && !this.inAtomic) this.onWrite()
   }
 
-  /** Commits all writes of `apply` as one frame, or none if it throws. A nested call joins the outer call's frame. */
+  /**
+   * Commits all writes of `apply` as one checksummed log frame, or none if `apply` throws. A nested call joins the
+   * outer call's batch.
+   */
   atomic<T>(apply: () => T): T {
     if (this.inAtomic) return this.#applyNested(apply)
     if (this.active.number === 0) this.replaceBlank(0)
@@ -101,8 +110,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   }
 
   /**
-   * Moves an open frame that has outgrown its segment to a new segment, sized for twice the frame. If this fails
-   * partway, the entire batch fails, even if `apply` catches the error.
+   * Moves an uncommitted atomic batch that has outgrown its segment to a new segment, sized for twice the batch. If
+   * this fails partway, the entire batch fails, even if the function given to `atomic` catches the error.
    */
   #moveFrame(bytes: number): void {
     const old = this.active
@@ -114,11 +123,12 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.rollBack(0)
     old.abortFrame()
     try {
-      // The seal overwrites only the aborted frame's header, so its records can still be read below.
+      // Sealing writes an end marker over only the aborted batch's frame header, so the batch's records can still be
+      // read below.
       old.seal()
     } catch (error) {
       this.#frameFailure = error
-      // Reopen a frame, because `atomic` expects one to abort.
+      // Start a new frame (write batch), because `atomic` aborts the open frame when it catches this error.
       old.openFrame()
       this.host.discard(next)
       throw error
@@ -131,8 +141,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
       this.#frameFailure = error
       throw error
     } finally {
-      // Notify the host only after the copy, because it may truncate the old file after the seal, where the records
-      // were.
+      // Call `onSealed` only after the copy, because the store may then truncate the old file after its end marker,
+      // where the copied records were.
       this.host.onSealed()
     }
   }

@@ -19,11 +19,15 @@ export interface PreallocatorHost {
 }
 
 /**
- * The writer waits for a pending segment in steps of this length. After two seconds in total, it creates one itself.
+ * The writer waits for the background creation of the next segment in steps of this length. After two seconds in total,
+ * it creates a segment itself.
  */
 const waitMs = 100
 const waitsMax = 20
-/** A staggered segment is shortened by a multiple of this size. */
+/**
+ * A segment that is randomly shortened, to keep replicas from flushing at the same time, is shortened by a multiple of
+ * this size.
+ */
 const staggerBytes = 1 << 20
 
 interface NextSegment {
@@ -52,9 +56,12 @@ export class SegmentPreallocator {
   readonly #runner: JobRunner
   readonly #host: PreallocatorHost
   #next: NextSegment | undefined
-  /** Number of prepared segments that were used. */
+  /** Number of segments that were created ahead of time in the background and then used. */
   #usedCount = 0
-  /** The last `capacityMax` for which a segment was randomly shortened. This happens once per value. */
+  /**
+   * The last `capacityMax` for which a segment was randomly shortened to stagger the replicas' flushes. This happens
+   * once per value.
+   */
   #staggered = 0
   /** The most recent background allocation request: the segment's path, and the requested end offset. */
   #ahead = { path: '', allocated: 0 }
@@ -100,8 +107,8 @@ export class SegmentPreallocator {
   }
 
   /**
-   * Returns the next segment's capacity. Staggering shortens only one full-size segment, which is enough to keep
-   * replicas from flushing at the same time.
+   * Returns the next segment's capacity. With `stagger`, one full-size segment is randomly shortened, which is enough
+   * to keep replicas from flushing at the same time.
    */
   #capacityAfter(usedBytes: number): number {
     const { growth, stagger } = this.#host
@@ -259,7 +266,7 @@ export class SegmentPreallocator {
     }
   }
 
-  /** Deletes the prepared segment. Call it after the runner has stopped. */
+  /** Deletes the preallocated next segment. Call it after the background job runner has stopped. */
   close(): void {
     if (this.#next !== undefined) this.#remove(this.#next)
     this.#next = undefined

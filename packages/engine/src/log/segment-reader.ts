@@ -62,9 +62,9 @@ export class SegmentReader implements SegmentBytes {
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
   /**
-   * Bitmap with one bit per 32 bytes of the file, set if the records that start there are verified. A bit never spans
-   * two frames, because records of different frames start at least 36 bytes apart. If it is `undefined`, `load` trusts
-   * all resident records.
+   * Bitmap with one bit per 32 bytes of the file, set if the checksum of the records that start there is verified. A
+   * bit never covers two checksummed frames, because records of different frames start at least 36 bytes apart. If it
+   * is `undefined`, `load` trusts all records that are in memory.
    */
   #verified: Uint8Array | undefined
   readonly #window: ReadWindow
@@ -125,8 +125,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Makes `load` verify a file that this process is writing, of up to `capacity` bytes. Records in the open frame must
-   * then not be passed to `load`.
+   * Makes `load` verify checksums in a file that this process is writing, of up to `capacity` bytes. Records of an
+   * uncommitted batch, which has no checksum yet, must then not be passed to `load`.
    */
   enableVerification(capacity: number): void {
     this.#verified = new Uint8Array((capacity >>> 8) + 1)
@@ -152,7 +152,7 @@ export class SegmentReader implements SegmentBytes {
    * the check to a range of the record, as in `RecordLog.read`.
    */
   loadVerified(offset: number, from?: number, to = Infinity): number {
-    // The open frame has no checksum yet.
+    // A record in an uncommitted batch has no checksum yet.
     if (offset >= (this.#extent.committedEnd ?? Infinity)) return offset
     if (!this.#resident || !this.#isTrusted(offset)) return this.load(offset)
     const frame = this.#frameOf(offset)
@@ -174,7 +174,10 @@ export class SegmentReader implements SegmentBytes {
     return (this.#source as ReadFile).isReadable?.(offset, length) !== false
   }
 
-  /** Returns the offset of a resident record's frame. Throws unless the entire frame is readable. */
+  /**
+   * Returns the offset of the frame (write batch) that contains a record of an in-memory file. Throws unless the entire
+   * frame is readable.
+   */
   #frameOf(offset: number): number {
     this.#checkReadable(offset, recordHeaderBytes, offset)
     const start = frameOf(this.view, offset, offset)

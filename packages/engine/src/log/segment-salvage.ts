@@ -48,14 +48,17 @@ function looksLikeFrame({ bytes, view }: SegmentBytes, start: number, keyLengthM
 export const nextFrame = (segment: SegmentBytes, salt: number, start: number, limit: number): number =>
   findFrame(segment, salt, start, limit, 0)?.start ?? limit
 
-/** Finds the end of a segment like `walkFrames`, but skips corrupt frames before `syncedEnd`. */
+/**
+ * Finds the end of a segment like `walkFrames`, but skips corrupt frames (write batches) before `syncedEnd`, the
+ * fsynced offset.
+ */
 export function walkReadable(segment: SegmentBytes, salt: number, syncedEnd: number): FrameWalk {
   const { bytes, view } = segment
   let frames = 0
   for (let position = framesStart; ; frames++) {
     const end = frameEnd(view, bytes, salt, position)
-    // This walk cannot tell whether the segment had a seal. Report it as sealed, so that later segments are still
-    // replayed.
+    // It is unknown here whether the segment had an end marker (seal). Report it as sealed, because replay drops all
+    // segments after an unsealed one.
     if (end === 0 && position >= syncedEnd) return { end: position, sealed: true, frames }
     position = end === 0 ? nextFrame(segment, salt, position + 8, syncedEnd) : align8(end)
   }

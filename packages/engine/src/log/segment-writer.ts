@@ -30,11 +30,12 @@ import { recordEnd, type SegmentBytes } from './segment-record.js'
 const copier = new SliceCopier()
 
 /**
- * Appends records to one segment. `Memtable`, Bitcask's active and merge output files, and `RecordSegment` extend it.
+ * Appends records to one log segment. `Memtable`, Bitcask's active and merge output files, and `RecordSegment` extend
+ * it.
  *
- * A record survives a process crash once its frame is committed: immediately for a single write, or at `commitFrame`
- * for a batch. Callers must check `hasRoom` before each append, which always leaves space for the seal. A call that
- * throws has no effect.
+ * Records are grouped in checksummed frames, and survive a process crash once their frame is committed: immediately for
+ * a single write, or at `commitFrame` for a batch. Callers must check `hasRoom` before each append, which always leaves
+ * space for the segment's end marker (seal). A call that throws has no effect.
  */
 export class SegmentWriter implements SegmentBytes {
   readonly number: number
@@ -42,9 +43,11 @@ export class SegmentWriter implements SegmentBytes {
   readonly bytes: Uint8Array
   readonly view: DataView
   readonly salt: number
-  /** Offset of the next frame (8-byte aligned) or, in an open frame, of the next record (4-byte aligned). */
+  /**
+   * Offset of the next frame (8-byte aligned) or, during an atomic batch, of the batch's next record (4-byte aligned).
+   */
   #end = framesStart
-  /** Start offset of the open frame, or 0 if none is open. */
+  /** Start offset of the open frame (the atomic batch being written), or 0 if there is none. */
   #frameStart = 0
   #frameRecords = 0
   #sealed = false
@@ -77,12 +80,12 @@ export class SegmentWriter implements SegmentBytes {
     this.#replayed = true
   }
 
-  /** End offset of the written data, including the open frame and the seal. */
+  /** End offset of the written data, including an uncommitted batch and the segment's end marker (seal). */
   get end(): number {
     return this.#end
   }
 
-  /** End offset of the committed frames, excluding the open frame. */
+  /** End offset of the committed writes, excluding an atomic batch that is still being written. */
   get committedEnd(): number {
     return this.#frameStart === 0 ? this.#end : this.#frameStart
   }
@@ -125,8 +128,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Appends a record and returns its offset. Outside an open frame, it is committed immediately. The caller must have
-   * checked `hasRoom`. For `previous`, see `previousAt`.
+   * Appends a record and returns its offset. Outside an atomic batch (an open frame), it is committed immediately. The
+   * caller must have checked `hasRoom`. For `previous`, see `previousAt`.
    */
   append(
     keySource: Uint8Array,
@@ -209,17 +212,17 @@ export class SegmentWriter implements SegmentBytes {
     )
   }
 
-  /** Start offset of the open frame, or 0 if none is open. */
+  /** Start offset of the open frame (the atomic batch being written), or 0 if there is none. */
   get openFrameStart(): number {
     return this.#frameStart
   }
 
-  /** Number of records in the open frame. */
+  /** Number of records in the atomic batch that is being written. */
   get openRecordCount(): number {
     return this.#frameRecords
   }
 
-  /** Offsets of the open frame's records, in order. */
+  /** Returns the offsets of the records in the atomic batch that is being written, in order. */
   openRecords(): number[] {
     const offsets: number[] = []
     for (let offset = this.#frameStart + frameHeaderBytes; offset < this.#end; offset = recordEnd(this.view, offset)) {
@@ -235,7 +238,7 @@ export class SegmentWriter implements SegmentBytes {
     this.#end += frameHeaderBytes
   }
 
-  /** Commits the open frame. If this throws, the frame is still open and must be aborted. */
+  /** Commits the atomic batch that `openFrame` began. If this throws, the batch is still open and must be aborted. */
   commitFrame(): void {
     const start = this.#frameStart
     if (this.#frameRecords > 0) {
@@ -246,13 +249,15 @@ export class SegmentWriter implements SegmentBytes {
     this.#frameStart = 0
   }
 
-  /** Drops the open frame. Its bytes stay in place until the next append. */
+  /** Discards the atomic batch that `openFrame` began. Its bytes stay in place until the next append. */
   abortFrame(): void {
     this.#end = this.#frameStart
     this.#frameStart = 0
   }
 
-  /** Drops the open frame's records from `offset` on. `kept` is the number of records before that offset. */
+  /**
+   * Discards the uncommitted batch's records from `offset` on. `kept` is the number of its records before that offset.
+   */
   truncateFrame(offset: number, kept: number): void {
     this.#end = offset
     this.#frameRecords = kept
@@ -264,14 +269,15 @@ export class SegmentWriter implements SegmentBytes {
     const end = this.#end + frameHeaderBytes
     finishFrame(this.view, this.bytes, this.salt, this.#end, end, 0)
     this.file.commit(this.#end, end)
-    // Include the seal in `end`, so that the next fsync covers it. If the seal were lost, recovery would see a gap
-    // before later segments.
+    // Include the end marker (seal) in `end`, so that the next fsync covers it. If the marker were lost, recovery would
+    // assume that writes are missing before the later segments.
     this.#end = align8(end)
     this.#sealed = true
   }
 
   /**
-   * Seals a replayed segment through `file`, a writable handle to the same file. `end` is not advanced past the seal.
+   * Writes the end marker (seal) of a recovered, read-only segment through `file`, a writable handle to the same file.
+   * `end` is not advanced past the marker.
    */
   sealIn(file: SegmentFile): void {
     const end = this.#end + frameHeaderBytes
@@ -281,8 +287,9 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Advances the watermark to `syncedEnd`. The watermark needs no fsync of its own, because a stale one is still a
-   * valid lower bound. A replayed segment, which is flushed soon, keeps it only in memory.
+   * Records in the segment's header watermark that it is fsynced up to `syncedEnd`. The watermark needs no fsync of its
+   * own, because a stale one is still a valid lower bound. A recovered segment, which is flushed soon, keeps it only in
+   * memory.
    */
   markSynced(syncedEnd: number): void {
     this.#watermark = { generation: this.#watermark.generation + 1, syncedEnd }

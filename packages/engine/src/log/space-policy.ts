@@ -3,10 +3,16 @@ import type { DiskBytes } from '../io/storage.js'
 /* Throttles writers as the disk fills, before puts are rejected. See docs/engine/lsm.md#write-throttling. */
 
 const delayMsMax = 1000
-/** Pause per MiB written, once half of the throttled headroom is used up. */
+/**
+ * Pause per MiB written when the free space left before puts are rejected has fallen to half of
+ * `throttledHeadroomBytes`.
+ */
 const delayMsAtHalf = 12
 
-/** Returns the headroom below which writers are throttled: a third of the disk, and at most 512 MiB. */
+/**
+ * Returns the headroom (free space left before puts are rejected) below which writers are throttled: a third of the
+ * disk, and at most 512 MiB.
+ */
 const throttledHeadroomBytes = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
 
 /**

@@ -10,8 +10,8 @@ const pauseMsMax = 25
  */
 const pauseBytes = 64 << 10
 /**
- * Maximum shared pause for low disk space. It is long because many concurrent writers would write too much between
- * short pauses.
+ * Maximum length of the pause that all writers share when disk space is low. It is long because many concurrent writers
+ * would write too much between short pauses.
  */
 const spacePauseMsMax = 2000
 

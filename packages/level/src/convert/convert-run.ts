@@ -69,8 +69,8 @@ export async function convert(options: ConvertOptions): Promise<ConvertProgress>
 }
 
 async function moveStore(from: string, to: string): Promise<void> {
-  // Remove an empty target, so that the store can be renamed to it. A volume's root cannot be removed, so it gets a
-  // checkpoint instead.
+  // Remove an empty target directory, so that the store can be renamed to that path. A volume's root cannot be removed,
+  // so the store is then copied into it with `checkpoint`.
   await rmdir(to).catch(() => {})
   if (!existsSync(to)) {
     await rename(from, to)

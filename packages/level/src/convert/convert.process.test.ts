@@ -161,7 +161,7 @@ test('uses the classic-level of the project, or that of its level', async () => 
   const convertHere = async () => {
     const child = spawn(process.execPath, [bin, 'convert', source, target], {
       cwd: directory,
-      // pnpm sets it to a directory where classic-level would be found.
+      // Clear NODE_PATH, which pnpm sets to a directory where classic-level would be found.
       env: { ...process.env, NODE_PATH: '' },
       stdio: ['ignore', 'ignore', 'pipe'],
     })
