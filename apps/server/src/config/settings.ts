@@ -651,7 +651,7 @@ export const settings = [
     help: 'append JSON log lines to this file',
     commands: server,
   },
-  // Settings of the subcommands other than `server`
+  // Settings mainly for the subcommands other than `server`
   {
     name: 'url',
     type: 'text',

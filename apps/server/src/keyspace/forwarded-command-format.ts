@@ -284,7 +284,7 @@ export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly com
   return { lane: reader.shortBytes(), serial: reader.varint(), command: reader.bytes(reader.remaining) }
 }
 
-// Format of the barrier command that waits for a leader to adopt a new topology, as in bucket changes
+// Format of the barrier command that checks whether a leader has adopted a new topology, as in bucket changes
 
 /**
  * Encodes a barrier command, which changes no record. The reply is one byte: 1 if the leader's topology has reached

@@ -24,8 +24,8 @@ export const isPositionKey = (database: number, key: Buffer): boolean =>
  */
 export const incompleteMarker = 'incomplete'
 /**
- * Stored instead of the first master's replication position once the import has applied all writes and is finishing.
- * Clients may already have switched to the Caskade node.
+ * Stored instead of the first master's replication position once the import is finishing and applies no more writes,
+ * even if `--finish` has left some unapplied. Clients may already have switched to the Caskade node.
  */
 export const endingMarker = 'ending'
 

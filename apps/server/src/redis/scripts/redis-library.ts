@@ -11,7 +11,7 @@ import type { ScriptClient } from './script-client.js'
 const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 }
 /**
  * Work, in Lua interpreter loop iterations, that is charged for each command that a script calls, and for each
- * millisecond that the command takes.
+ * millisecond that the command takes. The sum is capped at `workPerCheck` per command.
  */
 const commandWork = 200
 const workPerCommandMs = workPerCheck / 2

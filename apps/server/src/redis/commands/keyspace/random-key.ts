@@ -6,7 +6,7 @@ import { keysOf } from '../../../keyspace/keys.js'
 const exactKeysMax = 256
 /**
  * Maximum number of random draws for one RANDOMKEY. A draw fails if it hits a record of another database, or an
- * internal transaction record.
+ * internal record.
  */
 const triesMax = 20
 const countedMax = exactKeysMax + 1
