@@ -337,8 +337,9 @@ export class CoordinatedNode {
   }
 
   /**
-   * Runs the health timers, and starts the requests in `#heldRequests` once this node's clock is confirmed or their
-   * first deadline has passed. Returns the current time with any clock correction applied.
+   * Runs the health timers, and starts the requests in `#heldRequests` once this node's clock is confirmed, the wait
+   * for that has timed out (see `Health.awaitsTime`), or their first deadline has passed. Returns the current time with
+   * any clock correction applied.
    */
   #tickHealth(options: HealthOptions, inputNow: Now): Now {
     const { clock } = options

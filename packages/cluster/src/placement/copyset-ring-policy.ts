@@ -33,8 +33,9 @@ const roundRobin = (groups: readonly CopysetRing[]): CopysetRing =>
     .map(({ member }) => member)
 
 /**
- * Inserts a member into the copyset ring at the position that violates the per-host and per-zone limits least, and
- * where the resulting copysets differ least from the existing placement (`claim`).
+ * Inserts a member into the copyset ring at the position that violates the per-host and per-zone limits least. If the
+ * ring has several `Track`s (such as three zones), it also prefers positions whose copysets differ least from the
+ * existing placement (`claim`).
  */
 export function withNewMember(
   copysetRing: CopysetRing,

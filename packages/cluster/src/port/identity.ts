@@ -4,8 +4,8 @@
 export type NodeId = string
 
 /**
- * The number that the topology assigns to one incarnation of a node: 1 to 2^21, never reused. It identifies the member
- * in version vectors and network frames.
+ * The number that the topology assigns to one incarnation of a node: 1 to 2^21 - 1, never reused. It identifies the
+ * member in version vectors and network frames.
  */
 export type MemberNumber = number
 

@@ -48,8 +48,8 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   const reference = readings.reduce((a, b) => (votesOf(b) > votesOf(a) ? b : a))
   if (2 * votesOf(reference) <= readings.length) return { keys, wrong: [], mayLoseWrites: false }
   const wrong = readings.filter((replica) => !agree(reference, replica))
-  // No replica differs from the reference replica, although some differ from each other. That means the key was written
-  // between the readings, so report no difference.
+  // No replica differs from the reference replica, so report no difference. If two other replicas differ from each
+  // other, the key was written between the readings.
   if (wrong.length === 0) return { keys: [], wrong: [], mayLoseWrites: false }
   const versions = new Map(reference.first.marks.map(({ key, version }) => [key, version]))
   const hasMore = ({ second }: ReplicaReadings) =>

@@ -175,8 +175,9 @@ export abstract class StrongCluster {
   }
 
   /**
-   * Enables the recovery features of protocol 9 on all members: repair of corrupt key ranges, retention of log entries
-   * for absent replicas (`backlog`), and a checkpoint before a replica erases what may be the last copy of a write.
+   * Enables the recovery features of protocols 8 and 9 on all members: repair of corrupt key ranges, retention of log
+   * entries for absent replicas (`backlog`), and a checkpoint before a replica erases what may be the last copy of a
+   * write.
    */
   beginRepairs(): void {
     this.#hasRepairs = true

@@ -149,7 +149,7 @@ export interface Reply extends RequestRef {
    * The returned record, which depends on the request:
    * - `get`: the replica's record.
    * - `forward`: the new record, after the replica has assigned the write its dot and timestamp.
-   * - `replicate`: the replica's record, if it has a later timestamp and so is kept.
+   * - `replicate`: for a new write to an `lww` bucket, the replica's record if it has a later timestamp and so is kept.
    */
   readonly record: Uint8Array | undefined
 }

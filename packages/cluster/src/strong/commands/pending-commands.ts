@@ -52,7 +52,7 @@ const diskRetryMs = 1
 const pendingBytesMax = 64 << 20
 /**
  * Maximum number of waiting commands that are resumed in one scan of a partition's queue. More would block the event
- * loop, and the leader could not renew its leases.
+ * loop, and the leader could not renew its leases. Transaction steps are resumed even beyond this limit.
  */
 const resumedMax = 2000
 /** Maximum number of a message's commands that are prefetched together. */
