@@ -9,7 +9,8 @@ const requestTimeoutMs = 1000
 
 /**
  * Asks the other members whether their disks are full, for a node whose own disk is full. Normally only leaders learn
- * this, from their followers' heartbeat acks, but a node with a full disk leads no partitions.
+ * this, from their followers' heartbeat acks, but a node with a full disk hands over its leadership wherever another
+ * replica can take it.
  */
 export class FullDisks {
   readonly #node: NodeRequests
