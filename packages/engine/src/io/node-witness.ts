@@ -5,7 +5,8 @@ import type { MmapModule } from './load-mmap.js'
 import type { SegmentFile, Witness, Witnesses } from './storage.js'
 
 /*
- * A witness is a log's end position, kept in shared memory so that the next process can detect lost writes.
+ * A witness is a number kept in shared memory so that the next process can detect lost writes. A record log stores its
+ * end position in one, and the change history stores timestamps.
  *
  * Layout: value f64 | 16-byte secret. The id consists of the witness's name and the secret, in hex. Any user can create
  * names in shared memory, so a witness with the wrong secret counts as absent.
@@ -24,8 +25,8 @@ interface WitnessMemory {
 }
 
 /**
- * Stores witnesses (log end positions that survive a crash but not a reboot) as files in /dev/shm, as on Linux. A
- * system without that directory has none.
+ * Stores witnesses (numbers that survive a process crash but not a reboot) as files in /dev/shm, as on Linux. A system
+ * without that directory has none.
  */
 export function fileWitnesses(createFile: (path: string, bytes: number) => SegmentFile): Witnesses {
   const pathOf = (name: string): string => `/dev/shm/caskade-${name}`
@@ -48,7 +49,7 @@ export function fileWitnesses(createFile: (path: string, bytes: number) => Segme
 }
 
 /**
- * Stores witnesses (log end positions that survive a crash but not a reboot) in POSIX shared memory. This is for macOS,
+ * Stores witnesses (numbers that survive a process crash but not a reboot) in POSIX shared memory. This is for macOS,
  * which has no /dev/shm and limits names to 31 characters.
  */
 export function posixWitnesses(mmap: MmapModule): Witnesses {

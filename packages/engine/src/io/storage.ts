@@ -94,13 +94,14 @@ export interface Storage {
 }
 
 /**
- * Manages witnesses: numbers in shared memory that survive a process crash but not a reboot. A log stores its end
- * position in one. The next process compares the recovered log with that position to detect lost unsynced writes.
+ * Manages witnesses: numbers in shared memory that survive a process crash but not a reboot. A record log stores its
+ * end position in one, and the change history stores timestamps. The next process compares the recovered data with
+ * those numbers to detect lost unsynced writes.
  */
 export interface Witnesses {
   /**
-   * Creates a witness (a shared-memory cell for a log's end position), or returns `undefined` if this system does not
-   * support that.
+   * Creates a witness (a shared memory cell for one number), or returns `undefined` if this system does not support
+   * that.
    */
   create(): Witness | undefined
   /**
