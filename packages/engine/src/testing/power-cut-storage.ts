@@ -53,8 +53,8 @@ export interface PowerCutOptions {
 }
 
 /**
- * Counter for the ids of simulated shared memory cells that hold a log's end position (witnesses). It is global, so
- * that ids are unique even across cloned disks.
+ * Counter for the ids of the simulated shared memory cells (witnesses) that are used to detect lost writes. It is
+ * global, so that ids are unique even across cloned disks.
  */
 let witnessCount = 0
 
@@ -74,7 +74,7 @@ export class PowerCutStorage implements Storage {
   onChange: (operation: string, path: string) => void
   later: (run: () => void) => void
   readonly #directories: Map<string, Directory>
-  /** The values of the witnesses (log end positions kept in shared memory), by id. */
+  /** The values of the witnesses (numbers kept in shared memory to detect lost writes), by id. */
   readonly #witnessed: Map<string, number>
   /** The locked paths, each with its number of shared locks, or 0 for an exclusive lock. */
   readonly #locked = new Map<string, number>()
