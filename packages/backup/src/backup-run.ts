@@ -25,8 +25,9 @@ const proofsEveryMs = 60_000
  */
 const lastPiecePollMs = 20
 /**
- * Maximum time that a base backup waits for the system clock to catch up with the database's commit timestamps. A
- * one-off backup (`once`) then fails. After a power loss, timestamps are up to 10 s ahead of the clock.
+ * Maximum time that a fully scanned base backup waits for its first exact recovery point. A one-off backup (`once`)
+ * fails if it is then still waiting for the system clock to catch up with the database's commit timestamps, whereas a
+ * continuous backup keeps waiting for the clock. After a power loss, timestamps are up to 10 s ahead of the clock.
  */
 const clockAheadWaitMs = 12_000
 /** Delay before a failed prune is retried, as a multiple of `pieceEveryMs`. */
