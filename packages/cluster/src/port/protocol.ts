@@ -51,7 +51,7 @@ export const gates = {
   cards: { protocol: 6 },
   /**
    * A forwarded command can carry an idempotency token, so that its outcome can be looked up after a failover. The
-   * token consists of a reusable slot (the lane) and a counter.
+   * token consists of a reusable slot number (called a lane) and a counter.
    */
   lanes: { protocol: 6 },
   /** EVALSHA is forwarded without the source of the script. */
@@ -79,7 +79,10 @@ export const gates = {
     protocol: 7,
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
-  /** The change history records periods in which a clock was ahead. Takes effect together with the `timelines` gate. */
+  /**
+   * The change history records periods in which a node's clock ran ahead. Takes effect together with the `timelines`
+   * gate.
+   */
   clocksAhead: { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
   redisCommands: { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
   largeCommands: {
@@ -126,11 +129,14 @@ export const gates = {
   memberPages: { protocol: 8, text: 'The admin page shows the members of collections.' },
   /** Member stores use manifest version 5, which releases without this protocol refuse to open. */
   manifestV5: { protocol: 9 },
-  /** Older releases assume three replicas when they report status and repair damage. */
+  /**
+   * Changing the replication factor is gated because older releases assume three replicas when they report status and
+   * repair corruption.
+   */
   replicationFactor: { protocol: 9, text: 'The replication factor can be changed, with "caskade replicas".' },
   /**
-   * Allows fewer voters, including in the initial voter set of a new cluster. Voter changes spread the voters across
-   * zones under any protocol.
+   * Allows a cluster, including a new one, to have fewer consensus voters. Spreading the voters across zones when they
+   * change needs no gate.
    */
   fewerVoters: { protocol: 9, text: 'There are three voters where five would have their majority in one zone.' },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
@@ -138,14 +144,17 @@ export const gates = {
   recordCopies: { protocol: 9, text: 'Restores and imports can write keys with more siblings than siblingsMax.' },
   /** Enables the `bucket-scan` and `bucket-compare` requests, and scatter-gather jobs over multi-master buckets. */
   bucketJobs: { protocol: 9, text: 'All nodes count, clear, export and back up multi-master buckets at once.' },
-  /** Enables the `SaveRecords` message and the `hasSavedRecords` flag in promises. */
+  /**
+   * Enables the `SaveRecords` message, which asks a replica to back up its store before its records are replaced, and
+   * the `PrepareAck.hasSavedRecords` flag, which confirms that backup.
+   */
   keptRecords: {
     protocol: 9,
     text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
   },
   /**
-   * Anti-entropy responses state whether the replica is intact, and record metadata can hold values that corruption
-   * repair has set aside until all replicas confirm their deletion.
+   * Anti-entropy responses state whether the replica is intact. Also, corruption repair can set a value aside in a
+   * record's metadata, where it stays until all replicas confirm that it was deleted.
    */
   refetchWithoutDead: {
     protocol: 9,

@@ -5,11 +5,14 @@ import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
 import type { StrongDeps } from './strong-deps.js'
 
-/** Number of backlog chunks that fit in `messageBytes`, which determines the chunk size. */
+/**
+ * The target size of a backlog chunk (consecutive entries kept for an absent replica) is `messageBytes` divided by this
+ * number.
+ */
 const chunksPerMessage = 32
 /**
- * Copying entries to the backlog is spread over this fraction of the journal bytes written between two checkpoints, so
- * it keeps up with any write rate.
+ * Paces the copying of entries to the backlog by the write rate: the copying finishes by the time the journal has grown
+ * by this fraction of `checkpointBytes`.
  */
 const checkpointShare = 0.6
 /** Limits the bytes copied to the backlog per event loop turn, as a multiple of `messageBytes`. */
@@ -46,10 +49,13 @@ export class Backlog {
   /** The partitions that `copyBeforeTrim` still has to copy, each with the last entry that the trim will remove. */
   #copying: { readonly replica: Replica; readonly last: number }[] | undefined
   #wakeAtMs = never
-  /** The next chunk is due at time `#dueAtMs`, or as soon as `JournalStorage.written` reaches `#dueAtWritten`. */
+  /**
+   * The next chunk of entries is copied at time `#dueAtMs`, or as soon as the journal's total bytes written reach
+   * `#dueAtWritten`.
+   */
   #dueAtMs = 0
   #dueAtWritten = 0
-  /** Bytes by which each copied entry advances `#dueAtWritten`. */
+  /** Paces the copying: for each entry copied, the journal may grow by this many bytes before the next chunk is due. */
   #writtenPerEntry = 0
   #releasesAtMs = 0
 
@@ -92,8 +98,8 @@ export class Backlog {
   }
 
   /**
-   * Returns the index of the partition's backlog chunks if their last entry is also in the journal. By Raft's log
-   * matching property, the chunks and the journal then agree up to that entry.
+   * Returns the in-memory directory of the partition's backlog chunks, but only if their last entry is also in the
+   * journal. By Raft's log matching property, the chunks and the journal then agree up to that entry.
    */
   #chainOf({ partition, journal }: Replica): ChunkChain | undefined {
     const chain = this.#chains.get(partition)

@@ -104,7 +104,7 @@ export class BlockCursor {
     return this
   }
 
-  /** Advances to the next entry. Returns false at the end of the block. */
+  /** Advances to the next entry. Returns false at the end of the batch. */
   next(): boolean {
     const from = this.to
     if (from >= this.#end) return false

@@ -10,14 +10,14 @@ import type { Block } from './strong-message.js'
 interface AcceptedBlock {
   readonly number: number
   readonly entries: Uint8Array
-  /** End of the log after the entries were appended. */
+  /** The journal's LSN after this batch of entries was appended. */
   readonly lsn: number
 }
 
 /** Tracks the batches of entries (blocks) received from one leader since that leader last started. */
 interface SenderState {
   readonly boot: number
-  /** Number of the last block received. */
+  /** Sequence number of the last `Block` message (batch of entries) received from this leader. */
   last: number
   /** Accepted batches of entries that the leader has not yet announced as committed, oldest first. */
   readonly blocks: AcceptedBlock[]
@@ -54,8 +54,8 @@ export class BlockReceiver {
   }
 
   /**
-   * Applies the blocks that `block` announces as committed, then logs and acknowledges its entries. If the storage
-   * throws, no acknowledgement is sent.
+   * Handles a batch of entries from a leader. First applies the earlier batches that it announces as committed, then
+   * logs and acknowledges the new entries. If the storage throws, no acknowledgement is sent.
    */
   onBlock(from: MemberNumber, block: Block): void {
     const { boot, number } = block
@@ -71,8 +71,9 @@ export class BlockReceiver {
   }
 
   /**
-   * Returns the sending leader's state, which is reset after its restart or an out-of-order `Block`. Forgetting the
-   * batches accepted so far is always safe, because the leader then sends each partition its commit index in an append.
+   * Returns this node's record of the batches received from a leader. The record is cleared if the leader has restarted
+   * or a `Block` arrives out of order. Clearing it is always safe, because the leader then sends each partition its
+   * commit index in an append.
    */
   #senderOf(from: MemberNumber, { boot, number }: Block): SenderState {
     let sender = this.#senders.get(from)
@@ -87,8 +88,9 @@ export class BlockReceiver {
   // Accepting entries
 
   /**
-   * Selects the entries that directly follow their partition's last entry in the promised term (rule 35), advances the
-   * last indexes, and returns those entries. The caller must then log them with `#append`.
+   * Accepts each entry of a batch that has the promised term and directly follows its partition's last entry
+   * (strong.md, rule 35). Advances those partitions' last indexes, and returns the accepted entries, which the caller
+   * must then log with `#append`.
    */
   #advance(from: MemberNumber, entries: Uint8Array): Uint8Array {
     const { numbers } = this.#deps.table
@@ -200,8 +202,8 @@ export class BlockReceiver {
   }
 
   /**
-   * Applies a block's entries, except for the partitions in `exceptions`. Adjacent entries that are each next in their
-   * partition go to the store as one write.
+   * Applies a batch of entries, except those of the partitions in `exceptions`. Adjacent entries go to the store as one
+   * write, provided that each directly follows its partition's last applied entry.
    */
   #apply(entries: Uint8Array, exceptions: ReadonlySet<number> | undefined): number {
     const { numbers } = this.#deps.table

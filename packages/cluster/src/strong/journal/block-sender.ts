@@ -33,7 +33,10 @@ interface SentBlock {
 
 interface UnackedBlock extends SentBlock {
   readonly bytes: number
-  /** The earlier blocks that this block announces as committed, except for the partitions in `uncommitted`. */
+  /**
+   * The earlier batches of entries that this batch announces as committed. Their entries for the partitions in
+   * `uncommitted` are excepted.
+   */
   readonly announced: readonly SentBlock[]
   readonly uncommitted: readonly number[]
   /** `EntryRing` serial number of the oldest entry that this batch or a later one still refers to. */
@@ -43,7 +46,7 @@ interface UnackedBlock extends SentBlock {
 
 /** A batch of entries that was sent to a follower, which has not yet been told that the batch is committed. */
 interface UnannouncedBlock extends SentBlock {
-  /** Number of entries at the start of the block that are known to be committed. */
+  /** Number of entries at the start of this batch that are known to be committed. */
   committed: number
 }
 
@@ -54,10 +57,16 @@ class FollowerQueue {
   /** `EntryRing` serial numbers of the entries for the follower's next batch. */
   entries: number[] = []
   bytes = 0
-  /** Numbers of the last block sent, and of the last block announced as committed. */
+  /**
+   * Sequence numbers of the last batch of entries sent to the follower, and of the last batch announced to it as
+   * committed.
+   */
   last = 0
   lastAnnounced = 0
-  /** Blocks awaiting an acknowledgement, and blocks awaiting their commit announcement. Both are oldest first. */
+  /**
+   * Sent batches of entries that the follower has not acknowledged (`unacked`), and those whose commit it has not been
+   * told about (`unannounced`). Both are oldest first.
+   */
   readonly unacked: UnackedBlock[] = []
   readonly unannounced: UnannouncedBlock[] = []
 
@@ -269,8 +278,8 @@ export class BlockSender {
   }
 
   /**
-   * Advances the follower's match index to the entry. Returns false if the block is stale, in which case the
-   * acknowledgement is ignored.
+   * Advances the follower's match index to the acknowledged entry. Returns false, and ignores the acknowledgement, if
+   * batch number `block` predates the follower's current `Progress`.
    */
   #recordMatch({ member, window }: FollowerQueue, block: number, serial: number, isApplied: boolean): boolean {
     const partition = this.#ring.partition(serial)
@@ -284,9 +293,9 @@ export class BlockSender {
   }
 
   /**
-   * Advances the follower's applied indexes for the batches that were announced to it as committed. A follower applies
-   * only announced entries, so if `applied` equals their count, it has applied them all. Otherwise their partitions are
-   * marked dirty, for individual processing.
+   * Records which entries the follower has applied. `applied` is how many it reports, out of the entries in the
+   * `announced` batches, which it was told are committed. If that is all of them, its applied indexes advance.
+   * Otherwise the affected partitions are marked dirty, so that `LeaderRole` handles them one by one.
    */
   #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
     let count = 0
@@ -352,10 +361,10 @@ export class BlockSender {
    */
   send(): void {
     const { now, config } = this.#deps
-    // Blocks sent at or before this time are overdue.
+    // Batches of entries that were sent at or before this time have timed out.
     const overdueMs = now.monotonicMs - config.retryMs
-    // Keep in the ring the entries added since `commit`. With a single replica, the replies sent during `commit` may
-    // have triggered further commands.
+    // The `EntryRing` must keep the entries that were added after `commit` ran. There can be such entries with a single
+    // replica, because the replies sent during `commit` may trigger further commands.
     let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
     for (const queue of this.#queues) {
       this.#markOverdue(queue, overdueMs)

@@ -65,8 +65,8 @@ export class ClosedTimeTracker {
    */
   onTimeFloor(from: MemberNumber, { boot, round, timeMs: requestedMs }: TimeFloor): void {
     const { now, leases, catalog } = this.#deps
-    // Ignore the request until this node has the catalog (index and history settings). After a power loss, the node
-    // infers from the catalog alone that it may have lost a logged time floor.
+    // Ignore the request until this node has the catalog (index and history settings). A power loss can erase the
+    // logged lower bound on timestamps, and the node allows for that only if it has a catalog.
     if (catalog === undefined) return
     const timeMs = Math.min(requestedMs, Math.floor(Math.max(now.wallMs, this.#deps.expiryClockMs)))
     const lsn = this.#data.saveTimeFloor(timeMs)

@@ -167,7 +167,7 @@ export class CommandView implements PartitionStore {
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
   readonly #hiddenPrefix: (partition: number) => Uint8Array
   readonly #records: RecordReader & Partial<Pick<Store, 'clock'>>
-  /** Numbers the executions of commands, so that caches can detect when the writes of one were rolled back. */
+  /** Gives each command execution a number, so that a cache can detect that an execution's writes were rolled back. */
   readonly batches: Batches = new Batches()
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
@@ -203,7 +203,7 @@ export class CommandView implements PartitionStore {
   #isDeferredAsLarge = false
   /** The side effect registered with `afterCommit`. */
   effect: (() => void) | undefined
-  /** Checksum of this node's bucket definitions. A transaction's `commit` step must carry the same checksum. */
+  /** Checksum of this node's bucket definitions. A transaction's `commit` request must carry the same checksum. */
   bucketsChecksum = 0
   /**
    * Generates the index entries and change history records for the command's writes. Set only if the cluster has a
@@ -276,14 +276,17 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Writes a history reset, which tells change stream readers to reread all records. The command must write nothing
-   * else.
+   * Writes a marker to the change history that tells change stream readers to reread all records. The command must
+   * write nothing else.
    */
   resetHistory(): void {
     if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#replica!))
   }
 
-  /** Returns the writes of a history reset, for an entry that the leader creates without a command. */
+  /**
+   * Returns the writes of a marker that tells change stream readers to reread all records. The leader puts them into an
+   * entry that belongs to no command.
+   */
   historyResetWrites(replica: Replica, time: number): Uint8Array {
     this.clear()
     if (this.hasHistory) this.#derived!.reset(time, this.#markOf(replica))
@@ -520,8 +523,8 @@ export class CommandView implements PartitionStore {
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     if (this.#locks !== undefined) this.#checkLocks(source, start, end, true)
     this.#replica!.nextRemovalAtMs = 0
-    // Record the deletion in `PutMarks` like a put, so that WATCH notices it: if a transaction puts a fetched key and
-    // deletes it again, only the deletion reaches this view.
+    // Count the deletion as a write of the key (`PutMarks`), so that WATCH notices it. If a transaction that runs in
+    // another partition puts this key and then deletes it, only the deletion reaches this view.
     this.#marks.notePut(source, start, end)
     if (!this.isTooLong) this.#derived?.delete(source, start, end)
     this.#writes.delete(source, start, end)
@@ -551,8 +554,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Returns a substitute version for a key without a record. The result differs between two calls if any record of the
-   * partition may have been written and removed in between.
+   * Returns a substitute version for a key that has no record. The result changes whenever any key of the partition may
+   * have been created and removed again since the previous call.
    */
   absentVersion(): readonly [term: number, removals: number] {
     const replica = this.#replica!

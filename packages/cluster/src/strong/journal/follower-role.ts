@@ -13,8 +13,8 @@ import type { Append, SnapshotChunk } from './strong-message.js'
 /** State of a snapshot that this replica is receiving to replace its records. */
 export interface IncomingSnapshot {
   /**
-   * The sender, or 0 if there is none yet because the partial records come from an earlier process or survived
-   * corruption.
+   * The leader that is sending the snapshot. 0 if no snapshot is being sent yet, but this replica keeps records for one
+   * to build on: those that it received before a restart, or those that survived corruption.
    */
   readonly leader: MemberNumber
   readonly snapshot: number
@@ -36,9 +36,9 @@ export interface IncomingSnapshot {
  */
 export class FollowerRole {
   /**
-   * Whether the other nodes have unknowingly continued from an older state than this node's. Their topology may also
-   * have been rolled back and reused terms, so no local journal can be compared with theirs. `Healing` then distrusts
-   * all journals and clears the flag.
+   * Whether this node has applied entries that the other nodes have lost without noticing. Their topology may also have
+   * been rolled back and may reuse terms, so none of this node's journals can be compared with theirs. `Healing` then
+   * marks all local journals as damaged and clears the flag.
    */
   isForked = false
   readonly #deps: StrongDeps
@@ -121,8 +121,8 @@ export class FollowerRole {
     const { leases, catalog } = this.#deps
     const mayHaveTimeFloor = catalog !== undefined
     if (mayHaveTimeFloor && !leases.isKnownTo(replica.leader)) return
-    // Take the time from the last entry again. While entries were missing, the replica used the upper bound of their
-    // times (`reservedTime`), which lies in the future and would make records expire early.
+    // Set the replica's hybrid time back to that of its last entry. While entries were missing, it was an upper bound
+    // on their times (`reservedTime`), which lies in the future and would make records expire early.
     const time = journal.entry(journal.last)?.time ?? (appliedTime || replica.time)
     this.#data.save(replica, {
       hasIntactLog: true,
@@ -153,7 +153,8 @@ export class FollowerRole {
         continue
       if (number > commit && (partitionConfig === undefined || partitionConfig.term < promisedTerm)) return false
       if (number <= commit || this.#data.wasApplied(replica, number)) {
-        // Save the records first, because this node may have the last copy of the write (rule 43).
+        // Back up the store before discarding the records, because this node may have the last copy of the conflicting
+        // write (strong.md, rule 43).
         if (!this.#lastCopySaver.save(replica)) return false
         if (replica.isInConfig || partitionConfig === undefined) this.#reportOverwritten(replica)
       } else if (replica.isInConfig) break // Not applied, so truncating the journal is enough.
@@ -169,8 +170,8 @@ export class FollowerRole {
    */
   #reportOverwritten({ partition, requestedTerm, promisedTerm }: Replica): void {
     this.#deps.sink.hasLost(partition, 'overwritten')
-    // A leader that knows of a loss requests promises from all replicas. This leader did not, so it is unaware of the
-    // loss.
+    // A leader that knows that writes may be lost requests promises from all replicas. This leader requested none from
+    // this node, so it is unaware of the loss.
     if (requestedTerm < promisedTerm) this.isForked = true
   }
 
@@ -205,8 +206,8 @@ export class FollowerRole {
   /** Discards the partition's journal and starts deleting its records. The promised term is kept. */
   discardState(replica: Replica): void {
     const isEmpty = replica.journal.last === 0 && !replica.partial && !replica.damaged
-    // With an empty journal, only the damaged range needs deleting: its only records are those that the corruption
-    // resurrected.
+    // A partition with an empty journal has no records, except any that the corruption resurrected. So only the damaged
+    // key range needs deleting.
     const retainedKeys = replica.journal.last === 0 ? replica.intactKeys : undefined
     this.#data.discardState(replica)
     if (isEmpty) return
@@ -250,8 +251,8 @@ export class FollowerRole {
       this.#data.setResume(replica, resume)
     }
     replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted, retainedKeys)
-    // Delete without a rate limit at every voting replica, because only the leader knows whether a quorum is waiting
-    // for this one.
+    // At a voting replica, always delete without a rate limit. A quorum may be waiting for this replica, and only the
+    // leader would know.
     replica.rangeDeleter.isUrgent = () => replica.isInConfig
     this.#passes.join(replica.rangeDeleter)
   }
@@ -263,7 +264,8 @@ export class FollowerRole {
     if (!replica.partial) {
       if (!this.#checkAppliedEntries(replica, number, term, [])) return
       if (!replica.partial && (number <= replica.commit || replica.journal.termAt(number) === term)) {
-        // The replica already has the snapshot's entry. Keep its state, because it may have acknowledged later entries.
+        // No snapshot is needed, because the replica already has the entry at which the snapshot began. Keep the
+        // replica's state, because it may have acknowledged later entries.
         this.#acknowledge(replica, from, number)
         return
       }

@@ -212,8 +212,8 @@ export class Healing {
       this.#checksAll = false
       return
     }
-    // If earlier damage is still being repaired, it affects other keys, so no partition counts as otherwise intact. A
-    // disk that fails twice also gets all its files verified.
+    // If earlier corruption is still being repaired, keys outside the newly corrupt range may be bad too, so no
+    // partition may rely on them. After such a second failure, the store also verifies all its files.
     const intact = this.#recovering.size > 0 ? [] : [...this.#node.replicas()].filter(({ partial }) => !partial)
     for (const replica of this.#node.replicas()) this.distrust(replica)
     this.#otherwiseIntact = new Set(intact)

@@ -15,8 +15,8 @@ import { writeWrites } from './write-list.js'
 /** The journal format version that introduced each feature. A log without a version record is version 1. */
 export const journalVersions = {
   /**
-   * Several records share one log record (a block), and a partition state may combine a complete log with corrupt store
-   * records.
+   * Several journal records can be packed into one log record (a block). Also, a partition's state can say that its
+   * store records are corrupt although its log is complete.
    */
   blocks: 2,
   /** A partition's state record may list corrupt key ranges. */
@@ -112,7 +112,9 @@ export function writeVersion(writer: ByteWriter, version: number): void {
   writer.varint(version)
 }
 
-/** Logs a reservation of hybrid times. No entry after this record exceeds `time` until the next reservation. */
+/**
+ * Logs an upper bound on hybrid times. No entry after this record has a time above `time`, until a new bound is logged.
+ */
 export function writeReserved(writer: ByteWriter, time: number): void {
   writer.u8(recordType.reserved)
   writer.varint(time)

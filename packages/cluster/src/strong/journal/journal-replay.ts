@@ -57,7 +57,8 @@ export class JournalReplay {
     const { applied, last } = state
     replayed.state = state
     replayed.commit = state.commit
-    // A trimmed log may begin after `applied`. In that case, a later state record replaces this one.
+    // If the log was trimmed, the replayed entries may begin after the `applied` entry. In that case, a later state
+    // record in the log supersedes this one.
     const isInJournal =
       applied.number < journal.base ? last >= journal.base : journal.termAt(applied.number) === applied.term
     if (isInJournal) journal.truncateAfter(last)

@@ -29,8 +29,8 @@ export class LastCopySaver {
   }
 
   /**
-   * Explains why partitions are blocked by a failed checkpoint. The reason expires if no partition requests another
-   * attempt.
+   * Explains why partitions are blocked: the store checkpoint that must precede erasing their records has failed.
+   * Becomes `undefined` after a while if no partition retries the checkpoint.
    */
   get blockedReason(): string | undefined {
     const failure = this.#failure
@@ -47,7 +47,10 @@ export class LastCopySaver {
     return this.#deps.store.keep === undefined || (checkpoint?.commit === commit && checkpoint.progress.isDurable)
   }
 
-  /** Starts a checkpoint if the replica needs one, and returns `isSaved`. Call it repeatedly until it returns true. */
+  /**
+   * Starts a store checkpoint as a backup of the replica's records, if it needs one. Returns whether the records may
+   * now be erased. Call it repeatedly until it returns true.
+   */
   save(replica: Replica): boolean {
     const mayStart = !this.#isRunning && this.#deps.now.monotonicMs >= (this.#failure?.retriesAtMs ?? 0)
     if (mayStart && !this.isSaved(replica)) this.#start()

@@ -68,8 +68,8 @@ export class LeaderRecovery {
   }
 
   /**
-   * Saves this replica's records at the leader's request, then repeats its promise (rule 43). There is no reply until
-   * the checkpoint is durable, so the leader retries.
+   * Backs up this replica's records in a store checkpoint at the leader's request, then repeats its promise (strong.md,
+   * rule 43). There is no reply until the checkpoint is durable, so the leader retries.
    */
   onSaveRecords(replica: Replica, from: MemberNumber, { term }: SaveRecords): void {
     if (
@@ -138,7 +138,8 @@ export class LeaderRecovery {
       try {
         this.#becomeLeader(replica, next)
       } catch (error) {
-        // The term is already promised, so this node needs another term, in which it runs a full leader recovery.
+        // This node has promised the term and cannot start it twice. Step down: it can lead again only in a later term,
+        // after a full leader recovery.
         this.#stepDown(replica)
         throw error
       }
@@ -219,8 +220,9 @@ export class LeaderRecovery {
   }
 
   /**
-   * Asks each replica with a damaged journal to save its records, and returns whether any has yet to do so (rule 43).
-   * Those records may have writes that the chosen journal is missing, and this leader's first append would erase them.
+   * Asks each replica with a damaged journal to back up its records in a store checkpoint, and returns whether any has
+   * yet to do so (strong.md, rule 43). Those records may have writes that the chosen journal is missing, and this
+   * leader's first append would erase them.
    */
   #awaitsSavedRecords(replica: Replica, { promises, term }: LeaderState): boolean {
     if (!this.#lastCopySaver.isEnabled) return false
@@ -234,8 +236,8 @@ export class LeaderRecovery {
   }
 
   /**
-   * Decides whether this node, which has the best journal but damaged records, leads with those records now. It defers
-   * to an intact replica if it can (rule 29).
+   * Returns whether this node, which has the best journal but damaged records, starts leading with those records now.
+   * If possible, it proposes an intact replica as leader instead (strong.md, rule 29).
    */
   #leadsWithDamage(replica: Replica, leaderState: LeaderState, isCertain: boolean): boolean {
     const { partition, hasIntactLog, laggingReplicas, storeLsn } = replica
@@ -248,7 +250,8 @@ export class LeaderRecovery {
       return false
     }
     if (!this.#haveAllPromised(replica, leaderState)) return false
-    // Report the loss now rather than when the first entry commits, because a later leader would not know about it.
+    // Report the loss of records now. If this waited until the term's first entry commits, another leader could take
+    // over first, and would not know about the loss.
     if (isCertain && storeLsn === 0 && !isHealing(this.#deps.store)) sink.hasLost(partition, 'damaged')
     return this.#data.adoptDamagedRecords(replica, leaderState.term)
   }
@@ -306,8 +309,8 @@ export class LeaderRecovery {
     const { journal } = replica
     const { isCertain } = leaderState.source!
     if (!isCertain) leaderState.lostAfter = journal.last
-    // A replica that may have lost entries reports an upper bound on their times, which lies in the future. Adopt such
-    // a time only if this recovery may have lost entries too.
+    // A replica that may have lost entries promises with an upper bound on their times, which lies in the future. Use
+    // such a time only if the recovered journal may be missing entries too.
     const times = [...leaderState.promises.values()]
       .filter(({ hasIntactLog }) => hasIntactLog || !isCertain)
       .map(({ time }) => time)

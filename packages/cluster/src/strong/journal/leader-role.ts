@@ -42,14 +42,14 @@ const probeIntervalFactor = 20
 const resendBytesMax = 1024
 
 /**
- * Maximum number of snapshots with a chunk in flight to one node. Also, each partition may always have `messageBytes`
- * divided by this number in flight to a follower.
+ * This number has two uses. It is the maximum number of snapshots with a chunk in flight to one node. It also divides
+ * `messageBytes` to give the bytes that each partition may always have in flight to a follower.
  */
 const sharesMax = 16
 
 /**
- * An empty learner gets a snapshot instead of the journal if there are more entries than this, because many of them may
- * be overwritten.
+ * A learner without entries gets a snapshot instead of the journal if more entries than this are committed, because
+ * later entries may have overwritten many of the earlier writes.
  */
 const newLearnerEntriesMax = 16
 
@@ -284,14 +284,15 @@ export class LeaderRole {
   }
 
   /**
-   * Appends a history reset before the leader serves, to tell change stream readers that records may be lost (rule 41).
+   * Before the leader serves, appends an entry that tells change stream readers to reread all records, because some may
+   * be lost (strong.md, rule 41).
    */
   appendLossMarker(replica: Replica, leaderState: LeaderState): void {
     if (replica.commit >= leaderState.termStartIndex) leaderState.lostAfter = undefined
     this.becomeLeader(replica, leaderState, true)
     leaderState.hasMerged = true
-    // A repair has merged records from several corrupt replicas. Make every snapshot of those records include the
-    // history reset just appended, so that no replica gets them without it.
+    // A repair has merged records from several corrupt replicas. Make every snapshot of those records include the entry
+    // just appended, so that no replica gets them without the marker that tells change stream readers to reread.
     replica.maybeAppliedIndex = leaderState.termStartIndex
   }
 
@@ -364,9 +365,8 @@ export class LeaderRole {
     }
     progress.needsSnapshot = false
     if (replica.needsRepair && this.#withholdsAppends(replica, leaderState, progress)) return false
-    // Send 0 instead of the follower's boot number until the term's first entry commits. A follower that lost entries
-    // needs that number to count as complete again, which must not happen before this leader has reported possible
-    // losses.
+    // A follower that has lost entries counts its log as intact again only after an append echoes its boot number. That
+    // must not happen before this leader has reported possible losses, so send 0 until the term's first entry commits.
     const boot = commit < leaderState.termStartIndex ? 0 : (this.#boots.get(member) ?? 0)
     const isCaughtUp = progress.matchIndex === journal.last && progress.applied === commit && progress.boot >= boot
     const isUnresponsive = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
@@ -379,9 +379,9 @@ export class LeaderRole {
       hasTimedOut && !isUnresponsive && progress.timeouts <= timeoutsMax && hasMuchInFlight(replica, progress)
     if (hasTimedOut && !probesFirst) {
       progress.inFlightBytes = 0
-      // A probe resends only the newest entry, which is probably all that is missing. Otherwise the follower's
-      // rejection reveals its position. Older entries would not work, because a follower ignores entries that it has
-      // trimmed.
+      // To probe the follower, resend only the newest entry, which is probably all that it is missing. If it is missing
+      // more, its rejection says where its log ends. An older entry would not work as a probe, because a follower
+      // ignores entries that it has trimmed.
       const probes = progress.timeouts > timeoutsMax || progress.matchIndex === -1
       if (isUnresponsive) progress.nextIndex = journal.last + 1
       else progress.nextIndex = probes ? Math.max(journal.last, journal.base + 1) : progress.matchIndex + 1
@@ -395,12 +395,12 @@ export class LeaderRole {
       this.#beginSnapshot(replica, leaderState, progress)
       return false
     }
-    // Flow control: limit the bytes in flight to a slow follower. Each partition has its own share, so that none waits
-    // for another.
+    // Flow control: limit the bytes in flight to a slow follower. Each partition has a guaranteed allowance
+    // (`#shareBytes`), so that no partition waits for another.
     const share = this.#shareBytes - progress.inFlightBytes
     const budgetBytes = hasTimedOut ? share : Math.max(share, config.messageBytes - progress.window.inFlightBytes)
-    // Announce the commit of the term's first entry immediately, because the previous leader needs it to answer its
-    // last writes.
+    // Send the commit index as soon as the term's first entry commits, because the previous leader needs it to reply to
+    // its last write commands.
     const isAwaited =
       progress.commit < leaderState.termStartIndex &&
       commit >= leaderState.termStartIndex &&
@@ -461,8 +461,8 @@ export class LeaderRole {
   #canUseBacklog(replica: Replica, progress: Progress): boolean {
     if (!this.#backlog.isEnabled || progress.resume !== undefined) return false
     const base = this.#backlog.baseOf(replica)
-    // After a power loss, the follower's journal extends far beyond its applied index, and may reach the backlog. Try
-    // from the oldest retained entry.
+    // After a power loss, the follower's journal extends far beyond the applied index that it reports, so the entries
+    // in the backlog may be enough. Try sending from the oldest entry that this node still has.
     if (base < progress.rejectedIndex) progress.nextIndex = Math.max(progress.nextIndex, base + 1)
     return progress.nextIndex > base
   }
@@ -487,8 +487,9 @@ export class LeaderRole {
     const { now, config } = this.#deps
     progress.needsSnapshot = replica.needsRepair
     if (replica.damaged || replica.needsRepair) return
-    // Wait until the term's first entry commits, because only then can an interrupted snapshot be resumed. A voting
-    // replica may be needed for that commit, so the wait for such a replica is brief.
+    // Delay the snapshot until the term's first entry commits, because only then can an interrupted snapshot be
+    // resumed. That commit may need a voting replica to get its snapshot first, so delay a voting replica's snapshot
+    // only briefly.
     const mayWait =
       !leaderState.partitionConfig.owners.includes(member) ||
       (resume !== undefined && now.monotonicMs < leaderState.requestedAtMs + config.chunkRetryMs)
@@ -597,8 +598,9 @@ export class LeaderRole {
     if (leaderState === undefined || !leaderState.isLeading || leaderState.term !== term) return
     const progress = this.#progressOf(replica, leaderState, from)
     if (progress.snapshot !== undefined || progress.nextIndex <= prevIndex) return
-    // After a lost message, the follower probably still has what it acknowledged, so keep `matchIndex`. If it does not,
-    // it rejects again. In all other cases, restart from its applied index.
+    // If the rejection follows a timeout, a message was probably lost and the follower still has the entries that it
+    // acknowledged, so keep `matchIndex`. If that guess is wrong, the follower rejects again. In all other cases,
+    // resend from the follower's applied index.
     const { matchIndex, timeouts } = progress
     if (timeouts === 0 || timeouts > timeoutsMax || matchIndex < applied || matchIndex >= prevIndex) {
       progress.matchIndex = applied
@@ -635,8 +637,8 @@ export class LeaderRole {
   }
 
   /**
-   * Handles a follower that may have lost entries or has damaged records, by probing its position again. `isNew` marks
-   * its first request since a restart.
+   * Handles a request from a follower that may have lost entries or has damaged records, by probing again how far its
+   * log matches. `isNew` is true for its first such request since a restart.
    */
   onResyncRequest(replica: Replica, from: MemberNumber, isNew: boolean): void {
     const progress = replica.leaderState?.progressOf(from)

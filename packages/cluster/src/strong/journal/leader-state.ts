@@ -88,8 +88,8 @@ export class LeaderState {
 export interface RecoverySource {
   readonly from: MemberNumber
   /**
-   * Whether this journal must have every acknowledged write. False if too few replicas have intact logs, in which case
-   * later writes may be lost.
+   * Whether the chosen journal is certain to have every acknowledged write. False if too few replicas have intact logs,
+   * in which case writes after its last entry may be lost.
    */
   readonly isCertain: boolean
   /** Index after which entries remain to be fetched. */

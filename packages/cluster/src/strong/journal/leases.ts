@@ -89,8 +89,8 @@ export class Leases {
   }
 
   /**
-   * Ends the partition's lease early, because its leader has stepped down permanently. A preceding heartbeat has
-   * delivered the leader's final time.
+   * Ends the partition's lease early, because its leader has stepped down permanently. The leader has already sent, in
+   * a heartbeat, the time up to which it has expired records.
    */
   release(replica: Replica, term: number): void {
     replica.releasedTerm = term
@@ -115,8 +115,9 @@ export class Leases {
   }
 
   /**
-   * Returns the latest hybrid time against which the leader may have expired records while it held this node's lease.
-   * The result is no later than the leader's current clock, so the next leader expires nothing early.
+   * Returns the latest clock value, as a hybrid time, that the leader may have used to expire records while it held
+   * this node's lease. The result is no later than the leader's current clock, so the next leader expires nothing
+   * early.
    */
   expiryTimeUnderLease(replica: Replica, nowMs: number): number {
     const { atMs, time } = this.#lastLeaseOf(replica)
@@ -213,8 +214,9 @@ export class Leases {
   }
 
   /**
-   * Records the lower bound that a follower has logged for its future timestamps. Ignores it unless this node has
-   * `version` of the follower's list of followed terms, because the bound counts only for those terms.
+   * Records the lower bound that a follower has logged for its future timestamps. The bound counts only for the terms
+   * that the follower was following then. `version` identifies that list of terms, and the bound is ignored if this
+   * node has a different version.
    */
   recordTimeFloor(from: MemberNumber, version: number, timeMs: number): void {
     const received = this.#received.get(from)
@@ -222,8 +224,8 @@ export class Leases {
   }
 
   /**
-   * Returns the latest lower bound on its future timestamps that the member logged while following this leader in term
-   * `sinceTerm` or later, or 0.
+   * Returns the lower bound that the member has logged for its future timestamps. Returns 0 unless the member logged it
+   * while following this node in the partition, in term `sinceTerm` or later.
    */
   timeFloorOf(member: MemberNumber, partition: number, sinceTerm: number): number {
     const received = this.#received.get(member)

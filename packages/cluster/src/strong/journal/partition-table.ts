@@ -27,7 +27,8 @@ export const column = {
   packedLast: 9,
   packedBytes: 10,
   /**
-   * Index of the partition's last entry in the store write that `ReplicaData.applyEntries` is assembling. Otherwise 0.
+   * While `ReplicaData.applyEntries` combines entries into one store write: the index of this partition's last entry in
+   * that write. 0 if no such write has an entry of the partition.
    */
   applying: 11,
 } as const

@@ -110,7 +110,7 @@ export class Progress {
   readonly window: PeerWindow
   /** The commit index last sent to the follower. */
   commit = 0
-  /** The follower's boot number in the last append. */
+  /** The follower's boot number (its restart counter), as echoed in the last append sent to it. */
   boot = 0
   /** How much of an unfinished snapshot the follower already has, so that the next snapshot can skip that part. */
   resume: ResumePoint | undefined

@@ -8,13 +8,13 @@ import type { RangeCopy, RangeRequest, RangeResponse } from './strong-message.js
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /*
- * One bounded step of a range repair (rules 40 and 41): reading a key range at the source, and storing it at the
- * receiver.
+ * Reads and stores one size-limited portion of a key range that is being repaired (strong.md, rules 40 and 41). Another
+ * replica reads the records, and the damaged replica stores them.
  */
 
 /**
- * Visits the first records of the range, using the fraction `share` of the scan budget of one event loop turn. Returns
- * the exclusive end of the scanned part, and the bytes read.
+ * Visits the first records of the range, up to the fraction `share` of the records and bytes that one event loop turn
+ * may scan. Returns the exclusive end key of what was scanned, and the bytes read.
  */
 function scanRange(
   { store, config }: StrongDeps,
@@ -74,8 +74,8 @@ export function respondToRangeRequest(
   })
   const requested = new Set(partitions)
   const lists = new Map<number, WriteListBuilder>()
-  // Use half of the scan budget, so that the receiver can compare the response with its store in one event loop turn,
-  // even if that store has more keys.
+  // Read only half of what one event loop turn may scan. The receiver can then compare the response with its own store
+  // in one turn, even if that store has more keys in the range.
   const read = scanRange(deps, { gte, lt }, 0.5, (partition, record) => {
     if (!requested.has(partition)) return
     if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
@@ -145,7 +145,8 @@ export function patchRange(
       cursor.beginEntry(entry)
       collect(entry.time)
     }
-    // The range may be ahead of the other keys until this node has also applied the copy's newest entry.
+    // The fetched records may reflect entries that this node has not applied yet, so record how far ahead the store may
+    // be.
     replica.maybeAppliedIndex = Math.max(replica.maybeAppliedIndex, copy.newest.number)
   }
   const replaced = new Map(patches.map(({ replica, replaces }) => [replica.partition, replaces]))

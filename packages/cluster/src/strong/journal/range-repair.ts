@@ -10,8 +10,8 @@ import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
 
 /**
- * Maximum number of journal entries replayed to bring the records of one `RangeResponse` up to date. Applies only if
- * the responding replica can catch up instead.
+ * Maximum number of journal entries replayed to bring the fetched records of one `RangeResponse` up to date. The limit
+ * applies only if the responding replica can catch up, so that a later request gets newer records.
  */
 const replayedEntriesMax = 16_384
 /** Interval at which the progress of a long repair is saved. */
@@ -25,8 +25,8 @@ interface PartitionRepair {
   failures: number
   retriesAtMs: number
   /**
-   * Used by a leader. For each source without an intact copy, the key up to which its readable records have been
-   * merged.
+   * Used only by a leader, which merges the readable records of replicas whose copies are also corrupt. Maps each such
+   * replica to the key up to which its records have been merged.
    */
   readonly merged: Map<MemberNumber, string>
 }
@@ -37,7 +37,8 @@ interface RepairSource {
   timesOutAtMs: number
   timeouts: number
   /**
-   * Earliest time for the next request. Limits follower repairs, for which no client waits, to `passBytesPerSecond`.
+   * Earliest time for the next request to this source. It limits the repair to `passBytesPerSecond` in partitions that
+   * the local node does not lead, because no client waits for those.
    */
   pausesUntilMs: number
 }
@@ -133,7 +134,8 @@ export class RangeRepair {
 
   /**
    * Handles one queued message, sends requests and saves progress. Call it once `wakeAtMs` is reached, unless the store
-   * is removing corruption. Returns whether it has used the scan budget of this event loop turn.
+   * is removing corruption. Returns true if a message was queued, in which case no other store scan should run in this
+   * event loop turn.
    */
   work(): boolean {
     const { now, config, store } = this.#deps
@@ -169,8 +171,9 @@ export class RangeRepair {
   }
 
   /**
-   * Chooses the node to fetch from. This node is its own source if its journal is empty, or if it leads, has an
-   * untrimmed journal, and no live replica has an intact copy.
+   * Chooses the node from which to fetch a damaged range. Returns this node if the range is to be rebuilt from the
+   * local journal. That happens if the journal is empty, or if this node leads, its journal is untrimmed, and no live
+   * replica has an intact copy.
    */
   #sourceOf(replica: Replica, { sourceIndex, merged }: PartitionRepair): MemberNumber | undefined {
     const { self, membership } = this.#deps
@@ -206,8 +209,8 @@ export class RangeRepair {
   }
 
   /**
-   * Requests the lowest damaged keys first. The request ends where another partition's next range starts, so that the
-   * partitions share scans from there on.
+   * Requests the damaged range with the lowest keys from `member`. The request stops at the key where another
+   * partition's damaged range starts, so that from that key on, one scan serves both partitions.
    */
   #requestFrom(member: MemberNumber, waiting: readonly Replica[]): void {
     const { now, config, self } = this.#deps
@@ -349,8 +352,8 @@ const isRepairable = ({ unrepaired, partial, damaged }: Replica): boolean =>
   unrepaired.length > 0 && !partial && !damaged
 
 /**
- * Decides whether a source's copy replaces the range, is merged into it, or is ignored. Only a leader merges, and only
- * if retrying cannot produce a better copy.
+ * Decides whether the records fetched from `source` replace the local ones in the damaged range, are merged with them,
+ * or are ignored. Only a leader merges, and only if retrying cannot produce a better copy.
  */
 function decideCopyUse(
   replica: Replica,

@@ -86,8 +86,8 @@ export class Refusals {
       return
     const { self, now, sink, store, config } = this.#deps
     if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
-      // A sole replica leaves its corruption in place. Its disk still accepts writes, so only pause the store scans for
-      // snapshots and deletions.
+      // This node is the only replica of some partition, so it does not remove the corruption. Its disk still accepts
+      // writes, so pause only the store scans for snapshots and deletions.
       this.passesResumeAtMs = now.monotonicMs + config.chunkRetryMs
       return
     }

@@ -53,8 +53,8 @@ export class ReplicaData {
   #isDropping = false
   readonly #times: ReservedTimes
   /**
-   * The log offset and total bytes written at each checkpoint, starting with the newest checkpoint that is old enough
-   * to trim to.
+   * The log offset and total bytes written at each recent checkpoint, oldest first. The first is the newest checkpoint
+   * that is old enough for the log to be trimmed up to it.
    */
   #checkpointMarks: { readonly offset: number; readonly written: number }[]
 
@@ -109,8 +109,8 @@ export class ReplicaData {
   promise(replica: Replica, term: number, leader: MemberNumber): void {
     if (term <= replica.promisedTerm) return
     const { leases, storage, self, now } = this.#deps
-    // The promised time must cover the clock by which the previous leader expired records. After a restart, only the
-    // configurations show whether that leader was this node.
+    // The time in the promise must not be earlier than the time up to which the previous leader expired records. That
+    // leader may have been this node, which after a restart only the partition's configurations can show.
     const wasLeader = replica.partitionConfigs.some(
       (partitionConfig) => partitionConfig.term === replica.promisedTerm && partitionConfig.leader === self,
     )
@@ -208,8 +208,8 @@ export class ReplicaData {
    */
   saveTimeFloor(timeMs: number): number {
     const { storage, config } = this.#deps
-    // Raise the upper bound in `ReservedTimes` too. If a power loss drops the record of the time floor, the node
-    // continues above that bound, and so still above the floor.
+    // Also raise the logged upper bound on entry times (`ReservedTimes`). After a power loss, the node's times continue
+    // above that upper bound, so they exceed `timeMs` even if its own log record was lost.
     const reservedLsn = this.#times.reserve(hybridTimeOf(timeMs))
     if (timeMs > storage.timeFloorMs) storage.saveTimeFloor(timeMs)
     advanceExpiryClock(this.#deps, timeMs)
@@ -222,8 +222,9 @@ export class ReplicaData {
   }
 
   /**
-   * Whether an earlier process applied entry `number`, which is beyond the commit index. The evidence is the logged
-   * commit index or a record's version.
+   * Whether this node applied entry `number` before its last restart, although the entry is beyond the current commit
+   * index. That is so if the logged commit index covers the entry, or a stored record has the version of this or a
+   * later entry.
    */
   wasApplied({ journal, recoveredCommit, maybeAppliedIndex }: Replica, number: number): boolean {
     if (number <= recoveredCommit) return true
@@ -341,9 +342,9 @@ export class ReplicaData {
   }
 
   /**
-   * Answers the commands whose outcome is decided by commit index `end`. That includes commands waiting for a later
-   * entry of an older term, which can never commit. They cannot wait for their index to be filled, because the next
-   * write may come only after their replies.
+   * Answers the commands whose outcome is decided by commit index `end`. A command whose entry lies beyond `end` but
+   * has an older term is decided too, because that entry can never commit. It must not wait for another entry to commit
+   * at its index, because clients may write nothing more until they get its reply.
    */
   #resolveWaiters(replica: Replica, end: number): void {
     const { waiters, journal } = replica
@@ -409,8 +410,8 @@ export class ReplicaData {
       store.sync()
     }
     if (store.durableTicket < replica.storeLsn) return false
-    // This node's snapshots will replace the other replicas' records, so first merge whatever those replicas can read
-    // (rule 41).
+    // Snapshots from this node will replace the other replicas' records. So first mark all keys for repair, which
+    // merges in whatever records those replicas can still read (strong.md, rule 41).
     if (repairsInPlace(this.#deps.storage)) {
       this.save(replica, { damagedRanges: allKeys })
       replica.unrepaired = allKeys
@@ -525,7 +526,8 @@ export class ReplicaData {
       this.save(replica)
       this.#relocateEntries(replica)
     }
-    // Exclude the checkpoint's own records from the count, because they could be enough to trigger the next checkpoint.
+    // The next checkpoint is triggered by the bytes logged from here on. Start counting after this checkpoint's own
+    // records, because they alone could be enough to trigger it.
     this.#checkpointMarks.push({ offset, written: storage.written })
     storage.rewriteMetadata()
     this.#checkpointLsn = storage.lsn
@@ -565,8 +567,8 @@ export class ReplicaData {
     if (this.#isDropDue) this.#backlog.cancelCopy()
     else if (!this.#backlog.copyBeforeTrim(offset, this.#isDropping)) return
     this.#trimOffset = undefined
-    // Do not trim while `dropLog` is pending. An entry removed as unreadable may not be fsynced in the store yet, and
-    // until it is, a restart must still find the corruption in the log.
+    // Do not trim while the deletion of a corrupt log (`dropLog`) is pending. The writes of an unreadable entry may not
+    // be fsynced in the store yet, and until they are, a restart must still find the corruption in the log.
     if (this.#isDropDue) return
     const begin = this.#deps.storage.trimBefore(offset)
     for (const replica of this.#replicas) replica?.journal.trimBefore(begin)

@@ -11,10 +11,11 @@ export class ReplicaPositions {
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
   /**
-   * Each member's last reported index, by partition. A member that has never responded counts as missing all entries.
+   * For each member, the last entry index that it reported having on disk, by partition. A member that has never
+   * responded counts as missing all entries.
    */
   readonly #numbers = new Map<MemberNumber, readonly number[]>()
-  /** Members for which no entries are kept until they respond again. */
+  /** Members for which the backlog keeps no entries until they next report how far their journals reach. */
   readonly #ignored = new Set<MemberNumber>()
   #awaited = new Set<MemberNumber>()
   #waitsUntilMs = 0
@@ -24,7 +25,7 @@ export class ReplicaPositions {
     this.#replicas = replicas
   }
 
-  /** Requests the positions of all live replicas, and returns those members. */
+  /** Asks all live replicas how far their journals reach, and returns the members that were asked. */
   refresh(): Set<MemberNumber> {
     const { membership } = this.#deps
     const awaited = this.#replicas.flatMap((replica) =>
@@ -36,8 +37,8 @@ export class ReplicaPositions {
   }
 
   /**
-   * Requests the positions of all live replicas. `isWaiting` is then true until all have responded, for at most one
-   * lease period.
+   * Asks all live replicas how far their journals reach. `isWaiting` is then true until all have responded, for at most
+   * one lease period.
    */
   request(): void {
     this.#awaited = this.refresh()

@@ -33,8 +33,9 @@ export function restoreReplica(
   // After a power loss, the store may be missing the entries after `lastSynced`, so they are applied again.
   replica.commit = hadPowerLoss ? replica.lastSynced.number : Math.max(replica.lastSynced.number, commit)
   replica.appliedTime = journal.entry(replica.commit)?.time ?? 0
-  // Lost entries may have had any time up to the logged upper bound (`reservedTime`). If no entries were lost, start
-  // from the time at which that bound was logged, in case the clock has been set back.
+  // After a power loss or log corruption, continue above the logged upper bound on entry times (`reservedTime`),
+  // because lost entries may have had any time up to it. If no entries were lost, continue from the time at which that
+  // bound was logged, in case the clock has been set back.
   const reserved = storage.reservedTime - (replica.hasIntactLog && !isDamaged ? reservedAhead : 0)
   const lostEntriesTime = hadPowerLoss || isDamaged ? reserved : 0
   replica.time = Math.max(replica.time, journal.entry(journal.last)?.time ?? 0, lostEntriesTime)
@@ -48,8 +49,9 @@ export function restoreReplica(
 }
 
 /**
- * Marks a partition as damaged after log corruption, which may have destroyed its promises or all its records in the
- * log. The replica promises `term`, the latest term in the topology, which no lost promise can exceed.
+ * Marks a partition as damaged after log corruption, which may have destroyed its promises or everything that was
+ * logged for it. The replica then promises `term`, the latest term in the topology, because no lost promise can be for
+ * a higher term.
  */
 export function markJournalDamaged({ storage }: StrongDeps, data: ReplicaData, replica: Replica, term: number): void {
   data.save(replica, { promisedTerm: Math.max(replica.promisedTerm, term), hasIntactLog: false, damaged: true })

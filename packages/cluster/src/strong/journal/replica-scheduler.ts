@@ -168,8 +168,8 @@ export class ReplicaScheduler {
     const partitionConfig = replica.partitionConfig
     if (leaderState === undefined) {
       if (replica.waiters.length > 0 || partitionConfig?.leader === this.#deps.self) return true
-      // No polling is needed while waiting for a snapshot chunk or for the range deleter, because both mark the
-      // partition dirty.
+      // No polling is needed while waiting for a snapshot chunk to arrive or for the background deletion of records to
+      // finish, because both events schedule the partition for processing.
       return (
         replica.partial &&
         replica.rangeDeleter === undefined &&
@@ -191,7 +191,8 @@ export class ReplicaScheduler {
     if (leaderState.progress.length > followers.length) this.#leaderRole.removeOtherProgress(leaderState, followers)
     for (const member of followers)
       if (!this.#leaderRole.replicate(replica, leaderState, member, this.#refusals.refuses(member))) isCaughtUp = false
-    // The configuration may be newer than the leader state, if this node has yet to start its term.
+    // The newest configuration may be for a later term than `leaderState`, if this node has not started leading in that
+    // term yet.
     const isUnsettled = partitionConfig !== undefined && !partitionConfig.settled
     // Do not report the configuration as committed (`settled`) during a repair, because former replicas would then drop
     // records that the repair may need.

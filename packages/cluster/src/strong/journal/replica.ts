@@ -78,7 +78,10 @@ export class Replica {
   unrepaired: KeyRanges = noRanges
   /** While the replica is `damaged`: the keys that this process knows to be unaffected, if any. */
   intactKeys: RetainedKeys | undefined
-  /** While the replica is `damaged`: the replicas that are too far behind to fetch its entries as the new leader. */
+  /**
+   * While this replica is `damaged`: the other replicas that, as new leader, tried to fetch its entries but were too
+   * far behind. When appointed, this node does not propose them as leader instead.
+   */
   laggingReplicas: readonly MemberNumber[] = []
   /** The `LastCopySaver` checkpoint that holds this replica's records as of index `commit`. */
   checkpoint: { readonly commit: number; readonly progress: { readonly isDurable: boolean } } | undefined
@@ -93,7 +96,10 @@ export class Replica {
   locks: Locks | undefined
   /** The background deletion of discarded records, while one is running. */
   rangeDeleter: RangeDeleter | undefined
-  /** Store LSN that must be fsynced before a finished deletion, or the adoption of damaged records, is durable. */
+  /**
+   * Store LSN that must be fsynced to make a change of the partition's records durable: either their deletion, or a new
+   * leader's decision to continue with its damaged records.
+   */
   storeLsn = 0
   /** The snapshot being received, if any. */
   incomingSnapshot: IncomingSnapshot | undefined
@@ -125,8 +131,8 @@ export class Replica {
   /** Counter that increases when a record may have been deleted or expired. See `CommandView.absentVersion`. */
   removals = 0
   /**
-   * Earliest time at which a record may disappear, among the writes since `removals` last increased. A deletion sets it
-   * to 0.
+   * Earliest time at which a record may disappear through expiry, counting only records written since `removals` last
+   * increased. Deleting a record sets it to 0.
    */
   nextRemovalAtMs = Number.POSITIVE_INFINITY
 
@@ -179,12 +185,18 @@ export class Replica {
     this.#table.numbers[this.#line + column.acknowledged] = number
   }
 
-  /** Caches that the replica may accept entries of this term from multi-partition batches. See `BlockReceiver`. */
+  /**
+   * Caches the term whose entries the replica may accept from multi-partition batches without further checks. See
+   * `BlockReceiver`.
+   */
   set blockTerm(term: number) {
     this.#table.numbers[this.#line + column.blockTerm] = term
   }
 
-  /** Caches that the leader may answer reads immediately until this lease clock time. See `LeaderRole.readNow`. */
+  /**
+   * Caches the time, on `Leases.leaseClockMs`, until which the leader may answer reads immediately. See
+   * `LeaderRole.readNow`.
+   */
   set readsUntilMs(clockMs: number) {
     this.#table.numbers[this.#line + column.readsUntilMs] = clockMs
   }

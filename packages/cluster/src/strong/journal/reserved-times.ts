@@ -16,7 +16,7 @@ export class ReservedTimes {
   /** The fsynced upper bound on entry times, as a hybrid time. */
   #end = 0
   #next = 0
-  /** LSN of the newest reservation, which ends at `#next`. */
+  /** LSN of the log record with the newest upper bound on entry times, which is `#next`. */
   #lsn = 0
 
   constructor(storage: JournalStorage) {

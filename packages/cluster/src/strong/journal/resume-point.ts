@@ -13,8 +13,9 @@ export interface RetainedKeys {
 }
 
 /**
- * How much of an unfinished snapshot the receiver has. Any leader that has the entries from `added` to `newest` can
- * resume from there, by sending the records of all other keys and all entries after `added`.
+ * How much of an unfinished snapshot the receiver has: the records of one key range, and the writes of all entries up
+ * to index `added`. Any leader that has the entries from `added` to `newest` can resume the snapshot, by sending the
+ * records outside that range and all entries after `added`.
  */
 export interface ResumePoint extends RetainedKeys {
   /** Index up to which the receiver has the writes of all entries. */

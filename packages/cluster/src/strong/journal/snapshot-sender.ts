@@ -131,8 +131,8 @@ export class SnapshotSender implements PassReader {
     this.#nextBytes = this.#chunkBytes
     if (reached === undefined) return
     const { after, upTo } = reached
-    // The key range that the receiver is recorded as having must have no gap, so extend it only if the store scan has
-    // passed `upTo`.
+    // A resumed snapshot skips one contiguous key range that the receiver already has. Extend that range to `key` only
+    // if the store scan has passed its end (`upTo`), so that it has no gap.
     const began = this.#beganAfter
     const isNext =
       key !== undefined &&

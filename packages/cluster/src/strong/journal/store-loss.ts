@@ -32,8 +32,8 @@ export function storeLossOf(
 }
 
 /**
- * Whether a replica with damaged records may still report an intact log (rule 30). Releases before journal version 2
- * would take such a replica for one without the entries.
+ * Whether a replica with damaged records may still report an intact log (strong.md, rule 30). That needs journal
+ * version 2, because earlier releases would treat such a replica as having no entries.
  */
 export const keepsLogIntact = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
 
@@ -45,8 +45,9 @@ export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): bo
   version >= journalVersions.ranges
 
 /**
- * Saves each partition's state with the consequences of the loss, and returns the updated partitions. Fsync the journal
- * before modifying the store.
+ * Logs each partition's state after the store was found to have lost writes: the commit index falls back to the last
+ * fsynced entry, and lost records are marked as damaged. Returns the updated partitions. Fsync the journal before
+ * modifying the store.
  */
 export function recordStoreLoss(
   storage: Pick<JournalStorage, 'save' | 'version'>,
@@ -54,7 +55,8 @@ export function recordStoreLoss(
   loss: StoreLoss,
 ): StoredPartition[] {
   return Array.from(stored, ({ partition, state: before, journal }) => {
-    // Partial records need no damage mark, because they are deleted anyway.
+    // The records of an unfinished snapshot or deletion (`partial`) need not be marked as damaged, because they are
+    // deleted anyway.
     const hasLostRecords = loss === 'records' && !before.partial
     const isDamaged = hasLostRecords && !repairsInPlace(storage)
     const commit = before.applied.number

@@ -147,7 +147,7 @@ test('a later pass waits for the sorting again', () => {
 })
 
 test('a slow pass takes longer steps while it has to keep ahead of writes', () => {
-  // The rate limit allows 20 records per step, and a sixteenth of that rate allows 5.
+  // The full rate limit allows 20 records per `work` call, and a sixteenth of that rate allows 5.
   const pass = passOverHundred(1_000_000)
   pass.share = 1 / 16
   pass.join(new Reader(0))

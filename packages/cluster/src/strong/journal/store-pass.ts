@@ -15,9 +15,9 @@ export interface PassReader {
    * Receives one record. The record is borrowed, so copy what is needed. Modify the store only in `flush`, not here.
    */
   visit(record: BorrowedEntry): void
-  /** Keys whose records the reader does not need. They may still be visited. */
+  /** Keys whose records this consumer of the scan does not need. `visit` may still be called for them. */
   readonly retainedKeys?: RetainedKeys | undefined
-  /** Whether a quorum may be waiting for this reader. */
+  /** Whether a quorum may be waiting for this snapshot or deletion, so that its store scan must not be rate-limited. */
   isUrgent?(): boolean
   /** Called after each batch of visited records, when the store iterator is closed and the store may be modified. */
   flush?(): void
@@ -25,7 +25,10 @@ export interface PassReader {
   end(): void
 }
 
-/** A position in the circular scan: the round, and the key after which the scan continues. */
+/**
+ * A position in a store scan that wraps around at the last key: how many times it has wrapped (`round`), and the key
+ * after which it continues.
+ */
 interface ScanPosition {
   readonly round: number
   readonly after: Uint8Array
@@ -35,16 +38,19 @@ const cursor = new WriteCursor()
 const beginning = new Uint8Array()
 /** Bytes charged per record in addition to its size, for the work that does not depend on the size. */
 export const recordOverheadBytes = 32
-/** At the base rate limit, one step of the store scan reads this many milliseconds' worth of bytes. */
+/**
+ * Sets how much the store scan reads per event loop turn: the bytes that its base rate limit allows in this many
+ * milliseconds.
+ */
 const stepMs = 4
 /**
- * Memtables must be sorted before a scan. Whenever sorting has taken this many more event loop turns, one more sort
- * step is done per turn, so that sorting overtakes any write rate.
+ * Memtables must be sorted before a scan, which is done a piece at a time in each event loop turn. After every this
+ * many turns without finishing, each turn sorts one more piece, so that sorting outpaces any write rate.
  */
 const turnsPerSortStep = 100
 /**
- * Concurrent writes are sent along with a snapshot. To keep them a small fraction of it, the store scan sends this
- * multiple of their size in scanned records.
+ * A snapshot also has to carry the writes made while it is being sent. For each byte of those, the store scan sends
+ * this many bytes of scanned records, so that such writes stay a small fraction of the snapshot.
  */
 const sentPerWritten = 15
 
@@ -73,16 +79,22 @@ export class StorePass {
   visited = 0
   /** Total bytes charged against the rate limit. */
   countedBytes = 0
-  /** Multiplier for the rate. The size and the frequency of the steps each scale with its square root. */
+  /**
+   * Multiplier for the scan's rate limit. The bytes read per `work` call and the frequency of those reads each scale
+   * with its square root.
+   */
   share = 1
   /**
-   * Whether more partitions are expected to be deleted soon. If so, the scan pauses while all its readers are
-   * `RangeDeleter`s, so that one round over the store can serve them all.
+   * Whether more partitions are expected to be deleted soon. If so, the store scan pauses while it serves only
+   * deletions (`RangeDeleter`), so that a single scan of the store can serve them all.
    */
   batchesRangeDeleters = false
   readonly #store: StrongStore
   readonly #bytesPerMs: number
-  /** The readers, oldest first, each with the position at which it completes its round. */
+  /**
+   * The snapshots and deletions that this scan serves, oldest first. Each maps to the scan position at which it will
+   * have seen every key.
+   */
   readonly #readers = new Map<PassReader, ScanPosition>()
   readonly #byPartition: PassReader[][] = []
   #position: ScanPosition = { round: 0, after: beginning }
@@ -90,15 +102,16 @@ export class StorePass {
   #unsortedTurns = 0
   #pausesUntilMs = 0
   /**
-   * Bytes that the scan must still send to keep ahead of concurrent writes. While any are owed, it runs at no less than
-   * its base rate.
+   * Bytes of records that the scan must still send, so that snapshots keep ahead of concurrent writes. While this is
+   * positive, the scan runs at no less than its base rate.
    */
   #owedBytes = 0
   /**
-   * Readers that were not ready after a visit. Polling all readers in each step would take longer than the step itself.
+   * Consumers of the scan that could accept no more records after their last one. Only these are polled, because
+   * polling all consumers would take longer than the scanning itself.
    */
   readonly #awaited = new Set<PassReader>()
-  /** Readers that were visited since their last `flush`. */
+  /** Consumers of the scan that have received records since their last `flush`. */
   readonly #unflushed = new Set<PassReader>()
 
   constructor(store: StrongStore, bytesPerSecond: number) {
@@ -106,7 +119,10 @@ export class StorePass {
     this.#bytesPerMs = bytesPerSecond / 1000
   }
 
-  /** Adds a reader, and returns the key after which its scan begins. */
+  /**
+   * Adds a consumer to the shared store scan. Returns the scan's current position, so the consumer's first records come
+   * after that key.
+   */
   join(reader: PassReader): Uint8Array {
     if (this.#readers.size === 0) {
       this.#position = { round: 0, after: beginning }
@@ -119,7 +135,8 @@ export class StorePass {
 
   #add(reader: PassReader, end: ScanPosition): void {
     if (reader instanceof RangeDeleter) this.#rangeDeleters++
-    // Schedule a flush, because the reader may come from another `StorePass` in which its `flush` failed.
+    // Schedule a `flush` of the consumer's buffered work, because it may have moved here from another scan in which
+    // that call failed.
     if (reader.flush !== undefined) this.#unflushed.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
@@ -141,7 +158,7 @@ export class StorePass {
     return pass
   }
 
-  /** Removes a reader that needs no more records. */
+  /** Removes a consumer from the shared store scan, because it needs no more records. */
   leave(reader: PassReader): void {
     if (!this.#readers.delete(reader)) return
     this.#awaited.delete(reader)
@@ -167,7 +184,7 @@ export class StorePass {
     return this.#pausesUntilMs
   }
 
-  /** Runs one step, which visits at most `limit` records and about `bytesMax` bytes. */
+  /** Continues the store scan by at most `limit` records and about `bytesMax` bytes. */
   work(limit: number, bytesMax: number, nowMs: number): void {
     if (nowMs < this.wakeAtMs) return
     this.#awaited.clear()
@@ -177,8 +194,8 @@ export class StorePass {
     }
     const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
     const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
-    // Opening a store iterator for a step is more expensive than reading a few records, so use larger steps while the
-    // scan has to catch up with concurrent writes.
+    // Opening a store iterator is more expensive than reading a few records, so read more per call while the scan has
+    // to catch up with concurrent writes.
     const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
     const { round } = this.#position
     const after = this.#skip(this.#position.after)
@@ -224,8 +241,8 @@ export class StorePass {
   }
 
   /**
-   * Sorts part of the memtables, and returns whether they are fully sorted. Otherwise a scan would sort all their
-   * records in one event loop turn.
+   * Sorts a limited part of the memtables, and returns whether they are now fully sorted. Without this incremental
+   * sorting, the scan would sort all their records in one event loop turn.
    */
   #sortSome(): boolean {
     for (let i = 0; i <= this.#unsortedTurns / turnsPerSortStep; i++) {
@@ -244,8 +261,8 @@ export class StorePass {
   }
 
   /**
-   * Advances `position` past the records that no reader needs. Returns `undefined` if the rest of the round can be
-   * skipped.
+   * Advances the scan's `position` past the keys that none of its consumers needs. Returns `undefined` if none needs
+   * any key from there to the end of the store.
    */
   #skip(position: Uint8Array): Uint8Array | undefined {
     let first: Uint8Array | undefined

@@ -29,8 +29,8 @@ export class StorePasses {
    */
   join(reader: PassReader): Uint8Array {
     if (reader.isUrgent?.() !== true) return this.bulk.join(reader)
-    // Keep readers that need only some keys apart from readers that need all keys, or they would have to wait for a
-    // full round.
+    // Do not put a consumer that needs only some keys into the same scan as one that needs all keys. It would have to
+    // wait for a scan of the entire store.
     const isUnlike = (other: PassReader): boolean =>
       (other.retainedKeys === undefined) !== (reader.retainedKeys === undefined)
     let pass = this.#urgent.find((each) => each.findReader(isUnlike) === undefined)
@@ -46,8 +46,8 @@ export class StorePasses {
   }
 
   /**
-   * Moves readers that a quorum has begun to wait for from the rate-limited store scan to unthrottled ones, keeping
-   * their progress. Call it periodically.
+   * Moves each snapshot or deletion that a quorum is now waiting for from the rate-limited store scan to an unthrottled
+   * one, keeping its progress. Call it periodically.
    */
   promote(): void {
     for (const needsAll of [false, true]) {
@@ -65,7 +65,10 @@ export class StorePasses {
     return atMs
   }
 
-  /** Runs one step of one store scan. The unthrottled (urgent) scans have priority, and run round-robin. */
+  /**
+   * Continues one store scan by at most `limit` records and about `bytesMax` bytes. The unthrottled (urgent) scans have
+   * priority, and take turns.
+   */
   work(limit: number, bytesMax: number, nowMs: number): void {
     const pass = this.#urgent.find(({ wakeAtMs }) => wakeAtMs <= nowMs)
     if (pass === undefined) {

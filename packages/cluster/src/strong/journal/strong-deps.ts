@@ -80,7 +80,10 @@ export interface StrongSink {
    * from.
    */
   damaged(where: string, willHeal: boolean): void
-  /** Reports the result of saving records that may be the last copy of acknowledged writes. */
+  /**
+   * Reports the result of a store checkpoint that backs up records before they are erased, because they may be the last
+   * copy of acknowledged writes.
+   */
   recordsSaved?(result: SaveResult): void
   /** Reports that all damaged partitions have recovered. */
   healed(): void

@@ -49,7 +49,8 @@ const kinds = [
 export function writeStrong(writer: ByteWriter, message: StrongMessage): void {
   const { kind } = message
   writer.u8(kinds.indexOf(kind))
-  // The first four kinds are the write hot path. Each has its own function, which keeps property access monomorphic.
+  // The four message kinds tested first are the write hot path. Each has its own function, which keeps property access
+  // monomorphic.
   if (kind === 'block') writeBlock(writer, message)
   else if (kind === 'blockAck') writeBlockAck(writer, message)
   else if (kind === 'append') writeAppend(writer, message)

@@ -21,13 +21,13 @@ export interface PrepareAck extends PartitionHeader {
   /** False if the replica may have lost entries that it acknowledged, for example in a power loss. */
   readonly hasIntactLog: boolean
   /**
-   * Whether the replica's records are unusable. If `hasIntactLog` is false, its journal may have gaps too, and any
-   * undamaged journal with entries is preferred.
+   * Whether the replica's records are unusable. If `hasIntactLog` is also false, its journal may have gaps, and the new
+   * leader prefers any undamaged journal that has entries.
    */
   readonly damaged: boolean
   /**
-   * Whether the replica has a damaged journal and has saved its records, so that they may be replaced. Since protocol
-   * 9.
+   * Whether the replica has a damaged journal and has backed up its records in a store checkpoint, so that the new
+   * leader's data may overwrite them. Since protocol 9.
    */
   readonly hasSavedRecords: boolean
   /** Upper bound on the hybrid times that earlier leaders used in replies while they held this replica's lease. */
@@ -35,8 +35,8 @@ export interface PrepareAck extends PartitionHeader {
 }
 
 /**
- * The new leader asks a replica with a damaged journal to save its records. The response is a `PrepareAck`. Since
- * protocol 9.
+ * The new leader asks a replica with a damaged journal to back up its records in a local store checkpoint, before the
+ * leader's data overwrites them. The response is a `PrepareAck`. Since protocol 9.
  */
 export interface SaveRecords extends PartitionHeader {
   readonly kind: 'saveRecords'
@@ -104,11 +104,11 @@ export interface SnapshotChunk extends PartitionHeader {
   readonly snapshot: number
   /** Position of this chunk in the snapshot, starting at 0. */
   readonly index: number
-  /** An entry whose writes the snapshot includes. A follower that has this entry needs no snapshot. */
+  /** The leader's last applied entry when the snapshot began. A follower that has this entry needs no snapshot. */
   readonly from: EntryId
   /**
-   * How much of the snapshot the follower has before this chunk. In the first chunk, it means that an earlier snapshot
-   * is being resumed.
+   * How much of the snapshot the follower has before this chunk. If the first chunk has this field, the snapshot
+   * resumes an interrupted one.
    */
   readonly resume?: ResumePoint | undefined
   readonly writes: Uint8Array
@@ -134,8 +134,8 @@ export interface LeaseRelease extends PartitionHeader {
 }
 
 /**
- * A leader's lease request, for all partitions that the two nodes share. `knownVersion` is the latest
- * `HeartbeatAck.version` whose list the leader has.
+ * A leader's lease request, for all partitions that the two nodes share. `knownVersion` is the latest version of the
+ * follower's `HeartbeatAck.followedTerms` that the leader has received.
  */
 export interface Heartbeat {
   readonly kind: 'heartbeat'
@@ -153,13 +153,19 @@ export interface HeartbeatAck {
   readonly boot: number
   readonly sentMs: number
   readonly version: number
-  /** The followed term of each such partition, or `undefined` if the leader already has this `version` of the list. */
+  /**
+   * Maps each partition in which the sender follows this leader to the term that it follows. `undefined` if the leader
+   * already has this `version` of the map.
+   */
   readonly followedTerms: ReadonlyMap<number, number> | undefined
   /** Whether the sender's disk refuses writes, so that the sender should not lead. */
   readonly refuses: boolean
 }
 
-/** A follower that may have lost entries, or has damaged records, asks its leader to probe its position again. */
+/**
+ * A follower that may have lost entries, or has damaged records, asks its leader to probe again how far their logs
+ * match.
+ */
 export interface ResyncRequest {
   readonly kind: 'resyncRequest'
   readonly boot: number
@@ -171,12 +177,15 @@ export interface ResyncRequest {
  */
 export interface Block {
   readonly kind: 'block'
-  /** The leader's boot number. After each start, the leader numbers its blocks for each follower from 1. */
+  /**
+   * The leader's boot number (its restart counter). After each start, the leader numbers its `Block` messages to each
+   * follower from 1.
+   */
   readonly boot: number
   readonly number: number
   /**
-   * The blocks from `committedAfter` (exclusive) to `committedUpTo` (inclusive) are committed, except for their entries
-   * in the `uncommitted` partitions.
+   * Announces that the entries of the earlier `Block` messages numbered from `committedAfter` (exclusive) to
+   * `committedUpTo` (inclusive) are committed, except those of the `uncommitted` partitions.
    */
   readonly committedAfter: number
   readonly committedUpTo: number
@@ -188,7 +197,10 @@ export interface Block {
   readonly entries: Uint8Array
 }
 
-/** The follower has logged all entries of a block, except those of the `refused` partitions. */
+/**
+ * The follower has logged all entries of the `Block` message with this `number`, except those of the `refused`
+ * partitions.
+ */
 export interface BlockAck {
   readonly kind: 'blockAck'
   readonly boot: number
@@ -212,7 +224,8 @@ export interface TimeFloor {
 }
 
 /**
- * Confirms that every later promise of the follower has a time of at least `timeMs`. `version` is as in `HeartbeatAck`.
+ * The follower confirms that whenever it promises a later term, it will report a time of at least `timeMs`. `version`
+ * identifies the terms that it currently follows, as in `HeartbeatAck`.
  */
 export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
   readonly kind: 'timeFloorAck'
@@ -230,7 +243,7 @@ export interface RangeRequest {
 export interface RangeResponse {
   readonly kind: 'rangeResponse'
   readonly id: number
-  /** The first part of the requested range. */
+  /** The key range that this response covers. It starts where the requested range starts, but may end earlier. */
   readonly range: KeyRange
   /** Bytes that the source read for this response, across all partitions. */
   readonly readBytes: number

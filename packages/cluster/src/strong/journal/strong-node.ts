@@ -228,8 +228,8 @@ export class StrongNode {
       const replica = restoreReplica(this.#deps, this.#data, stored)
       this.#replicas[replica.partition] = replica
       this.#scheduler.markDirty(replica)
-      // A crash interrupted the installation of a snapshot. Discard its entries, which must not count without the
-      // records.
+      // A crash interrupted the installation of a snapshot. Discard the journal entries that came with the snapshot,
+      // because the replica must not report them while its records are incomplete.
       if (replica.partial && replica.journal.last > 0) this.#data.discardState(replica)
       if (replica.resume !== undefined)
         replica.incomingSnapshot = { leader: 0, snapshot: 0, nextChunk: 0, complete: undefined }
@@ -602,7 +602,7 @@ export class StrongNode {
   }
 
   /**
-   * Times from which the change history detects restored disks and clocks that were ahead.
+   * Times that the change history uses to detect that a disk was restored from a copy, or that a clock ran ahead.
    *
    * - `found`: each partition's time on disk at startup (see `TimeReport`).
    * - `latest`: the highest hybrid time of any applied entry or leader heartbeat.
@@ -767,8 +767,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether this node accepts entries now. Applying an entry reads no records, so corruption that is repaired in place
-   * need not stall a quorum.
+   * Whether this node accepts entries now. If corruption is repaired in place, the node keeps accepting them, so that
+   * no quorum stalls. That works because applying an entry reads no records.
    */
   get #acceptsEntries(): boolean {
     return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#deps.storage))
@@ -784,8 +784,8 @@ export class StrongNode {
   #onAppend(from: MemberNumber, message: Append): void {
     if (!this.#acceptsEntries) return
     const replica = this.#replicaOf(message.partition)
-    // Ignore the append: it would make the replica delete all its records, although the store may soon report that few
-    // keys are affected.
+    // Ignore the append while the store is removing corruption. It would make the damaged replica delete all its
+    // records, although the store may soon report that only a few keys are affected.
     if (replica.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     this.#followerRole.onAppend(replica, from, message)
@@ -800,7 +800,8 @@ export class StrongNode {
 
   #receivePartitionMessage(from: MemberNumber, message: Exclude<PartitionMessage, Append | AppendAck>): void {
     if (this.refusals.isPausing && (message.kind === 'snapshotChunk' || message.kind === 'prepare')) return
-    // Log the damage before handling the message, so that a promise reports the records as damaged.
+    // Mark the partitions as damaged in the log before handling the message, so that a `PrepareAck` sent in response
+    // reports the damage.
     if (this.isHealing && (message.kind === 'snapshotChunk' || !this.refusals.attempt(() => this.#healing.work())))
       return
     const replica = this.#replicaOf(message.partition)
@@ -841,8 +842,8 @@ export class StrongNode {
   }
 
   /**
-   * Runs at most one step of a store scan per event loop turn. Range repairs have priority over snapshots and
-   * deletions.
+   * Scans a limited number of records of the store, at most once per event loop turn. Repairs of damaged key ranges
+   * have priority over snapshots and deletions.
    */
   #scan(): void {
     const { config, now } = this.#deps

@@ -4,8 +4,8 @@ import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { keyText } from './pending-writes.js'
 
 /*
- * Encodes the steps that a transaction's coordinator sends to partition leaders, their results, and the stored lock and
- * outcome records. See docs/cluster/strong-formats.md#transaction-format.
+ * Encodes the requests (steps) that a transaction's coordinator sends to partition leaders, their results, and the
+ * stored records of locks and commit decisions. See docs/cluster/strong-formats.md#transaction-format.
  */
 
 /** Identifies one attempt to run a transaction. */
@@ -24,8 +24,8 @@ export interface LockedKey {
 export interface Lock {
   readonly home: number
   /**
-   * Deadline of the transaction attempt, on the clock of the partition that executes its command (`home`). The attempt
-   * cannot run after it.
+   * Deadline after which this attempt of the transaction can no longer run. It is measured on the clock of the
+   * partition that executes the transaction's command (`home`).
    */
   readonly limitMs: number
   readonly keys: readonly Uint8Array[]
@@ -56,14 +56,17 @@ export interface PartitionWrites {
   readonly writes: Uint8Array
 }
 
-/** One leader's part of a transaction, which runs as a single command. */
+/** A request from a transaction's coordinator to one partition leader, which runs it as a single command. */
 export type TransactionStep =
   | {
       readonly kind: 'lock'
       readonly id: AttemptId
       readonly home: number
       readonly limitMs: number
-      /** Whether the step waits at the leader if a key is locked. Otherwise it is rejected as `busy`. */
+      /**
+       * Whether this request waits at the leader if another transaction has locked a key. Otherwise it is rejected as
+       * `busy`.
+       */
       readonly waits: boolean
       /**
        * Whether to take a preliminary lock, which the transaction must upgrade before it commits writes to this
@@ -77,7 +80,10 @@ export type TransactionStep =
       readonly id: AttemptId
       readonly limitMs: number
       readonly waits: boolean
-      /** Whether the coordinator accepts the result `missing many`. */
+      /**
+       * Whether the coordinator understands the result `missing many`, which lists several keys that the command needs
+       * from other partitions.
+       */
       readonly allowsManyMissing?: boolean
       /** Idempotency token, or empty for none. */
       readonly token: Uint8Array
@@ -85,8 +91,8 @@ export type TransactionStep =
       /** The command, in the server's encoding. */
       readonly command: Uint8Array
       /**
-       * Set if the change history is enabled: the latest hybrid time of the transaction's locks, which the time of its
-       * commit entry must exceed.
+       * Set if the change history is enabled: the latest hybrid time at which the transaction took a lock. The entry
+       * that commits the transaction must get a later time.
        */
       readonly after?: number | undefined
     }
@@ -103,8 +109,8 @@ export type TransactionStep =
   | { readonly kind: 'resolve'; readonly id: AttemptId; readonly limitMs: number; readonly partition: number }
   | { readonly kind: 'forget' }
   /**
-   * Writes a reset to the partition's change history, so that readers reread all records. This step is not part of a
-   * transaction.
+   * Writes a marker to the partition's change history that tells change stream readers to reread all records. This
+   * request belongs to no transaction.
    */
   | { readonly kind: 'reset' }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
@@ -120,8 +126,8 @@ export type TransactionStep =
   | { readonly kind: 'fetch'; readonly id: AttemptId; readonly locked: number; readonly keys: readonly Uint8Array[] }
   | { readonly kind: 'stage'; readonly id: AttemptId; readonly locked: number; readonly writes: Uint8Array }
   /**
-   * Commits like `run`, but for a command that a worker thread has already executed. `reply` is stored for the
-   * idempotency token.
+   * Commits a transaction whose command a worker thread has already executed, whereas `run` executes and commits.
+   * `reply` is stored under the idempotency token.
    */
   | {
       readonly kind: 'commit'
@@ -151,19 +157,21 @@ const kinds = [
   'stage',
   'commit',
 ] as const
-/** Added to the kind byte if the time `after` follows it. */
+/** Added to the kind byte of an encoded `TransactionStep` if its optional `after` field follows that byte. */
 const withTime = 128
 /** Added to the `home` partition number in a lock record to flag the lock as preliminary (`Lock.isEarly`). */
 const earlyMark = 1 << 16
 
 /**
- * The results of a step, in the order of their codes.
+ * The results of a transaction's request to a partition leader (`TransactionStep`), in the order of their codes. Only
+ * with `done` has the request had any effect.
  *
- * - `done`: the step has run.
- * - `busy`: the step had no effect, because another transaction has locked a key.
- * - `aborted`: the attempt was aborted, so the step had no effect and never will. The payload is the partition's time.
- * - `too long`: the step had no effect, because its reads or writes do not fit in a message.
- * - `missing`: the step had no effect, because the command needs a record of another partition. The payload is the key.
+ * - `done`: the request has run.
+ * - `busy`: another transaction has locked a key.
+ * - `aborted`: this attempt of the transaction was aborted, so the request never will run. The payload is the
+ *   partition's time.
+ * - `too long`: the request's reads or writes do not fit in a message.
+ * - `missing`: the command needs a record of another partition. The payload is the key.
  * - `missing many`: like `missing`, with a payload from `writeMissingRecords`.
  */
 const results = ['done', 'busy', 'aborted', 'too long', 'missing', 'missing many'] as const
@@ -203,8 +211,8 @@ export const attemptId = (member: number, number: number): AttemptId =>
   })
 
 /**
- * Encodes a step. `forgotten` lists outcome records that the partition removes in the same entry, which is all that a
- * `forget` step does.
+ * Encodes a transaction's request to a partition leader. `forgotten` lists transaction attempts whose stored commit
+ * decisions the partition deletes in the same entry. A `forget` request does only that.
  */
 export const writeStep = (step: TransactionStep, forgotten: readonly AttemptId[] = []): Uint8Array =>
   written((writer) => {
@@ -249,7 +257,7 @@ function writeFields(writer: ByteWriter, step: TransactionStep): void {
   }
 }
 
-/** Decodes a step. Its byte arrays may reference `bytes`. */
+/** Decodes a transaction's request to a partition leader. Its byte arrays may reference `bytes`. */
 export function readStep(bytes: Uint8Array): {
   readonly step: TransactionStep
   readonly forgotten: readonly AttemptId[]
@@ -319,7 +327,7 @@ export const readResult = (bytes: Uint8Array): { readonly result: StepResult; re
   payload: bytes.subarray(1),
 })
 
-/** Encodes the result of `run`: the writes for other partitions, and the command's reply. */
+/** Encodes the result of a transaction's `run` request: the writes for other partitions, and the command's reply. */
 export const writeRunResult = (partitionWrites: Uint8Array, reply: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.longBytes(partitionWrites)
@@ -331,7 +339,10 @@ export function readRunResult(bytes: Uint8Array): { readonly partitionWrites: Ui
   return { partitionWrites: reader.longBytes(), reply: reader.bytes(reader.remaining) }
 }
 
-/** Encodes the result of `read`. If two results have the same `versions`, the keys did not change in between. */
+/**
+ * Encodes the result of a transaction's `read` request. If two results have the same `versions`, the keys did not
+ * change in between.
+ */
 export const writeVersionedRecords = (versions: readonly number[], records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.u32(8 * versions.length)
@@ -347,7 +358,10 @@ export function readVersionedRecords(bytes: Uint8Array): {
   return { versions: reader.longBytes(), records: reader.bytes(reader.remaining) }
 }
 
-/** The keys whose records a command was missing, and the partition of its largest collection. */
+/**
+ * The keys whose records a transaction's command needed but did not have. `bestHome` is the partition of the largest
+ * collection that the command uses.
+ */
 export interface MissingRecords {
   readonly bestHome: number
   readonly keys: readonly Uint8Array[]
@@ -364,7 +378,7 @@ export function readMissingRecords(bytes: Uint8Array): MissingRecords {
   return { bestHome: reader.varint(), keys: readRemainingKeys(reader) }
 }
 
-/** Encodes the result of `fetch`: the records of the first `count` keys. */
+/** Encodes the result of a transaction's `fetch` request: the records of the first `count` requested keys. */
 export const writeFetchResult = (count: number, records: Uint8Array): Uint8Array =>
   written((writer) => {
     writer.varint(count)
