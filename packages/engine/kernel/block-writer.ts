@@ -19,14 +19,18 @@ const recordHeaderBytesMax: i32 = 35
 @unmanaged
 class Block {
   baseSequence: i64
-  /** The table's first stamp, or 0 if it has none yet. All stamps in the table are stored as deltas from this base. */
+  /**
+   * The first `stamp` (write time or version) of a record in this table, or 0 if there is none yet. All stamps in the
+   * table are stored as deltas from this base.
+   */
   baseStamp: i64
   count: i32
   /** Address of the encoded records. Space for the block header, fingerprints and offsets is reserved before it. */
   records: usize
   recordsLength: i32
   /**
-   * Address of an array with one u32 per record: the record's offset from `records` times 256, plus its fingerprint.
+   * Address of an array with one u32 per record. The upper 24 bits are the record's offset from `records`, and the
+   * lowest byte is its fingerprint: the lowest byte of its key hash.
    */
   entries: usize
   /** Address of an array with two doubles per expiring record: the expiry time and the key hash. */

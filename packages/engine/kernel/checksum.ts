@@ -7,12 +7,18 @@
  * need table lookups.
  */
 const reach: i32 = 300
-/** Size of the buffer for the folded message: `reach` plus up to 15 bytes that do not fill a vector, rounded up. */
+/**
+ * Size of the buffer for the end of a message, into which all earlier bytes are XORed: `reach` bytes, plus up to 15
+ * bytes that do not fill a SIMD vector, rounded up.
+ */
 const tailBytes: i32 = 320
 /** Long messages are processed in chunks of this size, which fit into the L1 cache. */
 const pieceBytesMax: i32 = 16 << 10
 
-/** Scratch buffer that holds the value of each message byte at the time it was folded forwards. Zeros precede it. */
+/**
+ * Scratch buffer with the value that each message byte had when it was XORed into the later bytes. The memory before
+ * the buffer holds zeros.
+ */
 const moved: usize = memory.data(tailBytes + pieceBytesMax + tailBytes, 16) + tailBytes
 const tail: usize = memory.data(tailBytes, 16)
 /** Eight lookup tables of 256 words each, for slicing-by-8. */
@@ -36,7 +42,10 @@ export function crc32(at: usize, length: i32, seed: u32): u32 {
   return ~byTables(at, length, state)
 }
 
-/** Returns the XOR of the earlier bytes that fold into the 16 bytes at offset `i`. */
+/**
+ * Returns the value to XOR into the 16 message bytes at offset `i`: the XOR of the `moved` bytes that lie 145, 183, 211
+ * and 300 positions earlier.
+ */
 function movedTo(i: i32): v128 {
   const from = moved - reach + i
   const far = v128.xor(v128.load(from), v128.load(from, reach - 211))

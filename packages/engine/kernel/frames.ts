@@ -5,12 +5,13 @@ import { endOf, keyBytesOf, keyOf } from './segment-records'
 const frameHeaderBytes: i32 = 12
 
 /**
- * Verifies a copy of complete frames that start at offset `position` of their segment, modifying the copy. Returns the
- * number of records, or -1 if any frame is invalid. Unless `found` is 0, each record's segment offset and key hash are
- * written to that address.
+ * Verifies complete log frames that were copied to `start` from offset `position` of their log segment. The copy is
+ * modified. Returns the number of records, or -1 if any frame is invalid. Unless `found` is 0, each record's segment
+ * offset and key hash are written to the address `found`.
  *
- * Most frames are too short for SIMD, so one CRC covers them all. A valid frame, with its seed XORed into its first
- * bytes and its checksum appended, is a multiple of the CRC polynomial. So is any concatenation of such frames.
+ * Most frames are too short for SIMD, so a single CRC is computed over all of them. This works because a valid frame,
+ * with its CRC seed XORed into its first bytes and its checksum appended, is a multiple of the CRC polynomial. So is
+ * any concatenation of such frames.
  */
 export function checkFrames(start: usize, length: i32, position: i32, salt: u32, found: usize): i32 {
   const end = start + length

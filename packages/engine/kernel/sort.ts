@@ -18,12 +18,17 @@ const digitBitsMax: i32 = 12
 let toSpare: usize = 0
 /** Address of a stack of bucket counters, with one set per recursion level. */
 let counterStack: usize = 0
-/** Address of an array with the start and end address of each tied group. */
+/**
+ * Address of an array with the start and end address of each tied group: a range of items whose keys are equal so far.
+ */
 let groups: usize = 0
 let groupCount = 0
 let otherGroups: usize = 0
 
-/** Allocates `count` items, which start as one tied group, and returns their address. */
+/**
+ * Allocates `count` sort items, and returns their address. Initially all items form one group that is still to be
+ * sorted.
+ */
 export function beginSort(count: i32): usize {
   const items = allocate(itemBytes * count)
   toSpare = allocate(itemBytes * count) - items
@@ -39,7 +44,10 @@ export function tiedGroups(): usize {
   return groups
 }
 
-/** Sorts each tied group by its sort words. Returns the number of groups that are still tied. */
+/**
+ * Sorts each group of items whose keys were equal so far by the next seven key bytes. Returns the number of groups that
+ * still need more key bytes to be ordered.
+ */
 export function sortGroups(): i32 {
   const sorted = groups
   const end = sorted + 8 * groupCount

@@ -16,8 +16,8 @@ let isSampling = false
 /** Id of the current table's compression dictionary, or -1 if none has been chosen. */
 let dictionaryId = -1
 /**
- * Remaining capacity of the current table, in bytes. The table is full once its sample, open block and filter together
- * reach this size.
+ * Remaining capacity of the current table, in bytes. The table is full once its unwritten data reaches this size: the
+ * records buffered for choosing a compression dictionary, the open block and the Bloom filter.
  */
 let room: i64 = 0
 let cut: usize = 0

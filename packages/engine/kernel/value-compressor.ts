@@ -22,8 +22,8 @@ export let plain: usize = 0
 /** Address of the output of `compress`. */
 export let compressed: usize = 0
 /**
- * Added to each value offset that is stored in a cell. It grows with every value, so entries of earlier values are
- * recognised without clearing the table.
+ * Added to each position within a value before the position is stored in the hash table. It grows by the size of each
+ * value, so stale entries from earlier values can be recognised without clearing the table.
  */
 let epoch = 1
 
@@ -78,7 +78,7 @@ export function compress(value: usize, size: i32): i32 {
     store<i32>(cell, i32(at) + shift, 4)
     if (!wasSeen || earlier < first || at - from > distanceMax) {
       from = load<usize>(cell, 12)
-      // An empty cell holds address 0, which fails the distance check.
+      // An empty hash table entry holds address 0, which is rejected as too far away for a match.
       if (load<u32>(cell, 8) !== four || at - from > distanceMax) {
         at += 1 + ((at - literals) >> skipShift)
         continue

@@ -1,6 +1,6 @@
 // Branch-free varint coding. A table's varints have at most eight bytes, so each is read and written as one 64-bit
-// word. A byte-by-byte loop would often be mispredicted, because the lengths of sequences and stamps vary between
-// records.
+// word. A byte-by-byte loop would often be mispredicted, because the encoded lengths of sequence numbers and timestamps
+// vary between records.
 
 const topBits: u64 = 0x8080_8080_8080_8080
 

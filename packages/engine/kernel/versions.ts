@@ -23,7 +23,8 @@ class DeletedRange {
 let snapshots: usize = 0
 let snapshotCount = 0
 /**
- * Head of the linked list of `DeletedRange`s, or 0 if it is empty. Ranges are unlinked once the keys have passed them.
+ * Head of the linked list of `DeletedRange`s in ascending key order, or 0 if the list is empty. A range is unlinked
+ * once the key of the record being processed is at or beyond its upper bound.
  */
 let ranges: usize = 0
 let now: i64 = 0
@@ -34,8 +35,9 @@ let lastSequence: i64 = 0
 let isKeyWritten = false
 
 /**
- * Sets a job's rules. `sequences` lists the open snapshots. Records that expire at or before `nowMs` become tombstones,
- * and tombstones with a sequence up to `droppable` are dropped.
+ * Sets which record versions the next flush or compaction keeps. `sequences` lists the sequence numbers of the open
+ * snapshots. Records that expire at or before `nowMs` become tombstones, and tombstones with a sequence number up to
+ * `droppable` are dropped.
  */
 export function beginVersions(sequences: usize, count: i32, nowMs: f64, droppable: f64): void {
   snapshots = sequences

@@ -45,8 +45,8 @@ export const encodePromise = (promise: StoredPromise): Uint8Array =>
   Buffer.from(JSON.stringify({ version: 1, ...promise }))
 
 /**
- * Decodes the cluster bootstrap plan that this node has stored as its promise. Returns `undefined` for another format
- * version.
+ * Decodes the stored plan with which this node has promised to bootstrap a cluster. Returns `undefined` if the bytes
+ * have another format version.
  */
 export function decodePromise(stored: Uint8Array): StoredPromise | undefined {
   const { version, ...promise } = JSON.parse(Buffer.from(stored).toString())

@@ -9,8 +9,7 @@ const costOf = (type: 'get' | 'put', atMinter: boolean) => async () => {
   const results: number[] = []
   for (let i = 0; i < 60; i++) {
     results.push(load.measure(type, atMinter, 6))
-    // Yield to the event loop, as a server would, so that the stores can handle the completion of their background
-    // jobs.
+    // Yield to the event loop, as a server would, so that the stores can process their finished background jobs.
     await nextTurn()
   }
   // The first measurements include JIT compilation.

@@ -14,7 +14,7 @@ export interface NewNodeInfo {
   readonly state: 'new'
   readonly self: NewNode
   readonly terms: FoundingSettings
-  /** The bootstrap plan that the node has promised and stored on its disk. */
+  /** The plan with which the node has promised to bootstrap a cluster. The node has stored this plan on its disk. */
   readonly promise?: FoundingPlan | undefined
 }
 
@@ -66,7 +66,9 @@ export interface MemberNodeInfo {
   readonly isChecking?: true
   /** Why no node can join: this node has found a record that is too large to replicate. */
   readonly refusal?: string
-  /** Set only by the calling node: the missing member that it expects at the called address. */
+  /**
+   * Set only in the info that a node sends when it probes an address in search of a dead member: that member's number.
+   */
   readonly misses?: MemberNumber | undefined
 }
 
@@ -92,10 +94,12 @@ export const partitionsRefusal = (own: number, clusterPartitions = own): string 
 export type ClusterAffiliation = Pick<MemberNodeInfo, 'clusterId' | 'members'>
 
 /**
- * Whether the called node must stop serving, because another cluster expects one of its members at this node's address.
+ * Whether this node must stop serving, because `caller`, a node of another cluster, expects one of that cluster's
+ * members at this node's address.
  *
- * A node in a cluster of several nodes stops only if the caller's cluster has a majority, and has a dead member at
- * every address of this node's cluster. Any other caller might itself be left over from an earlier cluster.
+ * If this node's cluster has several nodes, it stops only if the caller's cluster has a live majority, and has a dead
+ * member at every address of this node's cluster. Otherwise the caller might itself be left over from an earlier
+ * cluster.
  */
 export function isStranger(own: ClusterAffiliation, caller: MemberNodeInfo): boolean {
   if (caller.misses === undefined || caller.clusterId === own.clusterId) return false

@@ -144,9 +144,9 @@ function stepForExistingCluster(
   const { nodeInfo } = seeds.reduce((best, each) => (each.nodeInfo.epoch > best.nodeInfo.epoch ? each : best))
   const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
-  // This node may be one of those that bootstrapped the responding member's cluster. If so, follow that cluster's plan
-  // even if this node has promised another one since: the member will never promise the other plan, so it cannot
-  // succeed.
+  // This node may be one of the nodes that bootstrapped the responding member's cluster. If so, use that cluster's
+  // bootstrap plan, even if this node has since promised a different plan. The different plan cannot succeed, because
+  // the responding member will never agree to it.
   const founding = [own.promise, ...seeds.map((each) => each.nodeInfo.founding)].find(
     (each) =>
       each !== undefined &&
@@ -184,7 +184,8 @@ function stepForFounding(
   newNodes: readonly ReachedNodeWith<NewNodeInfo>[],
 ): StartStep {
   const { terms } = own
-  // A node that lists only itself would bootstrap a second cluster each time that it is wiped.
+  // Do not bootstrap from a single `--join` address. A node that lists only itself would create a second cluster each
+  // time its disk is wiped.
   if (terms.join.length === 1)
     return wait('it waits for a member, and --join has one address: to found a cluster, name each of its first nodes')
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
@@ -205,8 +206,8 @@ function stepForFounding(
     ? { ...plan, ballot: highest + 1 }
     : plan
   if (!same(own.promise, founding)) return { do: 'promise', founding }
-  // The node with the lowest id starts last, because in a two-node cluster it can serve by itself. It thus serves only
-  // after a second node has recorded the cluster on disk.
+  // The node with the lowest id starts last, because in a two-node cluster it can serve without the other node.
+  // Starting last ensures that it serves only after a second node has recorded the cluster on disk.
   const mayBegin = promises.every((each) => same(each, founding)) && founders[0]!.id !== own.self.id
   return mayBegin ? { do: 'found', founding } : wait(awaitingFoundersReason)
 }

@@ -10,9 +10,7 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
  * frames. Health pings arrive every two rounds.
  */
 const silentRounds = 3
-/**
- * Number of 500 ms rounds without a reply through a relaying member after which that member is abandoned as a relay.
- */
+/** A relay is abandoned after this many 500 ms timer rounds in which no reply from the peer has come through it. */
 const replyRounds = 2
 /** Number of 500 ms rounds for which a peer's request to send through a relay stays valid. */
 const leaseRounds = 4
@@ -41,11 +39,14 @@ export class LinkState {
   outbound: Route | undefined
   /** The highest `Route.number` among the relayed paths that the peer has asked this node to send on. */
   lastOutbound = 0
-  /** The relay reported in the last `link-broken` event, until `link-restored` is reported. */
+  /** The relaying member named in the last `link-broken` event. Cleared when `link-restored` is reported. */
   reportedRelay: LinkState | undefined
   /** Whether frames were relayed since the last reported disconnect. Those frames may have arrived. */
   hasRelayed = false
-  /** The first relay through which the peer has replied since its last direct frame, as long as replies keep coming. */
+  /**
+   * The member that currently relays the peer's replies: the first one to deliver a reply after the direct link fell
+   * silent. Cleared when the replies stop or a direct frame arrives.
+   */
   workingRelay: LinkState | undefined
   #roundsWithoutFrame = 0
   #roundsWithoutReply = Number.POSITIVE_INFINITY

@@ -241,8 +241,8 @@ export class Relay implements ColdReceiver {
     // lost commands may be resent and would then run out of order.
     if (sequence !== route.sequence) link.inbound = undefined
     else {
-      // The first relayed frame closes the direct connection, or TCP could retransmit earlier commands after later
-      // ones.
+      // Close the direct connection when the first relayed frame arrives. Otherwise TCP could still deliver older
+      // commands on that connection after newer, relayed ones.
       if (route.sequence++ === 0) this.#deps.sink.disconnect?.(link.id)
       this.#arrived.push([link.id, frame])
     }

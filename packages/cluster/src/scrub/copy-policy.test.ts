@@ -25,7 +25,8 @@ test('equal copies are never taken for different ones, whenever each is read', (
       })
     for (let round = 0; round < 8; round++) {
       const [firsts, seconds] = [readAll(), readAll()]
-      // After acknowledged writes were reported lost, replicas differ until they learn of the new leader.
+      // Stop once acknowledged writes are reported lost, because the replicas then do differ until they learn of the
+      // new leader.
       if (world.partitions[0]!.hasLosses) break
       const readings = firsts.flatMap((first, i) =>
         first && seconds[i] ? [{ member: i + 1, first, second: seconds[i] }] : [],

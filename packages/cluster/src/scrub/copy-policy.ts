@@ -5,12 +5,12 @@ import { outlives, type RecordFingerprint } from './record-marks.js'
 export interface CopyReading {
   /** The last entry that the replica had applied. `time` is 0 if unknown. */
   readonly applied: { readonly number: number; readonly time: number }
-  /** Records that expire by this time may be missing from the reading, in milliseconds since 1970. */
+  /** A time in milliseconds since 1970. Records that expire by this time may be missing from `marks`. */
   readonly livesUntilMs: number
   readonly marks: readonly RecordFingerprint[]
 }
 
-/** The two readings of one replica. All replicas are read once, and then all are read again. */
+/** Two reads of the same key range from one replica. All replicas are read once, and then all are read again. */
 export interface ReplicaReadings {
   readonly member: MemberNumber
   readonly first: CopyReading
@@ -33,9 +33,9 @@ export interface CopyVerdict {
  * Compares the replicas of a partition while writes continue. Returns `undefined` if a replica lags too far, in which
  * case the caller must read all replicas again.
  *
- * Replicas are generally not read at the same entry. But if one replica has a record, then that record existed after
- * every entry since the one that wrote it. Any replica that was read after such an entry must therefore have had the
- * record too.
+ * Replicas are generally read at different log positions. But a record found on one replica has existed ever since the
+ * log entry that wrote it. Any replica that was read earlier, and had already applied that entry, must therefore have
+ * had the record too.
  */
 export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict | undefined {
   const newest = Math.max(...readings.map(({ first }) => first.applied.number))
@@ -48,8 +48,8 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   const reference = readings.reduce((a, b) => (votesOf(b) > votesOf(a) ? b : a))
   if (2 * votesOf(reference) <= readings.length) return { keys, wrong: [], mayLoseWrites: false }
   const wrong = readings.filter((replica) => !agree(reference, replica))
-  // No replica differs from the reference replica, so report no difference. If two other replicas differ from each
-  // other, the key was written between the readings.
+  // Every replica agrees with `reference`, so report no difference. Two of the other replicas may still seem to differ
+  // from each other, but only because a key was written while the replicas were being read.
   if (wrong.length === 0) return { keys: [], wrong: [], mayLoseWrites: false }
   const versions = new Map(reference.first.marks.map(({ key, version }) => [key, version]))
   const hasMore = ({ second }: ReplicaReadings) =>
@@ -57,7 +57,9 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
   return { keys, wrong: wrong.map(({ member }) => member), mayLoseWrites: wrong.some(hasMore) }
 }
 
-/** Returns the records of `later` that `earlier` should have contained, but does not. */
+/**
+ * Returns the records that the `later` read has found, and that the `earlier` read should have found too but did not.
+ */
 function missingIn(earlier: CopyReading, later: CopyReading): RecordFingerprint[] {
   const hashes = new Set(earlier.marks.map(({ hash }) => hash))
   const isSameEntry = earlier.applied.number === later.applied.number

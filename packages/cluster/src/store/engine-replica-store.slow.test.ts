@@ -71,7 +71,7 @@ describe('a full disk', () => {
       await engine.reclaimer.running
       return usedBytes - storage.usedBytes
     }
-    // Poll, because a job that finds the disk full is retried on a real timer.
+    // Poll, because a background job of the engine that finds the disk full is retried on a real timer.
     await expect.poll(freedInNextSecond, { interval: 1, timeout: 30_000 }).toBeGreaterThan(200 << 10)
     expect(store.refusesValues).toBe(false)
     await engine.close()

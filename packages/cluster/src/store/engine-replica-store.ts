@@ -14,8 +14,8 @@ import {
 import { StoreError, storeErrorCode } from './store-error.js'
 
 /**
- * Real partition numbers are below 2^14. These two reserved numbers hold the node's metadata and this class's own
- * records.
+ * Two reserved partition numbers: one for the node's metadata, and one for the clean-shutdown marker. Real partition
+ * numbers are below 2^14.
  */
 const metaPartition = 0xffff
 const ownPartition = 0xfffe

@@ -46,8 +46,8 @@ export interface ReplicaStore {
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
   /**
    * Scans like `scan`, but without copying: the bytes are valid only during the call to `visitor`, which must not use
-   * the store, and returns false to stop. The scan also stops when `skips` is used up. Returns a copy of the key at
-   * which the scan stopped, or `undefined` at the end.
+   * the store, and returns false to stop. The scan also stops when `skips`, its budget for skipping deleted records, is
+   * used up. Returns a copy of the key at which the scan stopped, or `undefined` at the end.
    */
   visit(
     partition: number,
@@ -107,7 +107,7 @@ export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
  * share it, across partitions.
  */
 export interface SkipBudget {
-  /** Remaining steps. Each step skips as many deleted records as one `Scan.prepareStep`. */
+  /** Number of further calls of `Scan.prepareStep` allowed. Each call skips a bounded number of deleted records. */
   stepsLeft: number
 }
 

@@ -37,7 +37,10 @@ import { ResponseOutbox } from './response-outbox.js'
 import { SentCommands } from './sent-commands.js'
 import type { StallWatch } from './stall-watch.js'
 
-/** The queue of this node's unanswered commands for one partition. Transaction steps have a separate route. */
+/**
+ * The queue of this node's unanswered commands for one partition. Each partition has two: one for client commands, and
+ * one for the requests (steps) of cross-partition transactions.
+ */
 class Route {
   readonly partition: number
   readonly isStep: boolean
@@ -48,8 +51,8 @@ class Route {
   /** Commands that have not been sent yet, oldest first. */
   waiting: Command[] = []
   /**
-   * Whether the leader has rejected a command. It then also rejects all commands sent after that one, and they are
-   * resent in order.
+   * Whether the leader has rejected a command from this queue. The leader then also rejects all commands sent after
+   * that one, and this node resends them in order.
    */
   isRefused = false
   /** Earliest time at which the waiting commands may be sent. */
@@ -132,7 +135,8 @@ export class CommandRouter implements PendingCommandHost {
   /** The per-partition queues that have unsent commands. */
   readonly #waiting: Route[] = []
   /**
-   * Caches, per partition, that a local command would overtake no other. Cleared when a command waits or is rejected.
+   * Per partition, true if a command could run on this node without overtaking an earlier command. This cached answer
+   * is cleared when a command is queued or rejected.
    */
   readonly #canRunLocally: boolean[] = []
   readonly #sent = new SentCommands()
@@ -204,8 +208,8 @@ export class CommandRouter implements PendingCommandHost {
     if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runLocal(route, command))
       return
     if (this.#bytes > waitingBytesMax) {
-      // Reject the command instead of queueing it: its client may disconnect long before the deadline, and the next
-      // client may send just as much.
+      // Over the memory limit, reject the command instead of queueing it. Queued commands stay until their deadline
+      // even if their client disconnects, so successive clients could otherwise pile up ever more memory.
       this.#reply(command, 'unavailable')
       return
     }
@@ -286,8 +290,8 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Begins a command on the fast path, on which this node leads the partition and the caller executes the command as it
-   * parses it. See `StrongPartitions.beginHere`.
+   * Begins a command on the fast path for partitions that this node leads: the caller executes the command directly
+   * while parsing it. See `StrongPartitions.beginHere`.
    */
   beginHere(partition: number, now: Now): CommandView | undefined {
     if (this.#leaderOf(partition) !== this.#self || !this.#isNextInOrder(partition)) return undefined
@@ -322,7 +326,10 @@ export class CommandRouter implements PendingCommandHost {
     return 'ran'
   }
 
-  /** Finishes a command that ran through `beginHere`. No reply is passed, because the command's `Asker` has kept it. */
+  /**
+   * Finishes a command that its caller has executed directly (`beginHere`). No reply is delivered, because the caller
+   * already has it.
+   */
   answeredHere(run: Command, status: CommitOutcome): void {
     const { effect } = run
     run.effect = undefined
@@ -410,9 +417,9 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /**
-   * Starts the queue's commands that are marked for a worker thread, once none of its commands is in flight (rule 17 of
-   * docs/cluster/transactions.md). A marked command that follows another command of the same client is instead resent
-   * to the leader with that command.
+   * Starts the queued commands that are marked to run in a worker thread. Called once no command from this queue is in
+   * flight (rule 17 of docs/cluster/transactions.md). If an earlier command of the same client is still waiting, the
+   * marked command loses its mark and is resent to the leader after that command.
    */
   #beginLarge(route: Route): void {
     const clients = new Set<number>()
@@ -523,8 +530,8 @@ export class CommandRouter implements PendingCommandHost {
   disconnected(from: MemberNumber, mayHaveArrived: boolean): void {
     this.#responses.forget(from)
     this.#pendingCommands.dropHeld(from)
-    // Per partition, the clients with a write that may have run. Their earlier reads must not be retried, because a
-    // retry could see that write.
+    // Per partition, the clients that have a write whose outcome is unknown. Such a client's earlier reads must not be
+    // retried, because a retried read could see the later write.
     const uncertain: Set<Asker | number>[] = []
     for (const command of this.#sent.all().reverse()) {
       const { partition, writes, asker } = command
@@ -608,8 +615,8 @@ export class CommandRouter implements PendingCommandHost {
 
   #runWaiting(route: Route): void {
     const { waiting } = route
-    // Running a command may requeue earlier commands that were waiting for a transaction, so collect them in a new list
-    // and merge by id.
+    // Running a command may put earlier commands, which were waiting for a transaction's lock, back into
+    // `route.waiting`. So start with an empty list, and afterwards merge it by id with the commands that have not run.
     route.waiting = []
     let ran = 0
     while (ran < waiting.length && (ran === 0 || !route.isRefused) && this.#runLocal(route, waiting[ran]!)) ran++

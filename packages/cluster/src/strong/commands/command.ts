@@ -68,8 +68,8 @@ export interface Asker {
    */
   answered(replySlot: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
   /**
-   * Called instead of `answered` when a command submitted with `pass` succeeds, to avoid creating a view of the reply.
-   * The bytes stay valid, but the `reply` object is reused.
+   * Called instead of `answered` when a command submitted with `StrongPartitions.pass` succeeds. It avoids allocating a
+   * view of the reply. The reply's bytes stay valid, but the `reply` object is reused.
    */
   answeredIn?(replySlot: number, reply: EncodedCommand, version: number): void
 }
@@ -97,15 +97,18 @@ export class Command implements EncodedCommand {
   writes: boolean
   deadlineMs: number
   /**
-   * Whether the command is a transaction step. Steps do not queue behind other commands, which may be waiting for the
-   * transaction to end.
+   * Whether the command is a step: one leader's part of a cross-partition transaction. Steps do not queue behind other
+   * commands, because those may be waiting for the transaction to end.
    */
   readonly isStep: boolean
   /** Whether the router owns this object, and reuses it for another command after the reply. */
   isPooled = false
   /** Whether the command is waiting to be offloaded to a worker thread, because it is too large for its leader. */
   isLarge = false
-  /** The side effect registered with `afterCommit`. Set only if the command ran through `beginHere`. */
+  /**
+   * The callback that the command has registered with `afterCommit`. Set only if the caller has executed the command
+   * directly (`beginHere`).
+   */
   effect: (() => void) | undefined
 
   constructor(

@@ -4,8 +4,9 @@ import type { PendingCommand } from './pending-command.js'
 /** Maximum number of commands that wait in one partition. Further commands are rejected. */
 const countMax = 50_000
 /**
- * Maximum number of transaction steps that wait in one partition, unless they wait for a command that runs in a worker
- * thread. Steps get a lock one at a time, so those in a longer queue would wait too long.
+ * Maximum number of cross-partition transaction requests (steps) that wait in one partition. They get a lock one at a
+ * time, so a longer queue would take too long. The limit does not apply if the lock belongs to a command that runs in a
+ * worker thread.
  */
 const stepsMax = 1000
 /**
@@ -53,8 +54,9 @@ export class HeldCommands {
   }
 
   /**
-   * Throttles rescans: if the queue is long and was scanned only recently, returns the lock of the offloaded (worker
-   * thread) command that last blocked it. The caller skips rescanning the queue while that lock is held.
+   * Returns a lock if rescanning this queue should be skipped for as long as that lock is held. That applies if the
+   * queue is long, was scanned recently, and has been blocked by a command in a worker thread. Otherwise returns
+   * `undefined`.
    */
   throttledBy(nowMs: number): TransactionRecord | undefined {
     const { length } = this.#batches
@@ -77,7 +79,10 @@ export class HeldCommands {
     if (pending.lock?.isEarly) this.#largeLock = pending.lock
   }
 
-  /** Requeues the rest of a batch from `drain`. An earlier command of the same client must already be in the queue. */
+  /**
+   * Requeues the remaining commands of a batch that `drain` has returned. An earlier command of the same client must
+   * already be back in the queue.
+   */
   addRest(batch: HeldBatch): void {
     this.#batches.push(batch)
     this.#count += batch.commands.length - batch.first

@@ -52,7 +52,8 @@ const diskRetryMs = 1
 const pendingBytesMax = 64 << 20
 /**
  * Maximum number of waiting commands that are resumed in one scan of a partition's queue. More would block the event
- * loop, and the leader could not renew its leases. Transaction steps are resumed even beyond this limit.
+ * loop, and the leader could not renew its leases. Requests of cross-partition transactions are resumed even beyond
+ * this limit.
  */
 const resumedMax = 2000
 /** Maximum number of a message's commands that are prefetched together. */
@@ -160,12 +161,13 @@ export class PendingCommands {
   /**
    * Begins a command, or returns `undefined` if the partition cannot run commands here now.
    *
-   * In that case, the partition's waiting commands are rejected too, to avoid a deadlock: a rejected unlock step is
-   * resent only after the earlier steps are answered, and those may be waiting for that unlock.
+   * In that case, the partition's waiting commands are rejected too, to avoid a deadlock. The rejected command may be a
+   * transaction's unlock request. Its sender resends it only after all its earlier transaction requests are answered,
+   * and those may be waiting here for that very unlock.
    */
   begin(partition: number, isStep = false): CommandView | undefined {
-    // Reject a transaction step if this leader has no leases from a majority: the step's outcome would stay unknown,
-    // and the keys that it locks would stay locked.
+    // Reject a transaction's request if this leader has no leases from a majority. Otherwise the request's outcome
+    // would stay unknown, and the keys that it locks would stay locked.
     const isMissingLease = isStep && !this.#strong.hasLease(partition)
     const isFull = this.#pendingBytes + this.#responses.unsentBytes > pendingBytesMax
     const store = isFull || isMissingLease ? undefined : this.#strong.begin(partition, this.#host.now)
@@ -282,8 +284,8 @@ export class PendingCommands {
   }
 
   /**
-   * Rejects the sender's later commands for this partition, to keep them in order. The sender resends them once it has
-   * all responses.
+   * Makes this leader reject the later commands that the sender of `pending` has sent to this partition, so that they
+   * cannot overtake `pending`. The sender resends them once all its commands in flight are answered.
    */
   #rejectLaterCommands(pending: PendingCommand): void {
     if (pending.command !== undefined) this.#host.refuseAfter(pending.command)
@@ -324,7 +326,7 @@ export class PendingCommands {
     return [...this.#held.values()].flatMap(({ all }) => all).flatMap(({ command }) => command ?? [])
   }
 
-  /** The time at which `runLoaded` should be called next, or `undefined` if no command waits for the disk. */
+  /** When to retry the commands that wait for a disk read (`runLoaded`), or `undefined` if there are none. */
   get loadedAtMs(): number | undefined {
     return this.#loading.size > 0 ? this.#diskRetryAtMs : undefined
   }
@@ -357,8 +359,8 @@ export class PendingCommands {
 
   #hold(pending: PendingCommand): void {
     const others = this.#held.get(pending.partition) ?? new HeldCommands()
-    // A transaction step that is not waiting for locked keys is queued even if the queue is full, because the other
-    // commands may be waiting for its transaction.
+    // A transaction's request that waits for something other than locked keys, such as a disk read, is queued even if
+    // the queue is full. The queued commands may be waiting for that transaction to end.
     const waitsForNoLock = pending.isStep && !pending.lock?.keys.length
     if (
       !pending.hasWaited &&
@@ -396,8 +398,9 @@ export class PendingCommands {
   }
 
   /**
-   * Whether another command from the same per-partition queue of the sender was rejected. The sender then sends nothing
-   * from that queue until it has all responses, so this command must not keep waiting for a lock.
+   * Whether a command that the sender of `pending` has sent from the same per-partition queue was rejected. The sender
+   * then pauses that queue until all its commands in flight are answered, so `pending` must not keep waiting for a
+   * lock.
    */
   #isRouteRefused(pending: PendingCommand): boolean {
     const { command, from } = pending

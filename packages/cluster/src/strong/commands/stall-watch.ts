@@ -5,8 +5,7 @@ const checkEveryMs = 1000
  */
 const stalledChecks = 10
 /**
- * Number of consecutive checks without a waiting write after which a partition's progress towards `stalledChecks` is
- * reset.
+ * A partition's count of checks that found writes waiting is reset after this many consecutive checks that found none.
  */
 const idleChecks = 15
 
@@ -16,7 +15,7 @@ const idleChecks = 15
  */
 class WaitCounters {
   readonly checks: Uint32Array
-  /** Number of checks since a write last waited, per partition. */
+  /** Per partition, the number of consecutive stall checks that found no write waiting. */
   readonly #idle: Uint32Array
 
   constructor(partitions: number) {

@@ -33,8 +33,8 @@ export const historyRange = (revision: number, after: HistoryPosition | undefine
 })
 
 /**
- * Decodes a listed page into history changes. Throws if the history is off, or if a leader has already trimmed changes
- * after the position.
+ * Decodes one page of range scan results into changes of the change history. Throws if the history is off, or if a
+ * leader has already trimmed changes that follow the position `after`.
  */
 export function historyPageOf(catalog: Catalog, after: HistoryPosition | undefined, page: ListedPage): SourcePage {
   const { since, latest, isCut } = page.history!

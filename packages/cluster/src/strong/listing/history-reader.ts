@@ -27,7 +27,10 @@ import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './que
  * they are served only up to the closed timestamp of an earlier round.
  */
 const roundMsMax = 200
-/** Maximum lag of a reader that is served from the journals: 3 seconds, as a hybrid time. */
+/**
+ * A change stream reader that lags by less than this is served from the replication logs instead of the store: 3
+ * seconds, in hybrid time units (4096 per millisecond).
+ */
 const recentMax = 3000 * 4096
 /** Maximum size of the journal entries that are read in one event loop turn. */
 const journalBytesMax = 2 << 20
@@ -39,9 +42,9 @@ const noKey = new Uint8Array()
  * Serves pages of the change history for the partitions that this node leads. `StrongPartitions` passes it the requests
  * for those pages, and ticks it.
  *
- * Requests are handled in rounds, each of which first asks the followers to log a lower bound on their future
- * timestamps. A page never extends beyond the resulting closed timestamp of its partitions. Readers that keep up are
- * served from the journals, because a store scan would have to sort the memtable.
+ * Requests are handled in rounds. Each round first asks the followers to log a lower bound on their future timestamps.
+ * This yields a closed timestamp, up to which the history is final, and no page extends beyond it. Readers that keep up
+ * are served from the replication logs, because a store scan would have to sort the memtable.
  */
 export class HistoryReader {
   catalog: TopologyCatalog | undefined
@@ -76,8 +79,8 @@ export class HistoryReader {
   }
 
   /**
-   * If requests are waiting, starts a round of `TimeFloor` messages, which advances the closed timestamp. Call it
-   * before `StrongNode.tick`, which sends those messages.
+   * If requests are waiting, asks the followers to log a lower bound on their future timestamps (`TimeFloor`), which
+   * advances the closed timestamp. Call it before `StrongNode.tick`, which sends those messages.
    */
   beginRound(now: Now): void {
     if (this.#nextRound.length === 0 || this.#currentRound.length > 0) return
@@ -111,8 +114,8 @@ export class HistoryReader {
   }
 
   /**
-   * Reads a page. After a store or log error, all partitions are reported as led elsewhere, so that the requester
-   * retries.
+   * Reads one page of change history. After a store or log error, responds as if this node led none of the partitions,
+   * so that the requester retries.
    */
   #attempt(queued: QueuedPageRequest, now: Now): void {
     if (storeErrorOf(() => this.#read(queued, now)) !== undefined) this.#refuse(queued)
@@ -163,8 +166,8 @@ export class HistoryReader {
   }
 
   /**
-   * Fills `#list` with the history records in `entries`. Returns the last key if the size limit was reached before the
-   * closed time. `#scan` does the same from the store.
+   * Fills `#list` with the change history records in the log entries `entries`, up to the timestamp `closed`. Returns
+   * the last key added if `bytesMax` was reached, and otherwise `undefined`. `#scan` does the same from the store.
    */
   #takeFromEntries(
     entries: readonly Entry[],

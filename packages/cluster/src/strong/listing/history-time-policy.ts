@@ -32,13 +32,13 @@ export interface TimeReport {
 }
 
 /**
- * Delay before a running cluster's first `Timeline` (stretch of change history) begins, so that all members know of it
- * by then.
+ * Delay before a running cluster's change history begins its first `Timeline` (the period between two cluster
+ * restarts). The delay lets all members learn of the timeline before it begins.
  */
 const announceMs = 2000
 /**
- * Amount by which a span of future timestamps is extended while a clock stays ahead. Each extension needs a new
- * topology.
+ * The catalog records the spans in which timestamps were ahead of real time. While a clock stays ahead, such a span is
+ * extended by this extra amount, because each extension needs a new topology.
  */
 const extendMs = 10_000
 
@@ -61,8 +61,8 @@ export function timelineStep(
     return 'wait'
   const began = hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs)))
   const stopped = Math.max(...reports.map(({ found }) => Math.max(0, ...found))) || began
-  // Use the minimum over all partitions, because a clock that was ahead leaves times in some partitions that no reader
-  // has reached.
+  // Use the minimum over all partitions. A clock that ran ahead may have left future timestamps in some partitions, and
+  // no change stream reader has read up to those.
   return {
     from: Math.min(stopped, ...replicas.map((members, partition) => closedAtMost(partition, members, reports))),
     stopped,
@@ -71,9 +71,10 @@ export function timelineStep(
 }
 
 /**
- * Returns an upper bound on the closed times that readers have received for a partition. Every such time is on two of
- * the partition's disks, or on its only disk, even if a replica has been added since. A replica that reports no time
- * may have any time.
+ * Returns an upper bound on the closed timestamps that change stream readers have received for a partition: the second
+ * highest of the times on its replicas' disks. Every closed timestamp is stored on two of those disks, even if a
+ * replica has been added since. With a single replica, its time is used. A replica that reports no time is assumed to
+ * have the highest possible time.
  */
 function closedAtMost(partition: number, replicas: readonly MemberNumber[], reports: readonly TimeReport[]): number {
   const times = new Map(replicas.map((replica) => [replica, Number.MAX_SAFE_INTEGER]))
@@ -86,9 +87,9 @@ const commonClockMs = (reports: readonly TimeReport[]): number =>
   reports.map(({ clockMs }) => clockMs).sort((a, b) => a - b)[(reports.length - 1) >> 1]!
 
 /**
- * Returns the span of future timestamps to add to the catalog, if `time` is ahead of most clocks and not covered yet.
- * `time` must have been observed before the reports were made. `sinceOf` receives the current time, and returns since
- * when timestamps may have been ahead.
+ * Returns a time span that the catalog must record as containing timestamps from a clock that ran ahead. Returns
+ * `undefined` if `time` is not ahead of most clocks, or if a recorded span already covers it. `time` must have been
+ * observed before the reports were made. `sinceOf` maps the current time to the start of the span.
  */
 export function missingAhead(
   history: CatalogHistory,

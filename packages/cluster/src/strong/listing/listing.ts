@@ -31,7 +31,10 @@ interface SentPageRequest {
 
 interface ListRequest {
   readonly range: PageRange
-  /** The range of the follow-up request, once a leader has been asked for more than its share. */
+  /**
+   * The key range of the follow-up request, if one was sent. It asks for more records from a leader whose response was
+   * cut off by its per-leader record limit.
+   */
   refill?: PageRange
   deadlineMs: number
   readonly timeoutMs: number
@@ -54,8 +57,8 @@ const retryMs = 10
  * the earliest end key among the responses, and the next page begins there: no state is kept between pages. A key that
  * exists throughout a listing therefore appears exactly once, even if leaders change.
  *
- * Each leader is asked for its share of the limit. If a leader has more than its share, as with a common hash tag, one
- * follow-up request fetches the rest.
+ * The page's record limit is divided among the leaders. If one leader has more records than it was asked for, as when
+ * many keys have the same hash tag, one follow-up request fetches the rest.
  */
 export class Listing {
   readonly #partitions: number
@@ -214,8 +217,8 @@ export class Listing {
   }
 
   /**
-   * Sends a follow-up request if the page is short only because a leader has used up its share of the limit. Returns
-   * whether it did.
+   * Sends a follow-up request if the merged page has room left only because one leader's response was cut off by its
+   * per-leader record limit. Returns whether a request was sent.
    */
   #refill(listRequest: ListRequest, rest: PageRange): boolean {
     const { pages, missing } = listRequest
@@ -247,7 +250,10 @@ function mergeHistoryInfo(pages: readonly PageResponse[], end: Buffer): HistoryP
 
 const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
-/** Returns a leader's share of a record limit, plus about two standard deviations. */
+/**
+ * Returns how many records to request from a leader that is expected to hold the fraction `share` of a page of `limit`
+ * records: the expected number, plus about two standard deviations.
+ */
 function limitFor(limit: number, share: number): number {
   const expected = limit * share
   return Math.min(limit, Math.ceil(expected + 2 * Math.sqrt(expected * (1 - share))) + 1)

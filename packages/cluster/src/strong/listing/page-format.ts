@@ -71,11 +71,11 @@ export interface PageResponse {
 /** The metadata of one page of results from the change history. */
 export interface HistoryPageInfo {
   /**
-   * The hybrid time since which the history is retained, according to the leader's catalog. 0 if the history is off, or
-   * not on yet.
+   * The hybrid time since which the change history is retained, according to the leader's catalog. 0 if the history is
+   * disabled or has not started yet.
    */
   readonly since: number
-  /** An upper bound on the hybrid times of all entries so far. */
+  /** An upper bound on the hybrid times of all log entries written so far to the listed partitions. */
   readonly latest: number
   /** Whether a size limit cut the results off before the closed timestamp, up to which the history is final. */
   readonly isCut: boolean

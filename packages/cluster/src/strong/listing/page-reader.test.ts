@@ -20,13 +20,13 @@ let store: Store
  */
 let work = { sorted: 0, passed: 0 }
 
-/** Creates a store with the keys b and z, and only expired keys between them. No key is sorted yet. */
+/** Creates a store with the keys b and z, and only expired keys between them. The memtable has not been sorted yet. */
 beforeEach(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'caskade-pages-'))
   let nowMs = 1_800_000_000_000
   store = await openStore(directory, { clock: () => nowMs, segmentGrowth: 64 })
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true, force: true })))
-  // Advance to the second segment, which is large enough for all following writes.
+  // Fill the first log segment, so that all following writes go into the larger second one.
   for (let i = 0; i < 2; i++) store.putSync(Buffer.from('b'), Buffer.alloc(900_000))
   for (const key of ['b', 'z']) store.putSync(Buffer.from(key), none)
   for (let i = 0; i < expiring; i++) store.putSync(keyOf((i * 7919) % expiring), none, { expiresAt: nowMs + 1 })

@@ -43,11 +43,11 @@ interface OpenPage {
   readonly ledPartitions: FinishedPage['ledPartitions']
   readonly beganAtMs: number
   readonly keyFilter: KeyFilter | undefined
-  /** The next scan begins after this key. */
+  /** The key after which the next store iterator for this page of results starts. */
   after: Uint8Array
   /** The open store iterator. It is kept across event loop turns only while its `prepareStep` still has work to do. */
   scan: BorrowingScan | undefined
-  /** Number of records that may still be read from `scan`. */
+  /** Number of records that may still be read from the store iterator `scan` before it is closed. */
   scanLeft: number
   /** Number of records examined so far. */
   scanned: number
@@ -60,16 +60,16 @@ interface FinishedPage {
   readonly ledPartitions: readonly (readonly [partition: number, since: number])[]
 }
 
-/** Minimum cost charged for a request, in records. */
+/** Minimum work charged to the per-turn budget for a range scan request, expressed as a number of records examined. */
 const requestCost = 50
 /**
- * Cost of one result of an index query, in records: for each result, the query also skips about two index entries of
- * other leaders.
+ * Work charged for one result of an index query, expressed as a number of records examined. For each result, the query
+ * also skips about two index entries of partitions that other nodes lead.
  */
 const joinedCost = 3
 /**
- * Maximum number of records examined per requested record, because the store also holds the partitions that this node
- * only follows.
+ * A range scan examines at most this many records for each requested record. It must examine more than it returns,
+ * because the store also holds partitions that this node only follows.
  */
 const scannedPerWanted = 4
 /** Number of pattern comparisons that cost as much as one record. */
@@ -78,7 +78,10 @@ const stepsPerRecord = 256
 const retryMs = 10
 /** Maximum time for which a range scan request that is skipping deleted keys may delay other requests. */
 const stallMsMax = 20
-/** A key after all change history and index records. Their key spaces end with number 47, which has no records. */
+/**
+ * A key that sorts after all change history and index records: the prefix of internal key space 47, which is the last
+ * one reserved for such records and is empty.
+ */
 const lastDerivedKey = hiddenPrefix(47)
 
 /**
@@ -101,7 +104,10 @@ export class PageReader {
   #queue: QueuedPageRequest[] = []
   /** The page being read for the first queued request. Its records so far are in `#list`. */
   #open: OpenPage | undefined
-  /** Selects the records of the open page, and adds index entries together with the values of their records. */
+  /**
+   * Filters the records for the page of results being read (`wants`), and adds an index entry to that page together
+   * with the value of the record that it points to (`take`).
+   */
   readonly #sink: Required<QueryStepSink> = {
     wants: ({ keyBytes, keyStart, keyEnd, expiresAt }) => {
       const partition = this.#store.partitionOf(keyBytes, keyStart, keyEnd)
@@ -146,7 +152,7 @@ export class PageReader {
     const pages = this.#pages
     this.#pages = []
     for (const page of pages) this.#end(page, monotonicMs)
-    // Read nothing while a response is unsent, to bound memory.
+    // To bound memory, read no further records while a finished response is still waiting to be sent.
     const isStalled = this.#pages.length > 0
     for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled; ) {
       if (this.#mustWait(monotonicMs)) {
@@ -165,7 +171,8 @@ export class PageReader {
     const { queued, response, ledPartitions } = page
     if (queued.deadlineMs <= nowMs) return
     let isConfirmed = true
-    // Invalidate the partitions in which another node may have led since the page was begun.
+    // If another node may have led a partition since this page of results was begun, report that partition as led
+    // elsewhere, so that the requester ignores its records.
     for (const [partition, since] of ledPartitions)
       if (this.#strong.leadsSince(partition) !== since) addPartition(response.elsewhere, partition)
       else if (!this.#strong.hasLease(partition)) isConfirmed = false
@@ -173,8 +180,8 @@ export class PageReader {
   }
 
   /**
-   * Whether the next request must wait, because transactions that were answered before it arrived have not written
-   * their records here yet.
+   * Whether the next range scan request must wait. It must if a transaction that was acknowledged before the request
+   * arrived may not have applied its writes on this node yet.
    */
   #mustWait(nowMs: number): boolean {
     const [queued] = this.#queue
@@ -188,8 +195,9 @@ export class PageReader {
   }
 
   /**
-   * Continues reading a page, and returns the cost. After corruption, the page restarts without the partitions that
-   * other replicas take over. If no replica takes over, the request is dropped without a response.
+   * Continues reading a page of results, and returns the work done, in records examined. If the store is corrupt and
+   * other replicas take over the affected partitions, the page restarts without those partitions. If no replica takes
+   * over, the request is dropped without a response.
    */
   #attempt(queued: QueuedPageRequest, budget: number, nowMs: number): number {
     try {
@@ -203,8 +211,8 @@ export class PageReader {
   }
 
   /**
-   * Examines up to `budget` records, and returns how many it examined. A step that sorts the memtable or skips deleted
-   * keys costs the entire budget.
+   * Examines up to `budget` records, and returns how many it examined. If the iterator must first sort the memtable or
+   * skip deleted keys, returns the entire `budget`.
    */
   #read(queued: QueuedPageRequest, budget: number, nowMs: number): number {
     const { partitions, range } = queued.request
@@ -225,8 +233,8 @@ export class PageReader {
     const list = this.#list
     for (let scanned = 1; ; scanned++) {
       if (scan.prepareStep?.() === false) {
-        // Keep the store iterator open unless the request is running out of time, because a new one would also have to
-        // sort the records written meanwhile.
+        // The iterator is still sorting or skipping deleted keys. Keep it open for the next turn, unless the request is
+        // running out of time: a new iterator would also have to sort the records written meanwhile.
         const passedKey = this.#isLate(queued, nowMs) ? scan.passedKey?.() : undefined
         if (passedKey !== undefined) return this.#finish(passedKey, budget)
         extendDeadlines(this.#queue, this.#replies, nowMs)
@@ -255,8 +263,8 @@ export class PageReader {
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       open.scanned++
-      // Limit the records examined too: most may belong to other leaders, whose responses then determine where the
-      // merged page ends.
+      // Also limit the number of records examined. Most of them may be in partitions that other nodes lead, and the
+      // responses of those nodes then determine where the merged page of results ends.
       const isFull = list.count === limit || list.length >= bytesMax || open.scanned >= scannedMax
       if (!isFull && --open.scanLeft > 0) continue
       const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
@@ -270,8 +278,8 @@ export class PageReader {
   }
 
   /**
-   * Reads the entire page in one step if it is a short index query, and returns the cost. Otherwise returns
-   * `undefined`.
+   * If the request is a short index query, reads its entire page of results in one call, and returns the work done, in
+   * records examined. Otherwise returns `undefined`.
    */
   #readInOneStep({
     gte,
@@ -294,7 +302,8 @@ export class PageReader {
   }
 
   /**
-   * Adds an index entry to the page, with the current value of its record, which may have changed since the scan began.
+   * Adds an index entry to the page of results, together with the current value of the record that it points to. That
+   * value may have changed since the scan began.
    */
   #putRecordOf(entryKey: Uint8Array): void {
     const key = recordKeyOf(entryKey)
@@ -317,7 +326,9 @@ export class PageReader {
     return stallsOthers || nowMs - receivedAtMs >= (deadlineMs - receivedAtMs) / 4
   }
 
-  /** Finishes the open page, which is complete up to the key `last`. Returns `cost`. */
+  /**
+   * Queues the page of results being read for sending. The page covers all keys up to `last`. Returns `cost` unchanged.
+   */
   #finish(last: Uint8Array | undefined, cost: number): number {
     const queued = this.#queue[0]!
     const { elsewhere, ledPartitions } = this.#open!
@@ -344,7 +355,7 @@ export class PageReader {
     return { wanted, elsewhere, ledPartitions, beganAtMs, keyFilter, after, scan: undefined, scanLeft: 0, scanned: 0 }
   }
 
-  /** Removes the first request from the queue, and discards its open page. */
+  /** Removes the first request from the queue, and discards any partial results read for it. */
   #close(): void {
     this.#queue.shift()
     this.#open?.scan?.return?.()

@@ -66,8 +66,8 @@ export class LeaderPlanner {
     const { view, pace, forward } = this.#deps
     const plans = now.monotonicMs >= this.plansAtMs
     if (plans) {
-      // Align with the wall clock, so that all leaders plan at about the same time and their changes share one
-      // topology.
+      // Align the planning time with the wall clock, so that all leaders plan at about the same time and their
+      // configuration changes go into a single topology update.
       const periodMs = planMsPerPartition * topology.rows.length * pace.intervalFactor
       this.plansAtMs = now.monotonicMs + periodMs - (now.wallMs % periodMs)
     }
@@ -91,9 +91,9 @@ export class LeaderPlanner {
   }
 
   /**
-   * Returns the member that should propose this member's configuration changes: each live, healthy voter in rotation,
-   * and finally this member itself. If all members proposed their own changes concurrently, the proposals would keep
-   * preempting each other.
+   * Returns the member that should propose this member's configuration changes. It is the first live, healthy voter.
+   * After each timeout the next such voter is tried, and finally this member itself. If all members proposed their own
+   * changes concurrently, the proposals would keep preempting each other.
    */
   #proposer(topology: Topology, { monotonicMs }: Now): MemberNumber {
     const { view } = this.#deps

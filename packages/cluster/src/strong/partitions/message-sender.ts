@@ -11,8 +11,8 @@ import { type PageRequest, type PageResponse, writePageRequest, writePageRespons
 /** Size up to which snapshot chunks are batched into one frame. */
 const bulkBytes = 64 << 10
 /**
- * Size at which a replication message is sent and a new one begun, because one entry with its history records can fill
- * most of a frame.
+ * A batch of replication messages is sent as soon as it reaches this size. Batches must stay small, because a single
+ * log entry with its change history records can fill most of a network frame.
  */
 const messageBytesMin = 4 << 20
 

@@ -32,7 +32,8 @@ test.for([3, 5])('of %i nodes that were all cut off a moment ago, others lead ju
     cluster.run(9000)
     cluster.link = () => true
     const waiting = () => rows().filter(({ leader, settled }) => leader === cut || !settled)
-    // Wait until no node is considered dead. Such nodes would first have to rediscover each other.
+    // Wait until no node is considered dead, because nodes that consider each other dead must first rediscover each
+    // other.
     const isWhole = () => waiting().length > 0 && deadAtAny(cluster).length === 0
     for (let ms = 0; ms < 3000 || (ms < 20_000 && !isWhole()); ms += 100) cluster.run(100)
     expect(waiting()).not.toEqual([])

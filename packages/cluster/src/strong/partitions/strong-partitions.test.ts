@@ -115,8 +115,8 @@ test('a proposer with clients and few partitions proposes what can wait', () => 
   for (let i = 0; i < 5000; i++) {
     partitions.submit(new Command(asker, 0, 0, new Uint8Array(), false, 60_000), now)
     turn()
-    // The topology never marks the configuration as committed (`settled`) in this test, so that change is proposed
-    // repeatedly.
+    // This test never updates the topology, so the member keeps proposing to mark the configuration as committed
+    // (`settled`). Record only the later proposals.
     if (i === 3000) proposers.clear()
   }
   expect([...proposers]).toEqual(['node1'])
@@ -166,7 +166,8 @@ function busyLeader(hasClients: boolean) {
   /** Runs for `ms`, and returns the leaders that the member proposes, by partition. */
   const proposedIn = (ms: number) => {
     steps.length = 0
-    // Without a new topology, the member would soon forward its proposals to another member.
+    // Adopt a topology, which restarts the proposal timeout. After that timeout, the member would forward its proposals
+    // to another member instead of making them itself.
     partitions.adopt({ ...created, rows }, now)
     for (let i = 0; i < ms; i++) turn()
     return new Map(steps.flatMap((step) => ('leader' in step ? [[step.partition, step.leader]] : [])))

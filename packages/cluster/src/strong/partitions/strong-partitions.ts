@@ -401,7 +401,7 @@ export class StrongPartitions implements ColdReceiver {
   prefetch(_partitions: Int32Array, _count: number): void {}
 
   /**
-   * Begins a command on the fast path, on which the caller executes it directly as it parses it. Returns the store if
+   * Begins a command on the fast path: the caller executes the command directly while parsing it. Returns the store if
    * this node leads the partition and no earlier command is waiting. Otherwise returns `undefined`, and the command
    * must be submitted. After running the command, call `endHere` before anything else.
    */
@@ -464,16 +464,16 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Returns the followers that have all entries up to `number`, or `undefined` unless this node leads the partition.
-   * See `StrongNode.copies`.
+   * Returns the followers that have all log entries up to the index `number`, or `undefined` unless this node leads the
+   * partition. See `StrongNode.copies`.
    */
   copies(partition: number, number: number): ReturnType<StrongNode['copies']> {
     return this.#node.copies(partition, number)
   }
 
   /**
-   * Starts an fsync of this node's journals up to `lsn`. Call it again with the returned `ticket`, which is that LSN,
-   * until `isSynced` is true.
+   * Starts an fsync of this node's replication logs up to `lsn`, which is returned as `ticket`. To wait for the fsync,
+   * call this again with that value until `isSynced` is true.
    */
   syncJournals(lsn: number = this.#options.storage.lsn): { ticket: number; isSynced: boolean } {
     const { storage } = this.#options
@@ -546,7 +546,10 @@ export class StrongPartitions implements ColdReceiver {
     return this.#options.store
   }
 
-  /** Times from which the change history detects restored disks and clocks that were ahead. See `StrongNode.times`. */
+  /**
+   * Timestamps that the change history uses to detect a disk restored from a backup, or a clock that ran ahead. See
+   * `StrongNode.times`.
+   */
   get times(): StrongNode['times'] {
     return this.#node.times
   }
@@ -573,8 +576,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Whether a learner has copied the partition. Only the leader and the learner know this; other nodes assume that it
-   * has.
+   * Whether a learner has received its complete copy of the partition. Only the leader and the learner can tell, so on
+   * any other node this returns true.
    */
   readonly #isCopied = (partition: number, learner: MemberNumber): boolean => {
     const status = this.status(partition)
@@ -627,8 +630,8 @@ export class StrongPartitions implements ColdReceiver {
    */
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
-    // After a power loss, a leader that has not committed its first entry yet (`settled` is false) may be waiting for a
-    // dead replica.
+    // After a power loss, a leader may have to wait for a dead replica before it can commit its first entry. Until that
+    // commit (`settled`), the partition therefore counts only if all its replicas are alive.
     const canFetch = (partitionConfig: PartitionConfig): boolean =>
       partitionConfig.leader !== this.self &&
       isAvailable(this.#view, partitionConfig) &&

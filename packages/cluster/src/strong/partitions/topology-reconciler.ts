@@ -27,13 +27,13 @@ const soonMs = 3000
  */
 const deleteBatchIdleMs = 500
 /**
- * Maximum number of concurrent leadership transfers of a node that is about to stop. Each of these partitions pauses
- * until all have their new leader.
+ * Maximum number of partitions whose leadership a stopping node transfers at a time. Each partition in such a batch
+ * pauses until the entire batch has its new leaders.
  */
 const leaderTransfersAtOnce = 16
 /**
- * Time for which a returning member is given no leadership: it cannot promise for one lease period, and its code is
- * still being JIT-compiled.
+ * Time for which a member that has come back from being dead is not made a leader. It cannot promise to follow a new
+ * term for one lease period, and its code is still being JIT-compiled.
  */
 const returnMs = 3000
 
@@ -44,8 +44,8 @@ export interface ReconcilerOptions {
   readonly fitness?: Fitness | undefined
   readonly propose: Propose
   /**
-   * Returns the number of multi-master requests since startup. They count as client load when the rebalancing rate
-   * limit is set.
+   * Returns the number of multi-master requests since startup. The adaptive rebalancing rate limit counts them as
+   * client load.
    */
   readonly multiMasterRequests?: () => number
   /** Returns the bytes pulled for multi-master moves since startup. See `PullScheduler.filledBytes`. */
@@ -89,7 +89,9 @@ export class TopologyReconciler {
   readonly #formerLeaders: MemberNumber[] = []
   /** Per partition, the term in which this node has finished leader recovery. */
   readonly #settled = new Map<number, number>()
-  /** Per partition, the term in which this node cannot lead, and the replica that can. */
+  /**
+   * Per partition, a term in which this node has found itself unable to lead, and the replica that should lead instead.
+   */
   readonly #unfit = new Map<number, { readonly term: number; readonly better: MemberNumber }>()
   /** Partitions that this node leads, and whose new learners have not been passed to the `StrongNode` yet. */
   readonly #deferredLearnerPartitions = new Set<number>()
@@ -138,7 +140,8 @@ export class TopologyReconciler {
     this.#adoptedAtMs = now.monotonicMs
     this.#planner.onTopology()
     this.changed(now)
-    // The first call passes the same topology as the constructor, so no partition has been adopted yet.
+    // Pass all partitions to the `StrongNode` if a member has died or returned, and on the first call. The first call
+    // is recognised by getting the same topology as the constructor.
     const isAllNew = this.#members.update(now) || before === topology
     this.#adoptConfigs(now, isAllNew ? undefined : before)
     for (const [partition, configs] of before.rows.entries()) {

@@ -43,13 +43,13 @@ const stagedBatchesAtOnce = 2
 const fetchedKeysMax = 1024
 const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnly: true }
 /**
- * Maximum total size of the keys that one offloaded command locks. A partition's lock is a single record, and all keys
- * may be in one partition.
+ * Maximum total size of the keys that one command in a worker thread locks. All of them may be in one partition, which
+ * stores the command's locked keys in a single record.
  */
 const keyBytesMax = 8 << 20
 /**
- * Maximum total size of the records that one try at an offloaded command fetches, not counting the B-tree pages of
- * collections.
+ * Maximum total size of the records that one attempt to run a command in a worker thread may fetch, not counting the
+ * B-tree pages of collections.
  */
 const recordBytesMax = 512 << 20
 
@@ -66,12 +66,12 @@ export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
   readonly isLarge = true
   /**
-   * The attempt's outcome. `busy` means that another transaction has locked a key. `interrupted` means that a step got
-   * no response, or that the attempt was aborted.
+   * The attempt's outcome. `busy` means that another transaction has locked a key. `interrupted` means that a request
+   * to a leader got no response, or that the attempt was aborted.
    */
   outcome: CommandOutcome | 'busy' | 'interrupted' = 'ok'
   reply: Uint8Array = noBytes
-  /** The highest version that any step has returned, which the client gets for `session` reads. */
+  /** The highest version in any leader's response to this attempt. The client gets it for `session` reads. */
   version = 0
   readonly #deps: LargeCommandDeps
   readonly #command: LargeCommand
@@ -110,15 +110,16 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Runs the attempt. If `waits` is true, it waits for conflicting locks, and therefore locks one partition after
-   * another.
+   * Locks the keys, executes the command and commits it. If `waits` is true, the partitions are locked one after
+   * another, waiting for any conflicting locks. Otherwise they are locked in parallel, without waiting.
    */
   *run(waits: boolean): Coroutine {
     yield* this.#lock([...this.#keys.values()], waits)
     const result = yield* this.#compute()
     const partitionWrites = result === undefined ? [] : yield* this.#commit(result)
     this.#run?.end()
-    // Unlock only if the outcome is known. Otherwise the leaders resolve the locks (rule 3).
+    // Unlock only if it is known whether the command has committed. Otherwise the leaders that hold the locks find that
+    // out and release the locks themselves (rule 3).
     if (this.outcome !== 'uncertain')
       this.#deps.steps.end(this.id, this.#command.home, [...this.#locked.keys()], partitionWrites, this.version)
   }
@@ -127,13 +128,16 @@ export class LargeAttempt implements LongAttempt {
     if (this.outcome === 'ok') this.outcome = outcome
   }
 
-  /** Whether the attempt may send another step. Fails the attempt if its time limit has passed. */
+  /** Whether the attempt may send another request to a leader. Fails the attempt if its time limit has passed. */
   #canContinue(): boolean {
     if (this.#deps.steps.now.monotonicMs > this.#untilMs) this.#fail('unavailable')
     return this.outcome === 'ok'
   }
 
-  /** Sends a step, and returns the payload of its result, or `undefined` if the attempt has failed. */
+  /**
+   * Sends a transaction request to the partition's leader. Returns the payload of the result, or `undefined` if the
+   * attempt has failed.
+   */
   *#step(partition: number, step: TransactionStep): Coroutine<Uint8Array | undefined> {
     const { steps } = this.#deps
     if (!this.#canContinue()) return undefined
@@ -262,8 +266,9 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Writes new collection pages ahead of the commit, upgrades the preliminary locks, and commits at the command's own
-   * (home) partition (rules 19 and 20). Returns the writes that the unlock steps must apply.
+   * Writes new B-tree pages of collections ahead of the commit, upgrades the locks so that they also block reads, and
+   * commits at the command's own (home) partition (rules 19 and 20). Returns the writes that each partition must apply
+   * when it is unlocked.
    */
   *#commit({ staged, parts: partitionWrites, reply }: LargeResult): Coroutine<readonly PartitionWrites[]> {
     const { home, token = noBytes } = this.#command
@@ -284,7 +289,8 @@ export class LargeAttempt implements LongAttempt {
     const payload = yield* this.#step(home, step)
     if (payload === undefined) return []
     const runResult = readRunResult(payload)
-    // A reply in the result means that an earlier command has already used the idempotency token.
+    // If the commit's result contains a reply, an earlier command has already used the idempotency token, and this is
+    // that command's reply.
     const isRepeated = runResult.reply.length > 0
     this.reply = isRepeated ? runResult.reply : reply
     if (!isRepeated) this.#run!.committed()

@@ -10,8 +10,8 @@ import { attemptTimeoutMs } from './step-sender.js'
 /** Maximum number of a command's attempts that may be interrupted by node failures. */
 const interruptionsMax = 5
 /**
- * Maximum number of keys for which the first attempt waits for locks. With more keys, it locks all partitions in
- * parallel without waiting.
+ * A command with at most this many keys waits for conflicting locks on its first try. With more keys, the first try
+ * locks all partitions in parallel without waiting.
  */
 const fewKeys = 8
 /**

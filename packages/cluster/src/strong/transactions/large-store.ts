@@ -26,21 +26,22 @@ export interface LargeRules extends WriteRules {
 const writeBytes = 100
 
 /**
- * If an execution of a command finds fewer unfetched keys than this, it has probably stopped early because it wrongly
- * assumed a key to be absent. Later executions then read undeclared keys instead of assuming that.
+ * A command first runs on the assumption that its unfetched keys are absent. If such a run asks for fewer unfetched
+ * keys than this, the assumption has probably made it stop early. Later runs then read the undeclared keys without
+ * locks instead.
  */
 const fewKeys = 64
 
 /** How one execution of a command handles the keys that the command has not declared (rule 18). */
 interface KeyPlan {
   /**
-   * Number of undeclared keys that one execution locks and fetches as soon as it uses them. Without this, a script that
-   * picks random key names would never finish.
+   * Number of undeclared keys that one execution locks and fetches as soon as it uses them. Further keys are only
+   * collected for the next execution, which alone would never end for a script that picks random key names.
    */
   readonly awaited: number
   /**
-   * Whether the execution reads the remaining undeclared keys without locks. Otherwise it assumes that they are absent,
-   * which needs no round trip.
+   * Whether undeclared keys beyond the first `awaited` are read without locks. Otherwise the command treats them as
+   * absent, which needs no round trip.
    */
   readonly readsGuesses: boolean
 }
@@ -58,7 +59,8 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    // Each execution lists the keys afresh, so that it does not find a key that expired before it was fetched.
+    // Each execution of the command gets new range scan results (`ListedKeys`). Old results could contain a key that
+    // expired before its record was fetched.
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
@@ -97,8 +99,8 @@ class LargeStore implements PartitionStore {
   readonly listed: ListedKeys
   readonly written: WriteSet = new Map()
   /**
-   * The side effect registered with `afterCommit`. It is kept only for `hasEffect`: the code that runs the command is
-   * responsible for the effect.
+   * The callback that the command has registered with `afterCommit`. It is stored only so that `hasEffect` can detect
+   * it. This class never calls it: that is left to the code that runs the command.
    */
   effect: (() => void) | undefined
   readonly #version: number

@@ -46,9 +46,9 @@ interface WriteGroup {
 const headerBytes = 16
 
 /**
- * Number of B-tree page writes above which a commit would stall the replicas, however small the pages are. Writing a
- * copy of the collection in batches before the commit does not stall them, and is preferred for collections of up to
- * `copiedPagesMax` pages.
+ * A commit with more B-tree page writes than this would stall the replicas, however small the pages are. In that case,
+ * a collection of up to `copiedPagesMax` pages is instead copied in batches before the commit, which does not stall
+ * them.
  */
 const manyWrites = 16_384
 const copiedPagesMax = 400_000
@@ -126,8 +126,8 @@ function groupsOf(written: WriteSet): {
 }
 
 /**
- * Copies a collection under a new collection id, keeping its key. Returns the keys of the new internal records: its
- * B-tree pages and its owner record.
+ * Copies a collection under a new collection id, keeping its key. Returns the keys of the new internal records: the
+ * B-tree pages, and the owner record, which points back to the collection's key.
  */
 function copyUnderNewId(store: CommandStore, name: string, head: BorrowedRecord, { newId }: WriteRules): string[] {
   const key = keyOf(name)
@@ -149,8 +149,9 @@ function add(builder: WriteListBuilder, name: string, written: WriteSet): void {
 }
 
 /**
- * Splits one collection's B-tree pages into batches that are written ahead of the commit. Each batch includes the owner
- * record, through which garbage collection finds orphaned pages, however late the batch arrives.
+ * Splits one collection's B-tree pages into batches that are written ahead of the commit. Each batch repeats the owner
+ * record, which points back to the collection's key. Garbage collection can thus find orphaned pages however late their
+ * batch arrives.
  */
 function stagedBatchesOf(
   names: readonly string[],

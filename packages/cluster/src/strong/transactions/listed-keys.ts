@@ -26,7 +26,8 @@ const [firstKeysMax, laterKeysMax] = [300, 8192]
 export class ListedKeys {
   readonly #fetch: (request: RecordRequest) => RecordResponse
   /**
-   * The latest page of results for each upper bound, because a `SCAN` loop consumes only a few keys of a page per call.
+   * Caches the latest page of range scan results, keyed by the range's upper bound. A script that loops over `SCAN`
+   * consumes only a few keys of a page per call.
    */
   readonly #cache = new Map<string, Page>()
 

@@ -5,8 +5,8 @@ import { nameOf } from './fetched-records.js'
 export interface LongAttempt {
   readonly id: AttemptId
   /**
-   * Whether the attempt runs its command in a worker thread. Its requests to the leaders are slow, including the unlock
-   * after it ends, so its last keepalive is never withdrawn.
+   * Whether the attempt runs its command in a worker thread. Such an attempt's last keepalive is left to expire instead
+   * of being cancelled, because its requests to the leaders are slow, including the final unlock.
    */
   readonly isLarge?: boolean
   /** Returns the partitions in which the attempt holds locks. */
@@ -57,8 +57,8 @@ export class LongAttempts {
   }
 
   /**
-   * Records a keepalive. One without partitions withdraws the previous keepalive, but the transaction is not treated as
-   * abandoned (rule 7) until that previous keepalive expires.
+   * Records a transaction's keepalive. A keepalive with an empty partition list cancels the previous one. Even so, the
+   * transaction is not treated as abandoned (rule 7) until the previous keepalive would have expired.
    */
   onKeepalive({ id, partitions }: AttemptKeepalive, nowMs: number): void {
     const name = nameOf(id)

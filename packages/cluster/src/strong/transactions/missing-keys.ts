@@ -7,13 +7,13 @@ import { notLent } from '../journal/command-view.js'
 const countMin = 2048
 const bytesMax = 1 << 20
 /**
- * Size limit for the unfetched keys of a command that has scanned a key range. Such a command has no count limit,
- * because each further execution would repeat the range scan.
+ * Maximum total size of the unfetched keys that one execution collects if the command has scanned a key range. The
+ * number of keys is then unlimited, because each extra execution would repeat the scan.
  */
 const listedBytesMax = 16 << 20
 /**
- * Average number of accesses allowed per missing key. Without this limit, a script that polls a missing key in a loop
- * would never end.
+ * Average number of accesses that one execution of a command may make to each key that has not been fetched yet.
+ * Without this limit, a script that polls such a key in a loop would never end.
  */
 const usesPerKey = 16
 

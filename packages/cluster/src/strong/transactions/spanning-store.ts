@@ -43,8 +43,8 @@ export class SpanningStore implements PartitionStore {
   readonly missing: MissingKeys
   readonly #home: CommandView
   /**
-   * Whether keys of the executing (home) partition were locked and fetched too (rule 14). All its keys are then treated
-   * like those of another partition.
+   * Whether some keys of the partition that executes the transaction were locked and fetched too (rule 14). All keys of
+   * that partition are then treated like keys of a remote partition.
    */
   readonly #isHomeFetched: boolean
   /**
@@ -121,8 +121,8 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The keys that the command's next execution needs: those in `missing` and, unless those are all B-tree pages, the
-   * keys used in this partition, which must then be locked and fetched too.
+   * The keys to fetch before the command runs again: those in `missing`. Unless these are all B-tree pages, the keys
+   * that the command has used in the executing partition are included, because they must be locked too.
    */
   get neededKeys(): Uint8Array[] {
     const { keys } = this.missing
@@ -130,8 +130,8 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The best partition to execute the transaction's next attempt: among the current one and those with unfetched B-tree
-   * pages, the one that has the collection with the most members.
+   * The best partition in which to retry the transaction: the one with the largest collection, by member count. The
+   * candidates are the current partition and those whose B-tree pages the command needed but did not have.
    */
   get bestHome(): number {
     const home = this.#home
@@ -170,8 +170,8 @@ export class SpanningStore implements PartitionStore {
 
   /**
    * Returns the state of a fetched key, or `undefined` if the executing partition's own store handles the key. Any
-   * other key is recorded as missing, except a B-tree page that is written (`isWrite`), because the lock on its
-   * collection's root record covers it.
+   * other key is recorded as missing. The exception is a B-tree page that is being written (`isWrite`): the lock on its
+   * collection's root record already covers it.
    */
   #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): FetchedKey | undefined {
     const fetched = this.#fetched.get(name)
@@ -186,7 +186,8 @@ export class SpanningStore implements PartitionStore {
       this.missing.add(name)
       throw notLent
     }
-    // Continue executing with a guess at the record, to discover the other missing keys (rule 14).
+    // The key has not been fetched, so this execution will be discarded. Let it continue with a guessed record (an
+    // unlocked local read, or none), to discover the other keys that it needs (rule 14).
     this.missing.add(name)
     const record = isWrite ? undefined : this.#home.borrowUnlocked(source, start, end)
     return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }

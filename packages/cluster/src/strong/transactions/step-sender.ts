@@ -16,7 +16,10 @@ type StepCallback = (outcome: CommandOutcome, reply: Uint8Array, version: number
 
 /** Maximum time between the start of a transaction attempt and its commit (rule 4). */
 export const attemptTimeoutMs = 600_000
-/** Timeout of the cleanup steps after the client's reply. If those steps fail, the leaders repeat them. */
+/**
+ * Timeout of the requests that clean up after a transaction, such as unlocks, once the client has its reply. If they
+ * fail, the partition leaders repeat the cleanup themselves.
+ */
 export const cleanupTimeoutMs = 2000
 /**
  * How long the removal of a transaction's commit decision (outcome record) waits to be piggybacked on another request
@@ -50,8 +53,8 @@ export class StepSender implements Asker {
   /** The transactions whose commit decisions (outcome records) can be removed, by the partition that stores them. */
   readonly #outcomesToForget = new Map<number, { readonly ids: AttemptId[]; readonly atMs: number }>()
   /**
-   * The latest time that a partition has reported when rejecting a transaction attempt as aborted. It corrects
-   * `limitMs` if this node's clock lags.
+   * The latest clock time that any partition has reported when aborting a transaction attempt. Deadlines (`limitMs`)
+   * are computed from this time if this node's clock is behind it.
    */
   #latestHomeTimeMs = 0
 
@@ -81,8 +84,8 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Sends a step to the partition's leader, piggybacking any pending removals of outcome records. `callback` is called
-   * in a later `tick`.
+   * Sends a transaction request to the partition's leader. Any pending requests to delete old commit decisions in that
+   * partition are piggybacked on it. `callback` is called in a later `tick`.
    */
   send(partition: number, step: TransactionStep, deadlineMs: number, callback: StepCallback): void {
     const replySlot = this.#freeReplySlots.pop() ?? this.#callbacks.length
@@ -119,8 +122,8 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Ends an attempt: unlocks the `locked` partitions with their writes from `partitionWrites`, and then removes the
-   * outcome record.
+   * Ends a transaction attempt. Each `locked` partition applies its writes from `partitionWrites` and releases its
+   * lock. The commit decision stored in partition `home` is then scheduled for removal.
    */
   end(
     id: AttemptId,
@@ -169,7 +172,10 @@ export class StepSender implements Asker {
     else others.ids.push(id)
   }
 
-  /** Sends `forget` steps for the outcome records whose removal was not piggybacked on another step in time. */
+  /**
+   * Sends separate requests to delete the stored commit decisions whose removal could not be piggybacked on another
+   * request in time.
+   */
   sendForgotten(): void {
     const { monotonicMs } = this.now
     for (const [home, { atMs }] of this.#outcomesToForget)

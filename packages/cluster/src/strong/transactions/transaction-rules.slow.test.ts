@@ -64,8 +64,8 @@ const readAfterCommit = 'a lock on all keys lets others read after its commit'
 
 test(`an exact history finds that ${readAfterCommit}`, async () => {
   /**
-   * Takes a preliminary lock (`isEarly`) on all keys, and then upgrades it for the commit. Returns whether a read must
-   * wait after each of the two.
+   * Takes a preliminary lock (`isEarly`) on all keys, and then upgrades it for the commit. Returns two booleans:
+   * whether a read must wait under the preliminary lock, and whether it must wait under the upgraded lock.
    */
   const readWaits = (locks: Locks) =>
     [true, false].map((isEarly) => {
@@ -117,8 +117,8 @@ test(`an exact history finds that ${keptLock}`, async () => {
 const exact = [withoutLimit, givenUp, readAfterCommit, keptLock]
 const others = Object.entries(transactionBugs).filter(([name]) => !exact.includes(name))
 
-// These cases verify that the checks catch each deliberate bug. transactions.slow.test.ts runs the histories without a
-// bug. Some bugs need hundreds of seeds.
+// These cases verify that the randomised simulation catches each deliberately injected bug. Some bugs need hundreds of
+// seeds. transactions.slow.test.ts runs the same simulation without an injected bug.
 test.each(ciCases(others, 0))('random histories find that %s', { timeout: 900_000 }, async (_, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {

@@ -33,7 +33,10 @@ type StepOf<Kind extends TransactionStep['kind']> = Extract<TransactionStep, { r
  */
 const indexBytesMax = 4 << 20
 
-/** A builder shared by all steps, because allocating one costs more than building a short list. */
+/**
+ * A write list builder shared by all transaction requests, because allocating one costs more than building a short
+ * list.
+ */
 const builder = new WriteListBuilder()
 
 /**
@@ -56,12 +59,13 @@ export function runStep(
   // deadlock.
   const waits = view.blockedBy?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
   if (isBlocked && waits) return result
-  // Only steps up to the commit can be rejected as too long. The steps that finish a transaction must succeed.
+  // Only the requests up to and including the commit can be rejected as too long. Later ones, such as unlocks, must
+  // succeed.
   const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run' || step.kind === 'commit')
   if (!isBlocked && !isTooLong) return result
   view.clear()
   view.blockedBy = undefined
-  // A blocked step that may not wait for another transaction fails with `busy`.
+  // A request that is blocked by another transaction's lock, and may not wait for it, fails with `busy`.
   return writeResult(isBlocked ? 'busy' : 'too long')
 }
 
@@ -91,7 +95,7 @@ function runAny(
 function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
   builder.clear()
   const { loader } = view
-  // If a record must be loaded, the step waits for the disk and runs again, so this result is not used.
+  // If a record must first be loaded from disk, the request waits and runs again, so this empty result is never used.
   if (loader !== undefined && keys.filter(({ key }) => loader.load(key, 0, key.length)).length > 0)
     return builder.copy()
   const names = keys.map(({ key }) => key)
@@ -188,12 +192,12 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
 const abortedResult = (view: CommandView): Uint8Array => writeResult('aborted', writeTime(view.nowMs))
 
 /**
- * Returns a result if the attempt must not commit: because it has been aborted, its token was already used, or it must
- * be retried. Otherwise returns `undefined`.
+ * Returns a result if the transaction attempt must not commit: because it has been aborted, its idempotency token was
+ * already used, or it must be retried. Otherwise returns `undefined`.
  */
 function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
   const { id, limitMs, token, after } = step
-  // The coordinator does not know yet that the history is on, so it must retry.
+  // A missing `after` shows that the coordinator does not know yet that the change history is enabled. Make it retry.
   if (after === undefined && (step.kind === 'commit' || step.fetched.length > 0) && view.hasHistory)
     return writeResult('busy')
   if (after !== undefined) view.advanceTimePast(after)
@@ -214,8 +218,8 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
 }
 
 /**
- * Commits the writes of a command that a worker thread has executed, provided that the coordinator has the same bucket
- * definitions (rule 20).
+ * Commits the writes of a command that a worker thread has executed. Fails with `busy` if the coordinator's bucket
+ * definitions differ from this leader's (rule 20).
  */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
   if (step.bucketsChecksum !== view.bucketsChecksum) return writeResult('busy')
@@ -233,8 +237,8 @@ function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
 }
 
 /**
- * Makes the commit decision by writing the outcome record and the token's reply (rule 2). The result of a `commit` step
- * omits the reply, because the coordinator already has it.
+ * Commits the transaction by storing the commit decision (outcome record), and the reply under the idempotency token
+ * (rule 2). The result of a `commit` request omits the reply, because the coordinator already has it.
  */
 function decide(
   view: CommandView,
@@ -297,11 +301,12 @@ function writesIn(list: Uint8Array): Write[] {
 const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record }) => record !== undefined)
 
 /**
- * Applies an attempt's writes and releases its lock (rule 5). If the lock is gone, the step has already run.
+ * Applies a transaction attempt's writes and releases its lock (rule 5). If the lock is gone, the unlock has already
+ * run.
  *
- * The step cannot be rejected as too long, although an index may have been created since the lock was taken. Writes
- * that change indexes therefore go first, about `unlockBytes` in each run. The remaining writes produce no index
- * entries.
+ * An unlock cannot be rejected as too long, even if an index created since the lock was taken makes it large. Writes
+ * that change indexes are therefore applied first, over several executions of about `unlockBytes` each. The last
+ * execution also applies the remaining writes, which produce no index entries.
  */
 function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
@@ -310,8 +315,8 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
   const bytesMax = view.writtenBytes + unlockBytes
   for (const given of writesIn(writes)) {
     const { key, record } = given
-    // Turn an expired, indexed record into a deletion. Otherwise, if this step has to run again, it would not find the
-    // record, and would write its index entries again.
+    // Turn the write of an expired, indexed record into a deletion. Otherwise, if this unlock needs another execution,
+    // that execution would not find the expired record, and would write its index entries again.
     const hasExpired = record !== undefined && record.expiresAt !== 0 && record.expiresAt <= view.nowMs
     const write = hasExpired && view.isIndexed(key) ? { key, record: undefined } : given
     if (!view.changesIndexes(key, write.record)) others.push(write)

@@ -48,8 +48,9 @@ export interface Transaction {
    */
   readonly token?: Uint8Array
   /**
-   * Returns a replacement token in the partition `home`, so that the transaction can move there. Without this function,
-   * a transaction with a token stays in the token's partition.
+   * Returns a replacement idempotency token that belongs to the partition `home`, so that the transaction can be
+   * executed there instead. Without this function, a transaction with a token is always executed in the token's
+   * partition.
    */
   readonly tokenAt?: (home: number) => Uint8Array
 }
@@ -87,7 +88,7 @@ interface PendingTransaction {
    */
   others: readonly Participant[]
   attempts: number
-  /** The lowest participant that rejected the last attempt because of a lock conflict. */
+  /** The lowest-numbered partition, with its keys, that rejected the last attempt because of a lock conflict. */
   refusedAt?: Participant | undefined
   /** Whether the next attempt is optimistic: it takes no locks, and does not count towards `attempts`. */
   isOptimistic: boolean
@@ -101,8 +102,8 @@ interface Attempt {
   /** Deadline of the attempt, on the clock of the partition that executes it. From then on, the attempt cannot run. */
   readonly limitMs: number
   /**
-   * The only participant at which the attempt waits, before it holds any lock. The attempt then locks all other
-   * participants in parallel (rule 1).
+   * If set, the partition that this attempt locks first, and the only one at which it waits for a conflicting lock. The
+   * attempt then locks all other participants in parallel, without waiting (rule 1).
    */
   readonly gate: Participant | undefined
   readonly fetched: FetchedKeys[]
@@ -116,15 +117,15 @@ interface Attempt {
    */
   misses: number
   pageMisses: number
-  /** When a step was last answered. */
+  /** When a partition leader last answered a request of this transaction attempt. */
   advancedAtMs: number
   /** Stops the attempt's keepalives. Set only if the attempt is registered in `LongAttempts`. */
   endLong: (() => void) | undefined
-  /** Number of steps that are still in flight. */
+  /** Number of this attempt's requests to partition leaders that are still in flight. */
   pendingSteps: number
-  /** Why the attempt cannot proceed, if a step has failed. */
+  /** Why the attempt cannot proceed, if one of its requests to a partition leader has failed. */
   failure: Failure | undefined
-  /** The highest version that any step has returned, which the client gets for `session` reads. */
+  /** The highest version in any leader's response to this attempt. The client gets it for `session` reads. */
   version: number
 }
 
@@ -143,13 +144,14 @@ const sweepSteps = 5
 const backoffMaxMs = 20
 /**
  * With more than `fewPartitions` participants, locking them one after another is slow. The first `gatedMax` attempts of
- * a transaction therefore wait for a lock at only one participant, and then lock the others in parallel.
+ * such a transaction therefore lock one participant first, waiting if necessary, and then all others in parallel.
  */
 const fewPartitions = 8
 const gatedMax = 8
 /**
- * Limits for one transaction attempt: on executions that needed unfetched records, on those that needed unfetched
- * B-tree pages, and on its keys. Beyond any of them, the command moves to a worker thread.
+ * Limits for one transaction attempt, beyond which the command moves to a worker thread. `missesMax` limits the
+ * executions that needed unfetched records, `pageMissesMax` those that needed unfetched B-tree pages, and `keysMax` the
+ * number of keys.
  */
 const missesMax = 32
 const pageMissesMax = 8
@@ -178,8 +180,8 @@ export class Transactions {
   readonly steps: StepSender
   readonly long: LongAttempts
   /**
-   * Partitions that have lost writes. Their leaders are asked to write a reset to the history, with retries until they
-   * succeed.
+   * Partitions that have lost writes. Each one's leader is asked, until it succeeds, to write a marker into the change
+   * history that tells change stream readers of the loss.
    */
   readonly resets = new Set<number>()
   readonly #large: LargeCommands
@@ -192,7 +194,10 @@ export class Transactions {
   readonly #retryAtMs = new Map<PendingTransaction, number>()
   /** Abandoned transactions that this node is currently resolving. */
   readonly #resolving = new Set<string>()
-  /** Estimated memory of the unanswered transactions. The router counts only their steps. */
+  /**
+   * Estimated memory of the unanswered transactions. `CommandRouter` counts only the requests that they send to
+   * leaders.
+   */
   #bytes = 0
   #sweepsAtMs = 0
   /** The next partition to check for abandoned transactions. */
@@ -319,7 +324,8 @@ export class Transactions {
       if (result === 'busy' && (pending.refusedAt === undefined || partition < pending.refusedAt[0]))
         pending.refusedAt = participant
       if (attempt.pendingSteps > 0) return
-      // From here on, the router accounts for the fetched records, as part of the `run` step.
+      // Stop counting the fetched records towards this class's memory limit. They are either dropped now, or sent in
+      // the `run` request, whose memory `CommandRouter` counts.
       if (attempt.failure !== undefined || fetched.length === others.length) this.#bytes -= attempt.fetchedBytes
       if (attempt.failure !== undefined) this.#abort(attempt, attempt.failure)
       else if (participant === gate)
@@ -351,7 +357,8 @@ export class Transactions {
     const { home, others, token = noBytes, deadlineMs } = pending
     const { command, writes } = pending.transaction
     const allowsManyMissing = this.#router.hasLargeCommands
-    // The step may wait for a lock only if all locks of the attempt are in lower partitions, which rules out deadlock.
+    // The `run` request may wait for a lock only if all locks that the attempt holds are in lower-numbered partitions.
+    // This lock order rules out deadlock.
     const waits = others.every(([partition]) => partition < home)
     const step = {
       kind: 'run',
@@ -460,8 +467,9 @@ export class Transactions {
   }
 
   /**
-   * Adds keys that the transaction must lock from now on. Its declared keys in the executing partition are added too,
-   * because the command may have computed the new keys from their values. Returns all added keys, by partition.
+   * Adds keys that the transaction must lock from now on. The declared keys in the executing partition are added too,
+   * because the command may have derived the new key names from the values of those keys. Returns all added keys, by
+   * partition.
    */
   #addKeys(pending: PendingTransaction, keys: readonly LockedKey[]): Participant[] {
     const { home, others, transaction } = pending
@@ -543,8 +551,8 @@ export class Transactions {
   // Periodic work: retries and abandoned transactions
 
   /**
-   * Runs the callbacks of answered steps, due retries, and the check for abandoned transactions. Call it after
-   * `StrongNode.tick` and before `CommandRouter.tick`.
+   * Handles the leaders' responses, starts the retries that are due, and checks for abandoned transactions. Call it
+   * after `StrongNode.tick` and before `CommandRouter.tick`.
    */
   tick(now: Now): void {
     this.steps.tick(now)
