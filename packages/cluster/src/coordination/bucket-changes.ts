@@ -28,11 +28,12 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
 }
 
 /**
- * Changes a bucket's settings. Nodes learn of a topology at different times, so `n`, `r` and `w` change in two steps.
+ * Changes a multi-master bucket's settings. Nodes learn of a topology at different times, so `n`, `r` and `w` change in
+ * two steps.
  *
- * This first step sets quorums that intersect both the old and the requested ones, and starts a move of every
- * partition, usually to the same replicas. The move makes all replicas learn the epoch and pull from each other.
- * `endAlterations` then sets the requested values.
+ * This first step sets quorums that intersect both the old and the requested ones. It also starts a replica move of
+ * every partition, usually to the same replicas, only so that all replicas learn the new topology and fetch each
+ * other's records. When the moves have finished, `endAlterations` sets the requested values.
  */
 export function alterBucket(topology: Topology, name: string, change: Partial<BucketOptions>): Topology {
   const bucket = topology.buckets.find((each) => each.name === name)
@@ -71,8 +72,8 @@ export function endAlterations(topology: Topology): Topology {
 }
 
 /**
- * Marks all partitions as changed in the next epoch, so that requests in flight restart and replicas reject requests
- * from earlier epochs.
+ * Records the next topology epoch as every partition's last replica change. Requests in flight then restart, and
+ * replicas reject requests from earlier epochs.
  */
 const markReplicasChanged = (topology: Topology): Topology => ({
   ...topology,

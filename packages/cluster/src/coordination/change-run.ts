@@ -8,8 +8,8 @@ import type { ChangeResult } from './topology-change-request.js'
  * Compare-and-set loop for one topology change, started by `Coordination`. It applies the change to the newest known
  * topology and proposes the result. After a conflict, it reapplies the change to the winning topology.
  *
- * The run ends when the result is chosen, when a topology at least as new as the request refuses the change, or at the
- * deadline.
+ * The loop ends when consensus chooses the result, or at the deadline. A refusal ends it too, but only after a
+ * consensus read, because the local topology may be stale.
  */
 export class ChangeRun implements RegisterReply {
   readonly #register: Register

@@ -53,7 +53,7 @@ export interface AcceptedMessage {
 }
 
 export interface PromiseMessage extends AcceptedMessage {
-  /** The ballot and the value that the voter accepted last; `value` is empty if it has accepted none. */
+  /** The ballot at which the voter last accepted a value, and that value. `value` is empty if it has accepted none. */
   readonly acceptedAt: Ballot
   readonly value: Uint8Array
 }
@@ -61,7 +61,7 @@ export interface PromiseMessage extends AcceptedMessage {
 export interface JoinMessage {
   /** Id of the joining node's data directory (see `Member.life`). */
   readonly life: string
-  /** The highest incarnation number that the joining node knows the cluster to have given it, or 0 if none. */
+  /** The joining node's latest incarnation number as far as the node knows, or 0 if it knows of none. */
   readonly after: number
   /** Name of the etcd that the joining node is configured to use, or empty if none. */
   readonly etcd: string
@@ -73,8 +73,8 @@ export interface JoinMessage {
 }
 
 /**
- * Rejects a join request. After CASKADE_OTHER_LIFE, the node retries immediately if `incarnation` differs from the one
- * it knew. See `JoiningNode` for the other codes.
+ * Rejects a join request. The code CASKADE_OTHER_LIFE means that the request named the wrong incarnation. The node then
+ * retries immediately if `incarnation` differs from the one it knew. See `JoiningNode` for the other codes.
  */
 export interface JoinRefusedMessage {
   readonly code: string

@@ -17,7 +17,10 @@ export type KeyCallback = (response: KeyResponse, now: Now) => void
  * asynchronously.
  */
 export interface EtcdKey {
-  /** Name of the etcd (see `Topology.etcd`). It is always known while the node is not a member yet. */
+  /**
+   * Identifies the etcd cluster and key prefix (see `Topology.etcd`). It is always set on a node that is not a member
+   * yet.
+   */
   readonly name: string | undefined
   read(reply: KeyCallback): void
   /**

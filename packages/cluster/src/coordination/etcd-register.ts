@@ -134,8 +134,9 @@ export class EtcdRegister implements Register {
   }
 
   /**
-   * Marks an etcd request as in flight, and returns its callback. The callback captures the current topology and the
-   * waiting operations, because etcd's response may be older than any topology or read that arrives in the meantime.
+   * Marks an etcd request as in flight, and returns its callback. The callback uses the topology and the waiting
+   * operations from the time of sending. etcd may have produced its response before any later topology or read arrived,
+   * so the response says nothing about those.
    */
   #callbackFor(isWrite: boolean): KeyCallback {
     const [known, requested] = [this.#known, [...this.#waiting]]
@@ -162,8 +163,8 @@ export class EtcdRegister implements Register {
   }
 
   #onResponse(content: KeyContent, known: Topology, requested: readonly RegisterOperation[], now: Now): void {
-    // After a long outage, etcd may hold a restored backup, and this node may be just as stale. Delay writes, so that a
-    // node with a newer topology can delete the key first.
+    // During a long outage, etcd may have been restored from a backup, and this node's topology may be stale too. Delay
+    // writes, so that a node with a newer topology has time to notice the stale key and delete it.
     if (now.monotonicMs - this.#unreachableSinceMs >= longOutageMs) this.#writesAtMs = now.monotonicMs + checkMs
     this.#unreachableSinceMs = Number.POSITIVE_INFINITY
     this.#checksAtMs = now.monotonicMs + checkMs

@@ -34,9 +34,9 @@ export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]
   members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)
 
 /**
- * Returns the quorum sets that replace `voters` when the cluster is forced to continue without the `lost` members. A
- * majority of each set must respond. If the voters have lost their majority, each survivor forms its own set, so the
- * proposer finds every value that any survivor has accepted.
+ * Returns the sets of members that vote when the cluster is forced to continue without the `lost` members. A majority
+ * of each set must respond. If a majority of `voters` survives, they are the only set. Otherwise each surviving member
+ * is a set of its own, so all must respond, and the proposer finds every value that any of them has accepted.
  */
 export function votersWithout(topology: Topology, voters: readonly MemberNumber[], lost: readonly MemberNumber[]) {
   return keepsMajority(voters, lost) ? [voters] : survivorsOf(topology, lost).map((member) => [member])
@@ -49,7 +49,8 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
     const surviving = byPartition[partition]!
     const hasLeader = surviving.some(({ leads }) => leads)
     const withoutIntactLog = hasLeader ? [] : surviving.filter(({ whole }) => !whole).map(({ member }) => member)
-    // A configuration is blocked if leader recovery would wait for a lost replica (rule 13).
+    // A partition configuration is blocked if a new leader would have to wait for a lost replica before it can serve
+    // (rule 13 in docs/cluster/strong.md).
     const isBlocked = ({ owners }: PartitionConfig) =>
       owners.some((replica) => lost.includes(replica)) && !keepsMajority(owners, [...lost, ...withoutIntactLog])
     // A survivor can have a higher term than the topology, if that term came from a newer topology that only the lost
@@ -61,7 +62,10 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
   })
 }
 
-/** Sorts replicas best first: undamaged ones, then by highest last term, then by longest journal (rule 14). */
+/**
+ * Sorts replicas best first: undamaged ones, then by highest last term, then by longest journal (rule 14 in
+ * docs/cluster/strong.md).
+ */
 const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
   Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number
 

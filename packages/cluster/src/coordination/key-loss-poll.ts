@@ -22,7 +22,7 @@ export class KeyLossPoll {
     for (const id of this.#unconfirmed.keys()) send(id, coordinationType.keyLost, encodeKeyLost(this.#request), false)
   }
 
-  /** The members that have not agreed yet. */
+  /** The members that have not yet confirmed that they find no usable topology in etcd either. */
   get unconfirmed(): MemberNumber[] {
     return [...this.#unconfirmed.values()]
   }

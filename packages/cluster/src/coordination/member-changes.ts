@@ -24,8 +24,8 @@ import { chooseVoters, voterCandidates } from './voter-policy.js'
  * Adds a member with a new member number. If the node id is already known with another data directory id (`life`), the
  * node has lost its data: its old member becomes `leaving`, and that member's partitions move.
  *
- * `knownIncarnation` acts as a compare-and-set on the incarnation. It rejects a delayed request from a data directory
- * that has since been lost, which would otherwise replace the node's current member.
+ * If `knownIncarnation` is given, it must equal the node's newest incarnation in the topology. Otherwise a delayed
+ * request, sent before the node lost its data, could replace the node's current member.
  */
 export function join(
   topology: Topology,
@@ -174,19 +174,22 @@ export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const all = voterCandidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
-  // While a member is `out` (long dead, and re-replicated), keep the current voters unless the new ones are better
-  // spread. `markOut` chose them knowing which members were alive, which this function does not know.
+  // While a long-dead member has the state `out`, keep the current voters unless the new ones are better spread over
+  // hosts and zones. `markOut` chose the current voters knowing which members were alive, whereas this function might
+  // choose dead ones.
   const areEligible = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
   if (areEligible && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
     return topology
-  // Three voters tolerate one failure, so a voter that is being replaced keeps voting until its successor is eligible.
+  // Do not drop below three voters while a voter is being replaced. Three tolerate one failure, so the departing voter
+  // keeps voting until its successor is eligible.
   const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
-  // If all members are being replaced, none is eligible and `voters` is empty. Keep the old voters in that case too.
+  // Also keep the old voters if no member is eligible to vote, which happens when all members are being replaced.
   return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
 }
 
 /**
- * Whether a majority of `voters` survives the loss of any one zone or machine, whereas a majority of `before` does not.
+ * Whether the new `voters` keep a majority after the loss of any one zone (or any one machine), and the old voters
+ * (`before`) do not.
  */
 function isBetterSpread(
   members: readonly Member[],

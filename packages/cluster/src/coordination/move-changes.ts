@@ -20,8 +20,8 @@ export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
  * Applies one step of a multi-master replica move to these partitions. `readyAt` is the epoch in which their replicas
  * were ready for the step.
  *
- * A delayed proposal is refused if a move has changed since `readyAt`: a restarted move may be in the same phase
- * although its new replicas have fetched no records yet.
+ * The step is refused if any of the moves has changed since `readyAt`. Checking the phase is not enough: a move that
+ * was restarted may be in the same phase again, although its new replicas have fetched no records yet.
  */
 export function applyMoveStep(
   topology: Topology,

@@ -56,7 +56,8 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
 
 /**
  * Appends a partition's next configuration. Earlier uncommitted (not `settled`) configurations with the same replicas
- * are redundant, and are dropped. Together with `isValidNextReplicaSet`, this leaves at most three configurations.
+ * are redundant, and are dropped. Since `isValidNextReplicaSet` also restricts the new replicas, a partition never
+ * lists more than three configurations.
  */
 function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: AppointStep): PartitionConfigs {
   const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)

@@ -110,7 +110,8 @@ describe.for<[name: string, shape: Shape, twoPeersFrom: number]>([
       checkReplicas(topology)
       expect.soft(copysets(topology)).toBeLessThanOrEqual(count)
       if (count >= twoPeersFrom) checkPeers(topology, 2, 2)
-      // A small host or zone with a replica of every partition is a peer of many nodes.
+      // Allow more peers in a small cluster: a host or zone with few nodes may need a replica of every partition, so
+      // its nodes replicate with many others.
       else checkPeers(topology, 4, count < 30 ? count : 8)
     }
   })

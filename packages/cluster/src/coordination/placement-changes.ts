@@ -45,8 +45,8 @@ export function placementOf(
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
     retired: previousRing.filter((number) => states.get(number) === 'leaving' && !targetMembers.has(number)).length,
   })
-  // A member that is drained or `out` (long dead) may return, so it keeps its position on the copyset ring, after the
-  // same neighbour.
+  // A member that is drained or `out` (long dead) may return, so put it back on the copyset ring, right after the
+  // member that preceded it before.
   const fullRing = [...circle]
   for (const [i, number] of previousRing.entries())
     if (states.get(number) === 'out' || states.get(number) === 'drained')

@@ -7,14 +7,14 @@ import { topologyLimits } from './topology-limits.js'
  * A change to the key prefixes that define buckets. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export type PrefixStep = { readonly prefix: string } & (
-  | /** Creates a bucket. Without `options`, it is strong and immediately active. */
+  | /** Creates a bucket. Without `options`, it is strongly consistent rather than multi-master, and is active immediately. */
   { readonly step: 'create'; readonly ttlMs: number; readonly options: BucketOptions | undefined }
   | { readonly step: 'expire'; readonly ttlMs: number }
   /** Starts deleting a multi-master bucket. A strong bucket is removed immediately. */
   | { readonly step: 'delete' }
   /**
-   * Finishes the creation or deletion that began in epoch `since`, unless it has already finished. `stays` makes the
-   * bucket active; otherwise it is removed.
+   * Finishes the bucket creation or deletion that began in epoch `since`, unless it has already finished. The bucket
+   * becomes active if `stays` is true, and is removed otherwise.
    */
   | { readonly step: 'end'; readonly since: number; readonly stays: boolean }
 )
@@ -61,8 +61,9 @@ export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolea
   /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
 /**
- * Finds or creates an unused `Bucket` with these options for a new prefix. A `Bucket` outlives its prefix, so that its
- * tombstones are repaired and collected, and another prefix can then reuse it.
+ * Finds or creates an unused multi-master `Bucket` with these options, to store the keys of a new key prefix. Deleting
+ * a prefix keeps its `Bucket`, so that repair and tombstone collection can finish there. Another prefix can then reuse
+ * that `Bucket`.
  */
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
   checkOptions(topology, options)

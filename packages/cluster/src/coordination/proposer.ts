@@ -44,7 +44,7 @@ export interface ProposerSink {
 type VoterSet = readonly MemberNumber[]
 
 interface Operation extends RegisterOperation {
-  /** The epochs that voters have reported as accepted since the operation began. Present only for a read. */
+  /** For a read only: the epoch of the topology that each voter has last accepted, as reported since the read began. */
   readonly reports?: VoterReports
 }
 
@@ -139,8 +139,8 @@ export class Proposer implements Register {
    */
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#base.epoch) return
-    // Reset the backoff, since the contended epoch is decided. With a long backoff, this node would also lose the next
-    // epoch to the same winner.
+    // Reset the backoff, because the epoch that the proposers competed for is decided. If this node kept a long
+    // backoff, the winner would win the next epoch too.
     this.#backoffExponent = 0
     this.#base = topology
     if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#startAttempt(now)
@@ -169,8 +169,9 @@ export class Proposer implements Register {
   }
 
   /**
-   * Completes the reads for which a majority of voters has reported nothing newer than `#base` (see `VoterReports`). A
-   * read whose own Paxos round is running is left to continue, because that round may be completing an accepted value.
+   * Completes the waiting reads for which a majority of voters has accepted nothing newer than the last chosen topology
+   * (see `VoterReports`). A read whose own Paxos round is running continues, because that round may be getting an
+   * accepted topology chosen.
    */
   #endReportedReads(now: Now): void {
     const base = this.#base
@@ -234,14 +235,15 @@ export class Proposer implements Register {
   #startAttempt(now: Now): void {
     const { value } = this.#waiting[0]!
     if (value !== undefined && value.epoch <= this.#base.epoch) {
-      // The value's epoch is already decided. Reply without contacting the voters, which leaves the register free for
-      // other proposers.
+      // A topology has already been chosen for the proposed epoch. Reply without starting a Paxos round, which could
+      // preempt other proposers.
       this.#attempt = undefined
       this.#completeOperation(this.#base, now)
       return
     }
-    // Also require promises from the voters that the new topology names. Paxos must complete a value once it is
-    // accepted, so a topology whose voters are dead would block all later changes.
+    // Also require promises from the new topology's voters, to make sure that a majority of them is alive. Once a
+    // topology is accepted, Paxos must get it chosen before any other, so one with dead voters would block all later
+    // changes.
     const nextVoters = value?.epoch === this.#base.epoch + 1 ? [value.voters] : []
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },

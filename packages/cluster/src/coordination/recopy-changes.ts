@@ -75,7 +75,8 @@ function withLiveVoters(topology: Topology, dead: readonly MemberNumber[]): Topo
   )
   const liveFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
   const voters = chooseVoters(eligible, liveFirst, topology)
-  // With fewer than three voters, leave the decision to `renewVoters`.
+  // If fewer than three voters were chosen, keep the current ones. `renewVoters` runs afterwards, and decides whether
+  // to change them.
   return voters.length < 3 ? topology : { ...topology, voters }
 }
 

@@ -30,7 +30,7 @@ export interface RegisterReply {
   done(topology: Topology, now: Now): void
   /**
    * The compare-and-set lost: `topology` was chosen for the requested epoch or a later one, and is not necessarily the
-   * newest value. If its epoch is later, the requested value may have been chosen in between.
+   * newest value. If `topology` has a later epoch, the requested value may still have been chosen for its own epoch.
    */
   conflict(topology: Topology, now: Now): void
   /** The operation timed out. If `uncertain`, the value may have been set, or may still be set. */

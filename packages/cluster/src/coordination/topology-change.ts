@@ -27,12 +27,12 @@ import { voterCandidates } from './voter-policy.js'
 
 export type TopologyChange =
   /**
-   * Adds a node. `life` is its data directory id. `after`, if given, is the newest incarnation that the node knows of
-   * itself, and the join is refused if the topology has a newer one.
+   * Adds a node. `life` is its data directory id. `after`, if given, is the node's latest incarnation number as far as
+   * the node knows. The join is refused if the topology records a different one.
    */
   | { readonly type: 'join'; readonly node: NewNode; readonly life: string; readonly after?: number }
   | { readonly type: 'leave'; readonly member: MemberNumber }
-  /** `drain` moves all partitions off a member without removing it. `refill` restores its share. */
+  /** `drain` moves all partitions off a member without removing it. `refill` assigns partitions to it again. */
   | { readonly type: 'drain' | 'refill'; readonly member: MemberNumber }
   /** Removes a member that is dead and will not return with its data. */
   | { readonly type: 'remove'; readonly member: MemberNumber }

@@ -50,7 +50,7 @@ const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 interface EncodedTopology {
   readonly topology: Topology
   readonly bytes: Uint8Array
-  /** The encoded section from the partition count through `changedAt`. */
+  /** The bytes that encode the replica placement: the fields from the partition count through `changedAt`. */
   readonly placement: Uint8Array
   /** Byte offset of each partition's configurations, followed by the end offset of the last. */
   readonly configStarts: Uint32Array
@@ -200,8 +200,8 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   )
   const knownMembers = new Set(members.map(({ number }) => number))
   const copysetRing = (flagged & withCopysetRing) !== 0 && { circle: readCopysetRing(reader, knownMembers) }
-  // Reuse unchanged sections of the last topology without validating them again. They are still valid if the epoch has
-  // not decreased and all its members are still listed.
+  // Reuse unchanged sections of the previously decoded topology without validating them again. They are still valid if
+  // the epoch has not decreased, and the new topology lists all members of the previous one.
   const before =
     last !== undefined &&
     last.topology.epoch <= epoch &&

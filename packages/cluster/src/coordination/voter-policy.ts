@@ -37,8 +37,9 @@ export function chooseVoters(
   topology: Pick<Topology, 'protocol' | 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // Do not reduce the number of voters in two cases. More than five voters are an administrator's explicit choice.
-  // Below protocol 9, nodes of earlier releases would undo a reduction with their next topology change.
+  // Never reduce the number of voters if there are more than five, because an administrator has chosen that. Do not
+  // reduce it below protocol 9 either, because nodes of earlier releases would undo the reduction with their next
+  // topology change.
   const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
   const count = mayReduce
     ? voterCount(eligible, topology.settings.replicas)

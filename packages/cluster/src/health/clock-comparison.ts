@@ -14,8 +14,8 @@ import { type ClusterClock, canBeOutvoted } from './cluster-clock.js'
 
 const readingTtlMs = 5000
 /**
- * A starting node that finds no majority of agreeing clocks waits this long for more readings, and then picks a time
- * without a majority.
+ * A starting node that finds no majority of agreeing clocks waits this long for more samples of its peers' clocks, and
+ * then picks a time without a majority.
  */
 const disagreementMs = 1000
 
@@ -50,8 +50,8 @@ export class ClockComparison {
   }
 
   /**
-   * Stores a peer's clock reading. A reading with a slow round trip is too imprecise to expose a wrong clock, so it is
-   * kept only while this node's time is unknown.
+   * Stores a sample of a peer's clock. A sample with a slow round trip is too imprecise to expose a wrong clock, so it
+   * is kept only while this node is starting and does not know the cluster time yet.
    */
   record(member: MemberNumber, reading: PeerClock, atMs: number): void {
     if (reading.roundTripMs <= clockOffsetMaxMs || !this.#clock.isKnown)
@@ -59,8 +59,8 @@ export class ClockComparison {
   }
 
   /**
-   * Discards a member's reading after its clock has jumped. Without a member, discards all readings, because the local
-   * clock has jumped.
+   * Discards the sample of a member's clock after that clock has jumped. Call it without a member after the local clock
+   * has jumped, to discard all samples.
    */
   forget(member?: MemberNumber): void {
     if (member === undefined) this.#readings.clear()
@@ -71,8 +71,9 @@ export class ClockComparison {
     const clock = this.#clock
     for (const [member, { atMs }] of this.#readings) if (nowMs - atMs > readingTtlMs) this.#readings.delete(member)
     const readings = [...this.#readings.values()]
-    // Use each peer's corrected time. Otherwise, while other members are down, a peer whose system clock is known to be
-    // wrong could make this node's correct clock look wrong.
+    // Compare with each peer's time including the correction that the peer applies to its system clock. Otherwise,
+    // while other members are down, a peer whose system clock is known to be wrong could make this node's correct clock
+    // look wrong.
     this.offsetMs = clockOffsetMs(readings.map((each) => ({ ...each, peerMs: each.peerMs + (each.correctionMs ?? 0) })))
     const members = [...presentMembers(topology).values()]
       .filter((member) => isPlaced(member) || this.#hasReading(member.number))
@@ -94,13 +95,14 @@ export class ClockComparison {
       this.#isOutvoted = correctionMs !== 0
     } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
     else if (isCorrectionRefuted(readings, members, clock.correctionMs)) clock.correct(0)
-    // If all members responded but no majority agrees, no clock counts as wrong. While some are unresponsive, the last
-    // decision stands.
+    // If all members responded but no majority of clocks agrees, the local clock does not count as wrong. While some
+    // members are unresponsive, the previous result stands.
     else if (members.every((member) => this.#hasReading(member))) this.#isOutvoted = false
   }
 
   /**
-   * Picks a time without a majority of clocks, so that a starting node that could serve requests does not wait forever.
+   * Sets the time of a starting node although no majority of clocks agrees. Otherwise a node that reaches enough
+   * members to serve requests could wait forever.
    */
   #fallBack({ etcd, voters, rows }: Topology, readings: readonly PeerClock[], nowMs: number): void {
     const clock = this.#clock

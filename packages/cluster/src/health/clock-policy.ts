@@ -65,9 +65,10 @@ export function majorityCorrectionMs(
 }
 
 /**
- * Returns the correction for a starting node that finds no majority of clocks. Peers with a confirmed time are
- * preferred. Otherwise the median clock wins, or the earlier of two, because expiry cannot be undone. Corrections well
- * below `minMs` are avoided, because they give a time before the node's last run.
+ * Returns the offset that a starting node adds to its system clock if no majority of clocks agrees. It follows the
+ * peers whose time a majority has confirmed, if there are any. Otherwise it follows the median clock, or the earlier of
+ * the two middle ones, because a fast clock expires records irreversibly. Offsets well below `minMs` are avoided,
+ * because they give a time before the node's last run.
  */
 export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number): number {
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
@@ -81,8 +82,8 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number)
 
 /**
  * Whether the correction that this node adds to its system clock is wrong. It is wrong if a majority of clocks is near
- * the uncorrected system clock (within a third of the correction), even if they do not agree with each other. The clock
- * jump that caused the correction was then real, as after a suspend.
+ * the uncorrected system clock (within a third of the correction), even if they do not agree with each other. The
+ * correction then hides a legitimate jump of the system clock, as after a suspend.
  */
 export const isCorrectionRefuted = (
   readings: readonly ClockReading[],

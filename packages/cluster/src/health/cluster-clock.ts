@@ -7,8 +7,8 @@ export interface MachineClocks {
   readonly wallMs: () => number
   readonly monotonicMs: () => number
   /**
-   * Returns the wall clocks of all members, if they all run in this process. A jump of all clocks then takes effect
-   * without a round trip.
+   * Returns the wall clocks of all members, if they all run in this process. If all clocks jump together, the node can
+   * then accept the new time without first asking its peers.
    */
   readonly allWallsMs?: (() => readonly number[]) | undefined
 }
@@ -19,7 +19,10 @@ export interface MachineClocks {
  */
 const driftShare = 0.125
 
-/** Whether this member's clock can be overruled, by a majority or by the first node of a two-node cluster. */
+/**
+ * Whether this member adopts another time if its own clock disagrees: the majority's, or in a two-node cluster the
+ * first node's.
+ */
 export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean =>
   protocolOf(topology) >= gates.health.protocol &&
   (presentMembers(topology).size >= 3 || !topology.voters.includes(member))
@@ -28,26 +31,28 @@ export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean
  * The wall clock for all timestamps and expiry on a node: the system clock plus a correction, which is 0 while the
  * system clock agrees with the majority. `ClockComparison` sets the correction.
  *
- * While `isGuarded` is set, the call of `now` that detects a jump of the system clock also cancels it, until the other
- * members have been consulted. Between `distrust` and the first correction, `now` returns only a lower bound.
+ * While `isGuarded` is set, `now` offsets any jump of the system clock with an opposite correction, until the other
+ * members' clocks have been checked. Between `distrust` and the first correction, `now` returns only a lower bound of
+ * the true time.
  */
 export class ClusterClock {
   /** The last reading of the machine's wall clock. */
   machineMs: number
   correctionMs = 0
-  /** The first correction applied after startup. */
+  /** The offset that was added to the system clock when the cluster time first became known after startup. */
   startCorrectionMs = 0
   /** Number of jumps of the machine's clock. */
   jumps = 0
   /**
-   * Whether the cluster time is known. False from `distrust` until `correct`, when `now` returns only a lower bound.
+   * Whether the cluster time is known. It is false from `distrust` until `correct`. Meanwhile `now` returns only a
+   * lower bound of the true time.
    */
   isKnown = true
   /** Monotonic time of a startup or clock jump that has not been checked against the other members yet. */
   unconfirmedSinceMs: number | undefined
   /**
-   * Whether `now` hides sudden jumps of the system clock, by adjusting the correction. If false, `now` follows them
-   * immediately.
+   * Whether `now` hides sudden jumps of the system clock, by adjusting `correctionMs` in the opposite direction. If
+   * false, `now` follows jumps immediately.
    */
   isGuarded = false
   readonly #machine: MachineClocks

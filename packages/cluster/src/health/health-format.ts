@@ -64,8 +64,8 @@ export function decodeHealth(body: Uint8Array): HealthMessage {
 }
 
 /**
- * Metadata key of the crash count. The stored count already includes the current run, and applies only if that run
- * crashes.
+ * Metadata key of the number of consecutive crashes. The current process is counted in advance, as if it had crashed.
+ * The next start ignores the stored number after a clean shutdown.
  */
 export const crashesName = 'crashes'
 

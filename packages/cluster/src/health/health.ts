@@ -73,7 +73,10 @@ const confirmWaitMsMax = 500
  */
 const reportRounds = 4
 const pingsMax = 64
-/** The crash count is reset once the uptime exceeds `crashProbationMs` by this much. */
+/**
+ * The count of consecutive crashes is reset once the process has stayed up this much longer than `crashProbationMs`,
+ * the uptime that ends a crash loop.
+ */
 const stableMs = 60_000
 const stateQuietMs = 10_000
 const noReasons: readonly UnfitReason[] = []
@@ -122,7 +125,7 @@ export class Health implements ColdReceiver, Fitness {
       quietMs: stateQuietMs,
       synced: () => stateSync?.synced() ?? store.durableTicket,
       sync: () => {
-        // Rewriting the crash count also gives an idle metadata store something to fsync.
+        // Rewrite the stored crash count, so that the probe has a write to fsync even if the metadata store is idle.
         this.#storeCrashes()
         return stateSync?.sync() ?? store.ticket
       },
@@ -220,8 +223,8 @@ export class Health implements ColdReceiver, Fitness {
   }
 
   /**
-   * Logs `clock-differs` in the second consecutive round with a large offset. In the first round, the only reading may
-   * come from a peer whose own clock is wrong.
+   * Logs `clock-differs` when the local clock has been far from the others in two consecutive health checks. One check
+   * is not enough, because so far only one peer may have responded, and its clock may be the wrong one.
    */
   #reportOffset(): void {
     const { offsetMs } = this.clocks
@@ -261,8 +264,8 @@ export class Health implements ColdReceiver, Fitness {
   #syncMs(elapsedMs: number, peers: readonly HealthReport[]): number {
     // When a peer's fsyncs begin to stall, probe the local disk too, because both may share the cause.
     const isUrgent = this.isStalled(this.#deps.self) || peers.some(({ syncMs }) => syncMs > 0 && syncMs < stateQuietMs)
-    // Count at most one round (a second) of waiting: a paused process cannot observe an fsync completing, so the pause
-    // would look like a disk stall.
+    // Add at most one second to an fsync's waiting time per check. A paused process cannot observe an fsync completing,
+    // so the pause would otherwise look like a disk stall.
     return Math.max(...this.#syncs.map((watch) => watch.check(Math.min(elapsedMs, roundMs), isUrgent)))
   }
 

@@ -1,4 +1,7 @@
-/** Maximum interval between the meter's wake-ups. The heartbeats of strong partitions wake the node just as often. */
+/**
+ * Maximum interval between the timers whose lateness measures CPU starvation. Replication heartbeats already wake the
+ * node just as often.
+ */
 const turnEveryMs = 125
 /** Timer delays up to this length are ordinary scheduling jitter, and are ignored. */
 const delayMsMin = 30
@@ -22,12 +25,15 @@ export class StarvationMeter {
 
   onTurn(nowMs: number): void {
     const lateMs = nowMs - this.wakeAtMs
-    // On average, the stall began half an interval before the timer was due.
+    // Add half a timer interval to the lateness, because on average the stall began that long before the timer was due.
     if (lateMs > delayMsMin) this.#lateMs += lateMs + turnEveryMs / 2
     this.wakeAtMs = nowMs + turnEveryMs
   }
 
-  /** Returns the starved fraction of the `elapsedMs` since the last call, and starts a new sample. */
+  /**
+   * Returns the fraction of `elapsedMs` (the time since the last call) in which the process was starved of CPU, and
+   * starts a new measurement.
+   */
   sample(elapsedMs: number): number {
     const usedMs = this.#cpuMs()
     const starvedMs = Math.min(this.#lateMs, elapsedMs - (usedMs - this.#usedMs))

@@ -13,7 +13,7 @@ export interface HealthMetrics {
   readonly syncMs: number
   /** Fraction of the time in which the process was runnable but did not run, from 0 to 1. */
   readonly starvedShare: number
-  /** Number of consecutive short runs that ended without a clean shutdown. */
+  /** Number of consecutive times that the node's process crashed soon after starting. */
   readonly crashes: number
 }
 
@@ -33,20 +33,26 @@ export interface HealthSample extends HealthMetrics {
 interface Latch {
   readonly isSet: boolean
   /**
-   * Accumulated symptom time. It rises while the symptom is present, and falls half as fast while it is absent. The
-   * latch is set at `tripMs`.
+   * Accumulated time for which the health check has seen its symptom. It rises while the symptom is present, and falls
+   * half as fast while it is absent. When it reaches `tripMs`, the check fails (`isSet`).
    */
   readonly evidenceMs: number
   /** Time since the symptom was last present. */
   readonly clearMs: number
-  /** Number of times that the latch was set recently. Each relapse doubles the recovery time. */
+  /**
+   * Number of times that this health check has recently begun to fail. Each repeat doubles the time without symptoms
+   * that the node needs to pass again.
+   */
   readonly trips: number
 }
 
 export type HealthVerdict = Readonly<Record<UnfitReason, Latch>>
 
 interface Rule {
-  /** Whether the sample shows the symptom. `isSet` lets a rule use a lower threshold for recovery. */
+  /**
+   * Whether the sample shows the symptom. `isSet` is true while the check is failing, so that a rule can apply a lower
+   * threshold then (hysteresis).
+   */
   isPresent(sample: HealthSample, isSet: boolean): boolean
   readonly tripMs: number
   readonly recoveryMs: number
@@ -117,7 +123,10 @@ function nextLatch(latch: Latch, { isPresent, tripMs, recoveryMs }: Rule, sample
 export const reasonsOf = (verdict: HealthVerdict): UnfitReason[] =>
   unfitReasons.filter((reason) => verdict[reason].isSet)
 
-/** Whether the node fails a health check and still has the symptom, as opposed to waiting out its recovery time. */
+/**
+ * Whether the node fails a health check and still has the symptom. A check also keeps failing for a while after its
+ * symptom has gone, which does not count here.
+ */
 export const hasActiveSymptom = (verdict: HealthVerdict): boolean =>
   reasonsOf(verdict).some((reason) => verdict[reason].clearMs === 0)
 

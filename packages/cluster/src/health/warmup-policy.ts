@@ -19,7 +19,10 @@ const uptimeMsMax = 900_000
 
 export const progressAtStart: WarmupProgress = { bytesLeft: Number.POSITIVE_INFINITY, changedAtMs: 0 }
 
-/** Returns the updated warm-up progress, or `undefined` once the node counts as warm for the rest of its run. */
+/**
+ * Returns the updated progress of preloading SSTables after startup, or `undefined` once the node counts as warmed up,
+ * which it then stays until it restarts.
+ */
 export function nextProgress(before: WarmupProgress, bytesLeft: number, uptimeMs: number): WarmupProgress | undefined {
   if (bytesLeft <= negligibleBytes || uptimeMs >= uptimeMsMax) return undefined
   if (bytesLeft !== before.bytesLeft) return { bytesLeft, changedAtMs: uptimeMs }

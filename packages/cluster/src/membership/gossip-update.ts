@@ -6,8 +6,8 @@ import type { Verdict } from '../port/liveness.js'
  * the incarnation from the topology, the number of process starts (`boot`, kept on disk), a random process id, and the
  * number of refutations by this process.
  *
- * A restarted node is therefore alive without having to refute. A node that receives a later process's version of
- * itself knows that its disk is an old copy.
+ * A restart raises the version, so the node counts as alive again without a refutation. If gossip about a node shows
+ * more process starts than its own disk does, the node knows that its disk is an old copy.
  */
 export interface AliveVersion {
   readonly incarnation: number
@@ -22,7 +22,9 @@ export interface GossipUpdate extends AliveVersion {
   readonly id: NodeId
   readonly verdict: Verdict
   readonly address: string
-  /** The node whose probe failed, if the verdict is `suspect`. Only distinct accusers confirm a suspicion. */
+  /**
+   * If the verdict is `suspect`, the node that sent the unanswered probe. Only distinct accusers confirm a suspicion.
+   */
   readonly accuser: NodeId
 }
 
@@ -44,8 +46,8 @@ export function supersedes(update: GossipUpdate, known: GossipUpdate): boolean {
 }
 
 /**
- * Whether `other` comes from a process of the same node and incarnation that `own`'s disk does not know of: it has a
- * higher boot number, or the same boot number with another process id.
+ * Whether `other` comes from another process of this node, in the same incarnation, that is not older than this process
+ * (`own`). Such a process has a higher boot number, or the same boot number with another process id.
  */
 export const isLaterProcess = (other: AliveVersion, own: AliveVersion): boolean =>
   other.incarnation === own.incarnation && (other.boot > own.boot || (other.boot === own.boot && other.run !== own.run))

@@ -42,7 +42,10 @@ export class LocalHealth {
     this.#score = Math.min(this.#max, this.#score + by)
   }
 
-  /** Records the current event loop delay. Each quarter of the probe timeout scores one point. */
+  /**
+   * Records the current event loop delay. The slowness score gets one point per quarter of the probe timeout in that
+   * delay.
+   */
   setLoopDelay(ms: number): void {
     this.#loopScore = Math.min(this.#max, Math.floor((4 * ms) / this.#probeTimeoutMs))
   }

@@ -169,8 +169,8 @@ export class Membership implements Liveness {
     const { sequence, target, updates } = decodeMembership(body)
     // After a process pause, messages may arrive before the overdue timer fires.
     this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
-    // Reply before applying the received updates. If the sender runs on an old copy of its disk, the reply must still
-    // show the later process that this node knows of, so that the sender detects that it is stale.
+    // Reply before applying the received updates, which could overwrite what this node knows about the sender. If the
+    // sender runs on an old copy of its disk, it detects that from the newer process of itself that the reply lists.
     if (type === membershipType.pushPull) this.#sendFullState(from, membershipType.pushPullReply)
     for (const update of updates) this.#onUpdate(update, now)
     switch (type) {
@@ -372,8 +372,8 @@ export class Membership implements Liveness {
 
   #scheduleWake(now: Now): void {
     let wakeAtMs = Math.min(this.#prober.wakeAtMs, this.#pushPullAtMs, this.#reconnectAtMs)
-    // Wake frequently while suspecting another node. This node detects its own pauses through late timers, and must not
-    // count a pause against the suspect.
+    // Wake frequently while suspecting another node. This node detects its own pauses only through late timers, and
+    // must extend the suspect's deadline by each pause.
     if (!this.#queue.isEmpty || this.#suspects.size > 0) wakeAtMs = Math.min(wakeAtMs, this.#gossipAtMs)
     for (const { endsAtMs, notifyAtMs } of this.#suspects.values()) wakeAtMs = Math.min(wakeAtMs, endsAtMs, notifyAtMs)
     this.#wakeAtMs = Math.max(wakeAtMs, now.monotonicMs)

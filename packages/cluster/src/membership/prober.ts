@@ -111,9 +111,9 @@ export class Prober {
   }
 
   /**
-   * Marks the target's next probe as urgent, and cancels any running probe that is not. An urgent probe's timeout
-   * scales only with event loop delay, not with the full local health score. That score stays high on all nodes for
-   * many seconds after a network partition, although none is slow.
+   * Marks the target's next probe as urgent, and cancels any running probe that is not urgent. An urgent probe's
+   * timeout grows only with event loop delay, and not with missed acks (see `LocalHealth`). After a network partition,
+   * missed acks lengthen the timeouts on all nodes for many seconds, although no node is slow.
    */
   probeUrgently(target: NodeId, nowMs: number): void {
     this.#urgent.add(target)

@@ -26,8 +26,9 @@ export class Suspicion {
   }
 
   /**
-   * When to notify the suspect next: halfway to the deadline, then halfway through the remainder, and so on. The
-   * suspect may have missed the gossip, and an unhealthy accuser's probes can be a minute apart.
+   * When to remind the suspect of the suspicion next: halfway to the deadline, then halfway through the remainder, and
+   * so on. Reminders are needed because the suspect may have missed the gossip, and a slow accuser's regular probes can
+   * be a minute apart.
    */
   get notifyAtMs(): number {
     const { endsAtMs } = this

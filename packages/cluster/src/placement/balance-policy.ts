@@ -36,7 +36,10 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
   const { candidates } = builder
   const claim = builder.finish().slice()
   const pairs = new PairCounts(claim)
-  /** Cost of a transfer. The load bounds weigh most, then avoiding new pairs of replicas, then even loads. */
+  /**
+   * Cost of moving one replica. Keeping each member's replica count within its bounds weighs most. Next comes avoiding
+   * members that do not share partitions yet, and last, evening out the counts.
+   */
   const costOf = (partition: number, from: Candidate | undefined, to: Candidate): number => {
     let cost = (hasCapacity(to) ? 0 : 1000) - (isUnder(to) ? 100 : 0) + excess(to)
     if (from !== undefined) cost -= (isOver(from) ? 100 : 0) + excess(from)
@@ -80,8 +83,9 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
     keys[partition] = undefined
   }
   /**
-   * Applies the cheapest transfer, and repeats it for other partitions of the same copyset while the two members' loads
-   * call for it. Returns false if no transfer is possible.
+   * Moves the replica that is cheapest to move from a donor to a recipient. Then moves more replicas of the same
+   * copyset between those two members, until an excess or shortage that either had is resolved, or either reaches the
+   * bound of its replica count. Returns false if no move is possible.
    */
   const shift = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
     const best = cheapest(

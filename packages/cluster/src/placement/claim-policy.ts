@@ -47,8 +47,8 @@ export function claimPartitions(
 }
 
 /**
- * Assigns each missing replica to the zone that is furthest below its share, then to the host and member within that
- * zone that are furthest below theirs. Ring order breaks ties.
+ * Assigns each missing replica to the zone that is furthest below its fair number of replicas. Within that zone, the
+ * host and then the member are chosen in the same way. The order on the hash ring breaks ties.
  *
  * Serving the largest deficit first ensures that the last partitions can be filled too: a member that is needed in all
  * remaining partitions is chosen for the next one (the argument of the Gale-Ryser theorem).
@@ -68,13 +68,14 @@ function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
   }
 }
 
-/** Positive if `a` is further below its share than `b`. */
+/** Positive if `a` is further below its fair number of replicas than `b`, comparing zones, then hosts, then members. */
 function compareDeficit(a: Candidate, b: Candidate): number {
   return deficit(a.zone) - deficit(b.zone) || deficit(a.host) - deficit(b.host) || deficit(a.node) - deficit(b.node)
 }
 
 /**
- * How far a load is below its share. Rounded, so that floating-point errors in the shares cannot decide a comparison.
+ * How many replicas a member, host or zone lacks to reach its fair number (`share`). The result is rounded, so that
+ * floating-point errors cannot decide a comparison.
  */
 const deficit = ({ share, load }: Candidate['node']) => Math.round((share - load) * 1024) / 1024
 
@@ -90,7 +91,10 @@ function takeShare(builder: ClaimBuilder, newcomer: Candidate): void {
   }
 }
 
-/** Moves replicas from a member above its load bound to the members furthest below their shares. */
+/**
+ * Moves replicas from a member that has more than `loadMax` allows to the members that are furthest below their fair
+ * number of replicas.
+ */
 function giveAwayExcess(builder: ClaimBuilder, candidate: Candidate): void {
   while (candidate.node.load > loadMax(candidate.node.share)) {
     const recipients = builder.candidates

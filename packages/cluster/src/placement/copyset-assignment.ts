@@ -66,24 +66,27 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
 }
 
 /**
- * Rounds each copyset's ideal number of partitions up or down. A copyset keeps its current number if the members' load
- * bounds allow it, because a change moves a partition.
+ * Rounds each copyset's ideal number of partitions up or down. It prefers the number that the copyset already has,
+ * because any other moves a partition, unless a member would then have too many or too few replicas.
  */
 function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
   const loads = new Map<MemberNumber, number>()
   const outside = (replica: MemberNumber): number => outsideBounds(loads.get(replica) ?? 0, shares.get(replica)!)
   /**
-   * Cost of a member's load. Violating the load bounds costs more than moving the partitions that correct it. Within
-   * the bounds, the deviation from the fair share breaks ties.
+   * Cost of a member's replica count. A count outside the allowed bounds costs more than moving the partitions that
+   * correct it. Within the bounds, the deviation from the member's fair count breaks ties.
    */
   const penalty = (replica: MemberNumber): number => {
     const deviation = (loads.get(replica) ?? 0) - shares.get(replica)!
     return 3 * outside(replica) + (deviation * deviation) / 256
   }
-  /** Changes the copyset's number of partitions by `by`, and returns the resulting change in cost. */
+  /**
+   * Changes the copyset's number of partitions by `by`. Returns how much that changes the cost, which counts partitions
+   * that must move and penalizes uneven replica counts.
+   */
   const resize = (bin: Bin, by: number): number => {
-    // If the copyset has more partitions than even its rounded-up size, it must give some up either way, so ignore its
-    // current partitions in the cost.
+    // A copyset that has more partitions than its rounded-up ideal number loses some however it is rounded, so the cost
+    // ignores the partitions that it has now.
     const present = bin.present < bin.exact + 1 ? bin.present : 0
     let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
@@ -155,7 +158,8 @@ function match(items: readonly Item[], replicaCount: number): void {
           return put(item, bin)
         }
         if (--left === 0) break
-        // Move the item to the end of its bin, so that the next search does not start with the same failed items.
+        // This partition could not make room, so move it to the end of its copyset's list. The next search then tries
+        // other partitions first.
         put(other, bin)
       }
     }

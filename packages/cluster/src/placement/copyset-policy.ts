@@ -22,7 +22,10 @@ export interface Placement {
   readonly target: Claim
 }
 
-/** A membership change may move at most this multiple of the minimum number of replicas that it has to move. */
+/**
+ * Limits data movement: a membership change may move at most this many times as many replicas as are strictly
+ * necessary.
+ */
 const movementBound = 2
 
 /**
@@ -41,7 +44,7 @@ export interface PlacementHistory extends Placement {
    * flight.
    */
   readonly held?: Claim
-  /** Members that have not yet received their share of replicas. */
+  /** Members that have not yet received their fair number of replicas. */
   readonly joining?: readonly MemberNumber[]
   /** Number of permanently leaving members whose replicas were already reassigned by an earlier change. */
   readonly retired?: number
@@ -96,8 +99,8 @@ function nextTarget(
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
-  // If earlier moves are still in flight, as when all nodes of a machine join, plan them and this change as one,
-  // starting from the actual replicas.
+  // Earlier replica moves may still be in flight, as when all nodes of a machine join in turn. In that case, also plan
+  // those moves and this change together, starting from where the replicas actually are.
   const combined = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
   const fitsCombined = (claim: Claim): boolean =>
     combined === undefined || movesBetween(held, claim) <= combined.allowed
@@ -118,9 +121,10 @@ const movesBetween = (from: Claim, to: Claim): number =>
   to.reduce((sum, replicas, partition) => sum + gained(from[partition]!, replicas).length, 0)
 
 /**
- * Returns the partitions that can switch to their `ideal` replicas within a budget of `allowed` replica moves, which
- * includes an estimate for balancing afterwards. Partitions that improve the balance come first. Among these, the
- * smallest copysets come first, so that those copysets disappear.
+ * Returns the partitions that can switch to their `ideal` replicas within a budget of `allowed` replica moves. The
+ * budget must also cover the estimated moves that even out the members' replica counts afterwards. Switches that
+ * improve that balance come first. Among these, copysets with the fewest partitions come first, so that those copysets
+ * disappear.
  */
 function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumber, number>, allowed: number): number[] {
   const loads = loadsOf(from)
@@ -157,8 +161,8 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
         gaps -= filled
         open.delete(partition)
         steps.push(partition)
-        // In each sweep over the partitions, switch only a few that worsen the load balance, because later switches may
-        // restore it.
+        // Switching this partition has worsened the load balance. End this sweep after a few switches, so that the next
+        // sweep can look for switches that restore the balance.
         if (harm > 0 && steps.length - stepsBefore >= allowed / 16) break
       } else {
         add(next, -1)

@@ -53,8 +53,9 @@ export function withNewMember(
     return countConflicts(order, width, spread, at, width) - before
   })
   if (tracks.length > 1) {
-    // Spread a host's new nodes evenly among the members of their `Track` (such as their zone). That shifts those
-    // members least relative to the other tracks, so fewer copysets change.
+    // Within the new member's `Track` (such as its zone), place it as far as possible from other nodes of its host.
+    // Spacing a host's new nodes evenly shifts that track's members least against the other tracks, so fewer copysets
+    // change.
     choices = cheapest(
       choices,
       (choice) =>

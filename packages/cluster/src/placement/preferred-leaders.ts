@@ -3,8 +3,8 @@ import type { MemberNumber } from '../port/identity.js'
 import { groupsBy } from './quota-policy.js'
 
 /**
- * Whether placement should assign each partition a preferred leader, to minimize each node's replication peers. That
- * gains nothing with one replica, or if every member has every partition.
+ * Whether placement should assign each partition a preferred leader, so that each node replicates with as few peers as
+ * possible. That gains nothing with one replica, or if every member has every partition.
  */
 export const hasPreferredLeaders = (claim: Claim, copysetRing: readonly MemberNumber[]): boolean =>
   claim[0]!.length > 1 && copysetRing.length > claim[0]!.length
@@ -24,7 +24,8 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
   )
   const distance = (a: MemberNumber, b: MemberNumber): number => {
     const ahead = ((positions.get(b) ?? 0) - (positions.get(a) ?? 0) + positions.size) % positions.size
-    // The 1/32 breaks the tie between the two middle replicas of an even-sized copyset, always in the same direction.
+    // Adding 1/32 makes one direction around the ring slightly longer. A copyset of even size has two middle replicas,
+    // and this consistently makes one of them the more central.
     return Math.min(ahead, positions.size - ahead + 1 / 32)
   }
   const count = (member: MemberNumber): number => counts.get(member)!

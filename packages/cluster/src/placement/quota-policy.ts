@@ -102,7 +102,10 @@ export const loadMax = (share: number): number =>
 export const loadMin = (share: number): number =>
   Math.min(Math.floor(share + 1e-6), Math.round((1 - loadTolerance) * share))
 
-/** Returns the number of partitions by which a load is above or below its bounds, or 0 if it is within them. */
+/**
+ * Returns by how many partitions a member's `load` lies outside the range that is allowed around its fair `share`, or 0
+ * if it lies within.
+ */
 export const outsideBounds = (load: number, share: number): number =>
   Math.max(0, load - loadMax(share), loadMin(share) - load)
 

@@ -10,8 +10,8 @@ import { hostOf, spreadLimitsOf } from './quota-policy.js'
 export type PlacementFailure = 'machines' | 'zones'
 
 /**
- * Maximum number of members that share the replacement replicas of one copyset. More recipients would even out the
- * load, but each is one more peer for the surviving replicas.
+ * Maximum number of members that take over a removed member's replicas within one copyset. More recipients would even
+ * out the load, but each is one more peer for the surviving replicas.
  */
 const recipientsPerCopyset = 4
 
@@ -57,9 +57,9 @@ export function targetWithout(
 }
 
 /**
- * Returns the draft placement from which `retarget` starts when members return. A `returning` member is listed for each
- * partition that it still holds, ahead of replacements that are still copying the data, so that unnecessary copying is
- * abandoned.
+ * Returns the draft placement from which `retarget` starts when drained or long-dead members return. Each partition
+ * lists first the desired replicas that have all its data, then the `returning` members that still hold it, and last
+ * the replicas that are still copying it. Cutting a list to the replication factor thus abandons unnecessary copying.
  */
 export function targetWithHeld(topology: Topology, returning: readonly MemberNumber[]): Claim {
   return topology.target.map((wanted, partition) => {

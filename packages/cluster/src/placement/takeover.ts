@@ -9,9 +9,9 @@ import { preferredLeaders } from './preferred-leaders.js'
  * leader balancing.
  */
 export interface Takeover<T> {
-  /** The state right after failover, when the dead members' partitions have new leaders. */
+  /** The value right after failover, when the dead members' partitions have new leaders. */
   readonly atFailover: T
-  /** The state after leader balancing, which lasts for the rest of the outage. */
+  /** The value after leader balancing. It holds for the rest of the outage. */
   readonly balanced: T
 }
 
@@ -42,8 +42,8 @@ export function leadersWithout(
 
 /**
  * Returns how many partitions the busiest surviving node leads during an outage, as a multiple of the average before
- * it. The outage hits as many neighbouring machines as `replicas` tolerates. Assumes equal machines and no zones. With
- * fewer machines than replicas, the factor is 1.
+ * it. In the assumed outage, machines that are adjacent on the copyset ring fail, as many as the replication factor
+ * tolerates. Assumes equal machines and no zones. With fewer machines than replicas, the result is 1.
  */
 export function takeoverFactor(
   machines: number,

@@ -157,10 +157,11 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
   }
   // Failover needs a majority of the topology's voters, because they appoint the new leaders.
   if (etcd === undefined) need(voters, majorityOf(voters))
-  // A replica change that is not yet committed (`settled`) may be rolled back, so the earlier configurations need their
-  // quorums too.
+  // Check the quorums of all listed configurations, not only the latest, because a replica change may be rolled back
+  // until it is committed (`settled`).
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
-  // While the replication factor is being lowered, the surplus replicas may be removed at any moment.
+  // While the replication factor is being lowered, the surplus replicas may be removed at any moment, so the remaining
+  // replicas need a majority by themselves.
   for (const [partition, wanted] of desiredReplicas(topology).entries())
     if (wanted.length < (rows[partition]?.at(-1)?.owners.length ?? 0)) need(wanted, majorityOf(wanted))
   // During a move, a multi-master write needs a quorum of both the old and the new replicas.

@@ -20,7 +20,7 @@ export interface ReadyMessage {
 
 export interface ReadyMove {
   readonly partition: number
-  /** The topology epoch in which the move step that the sender has completed began. */
+  /** Identifies the step of the move that the sender has completed: the topology epoch in which that step began. */
   readonly replicaEpoch: number
 }
 

@@ -76,9 +76,10 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
 }
 
 /**
- * Whether a move must wait for a dead replica that the cluster has automatically written off (state `out`). No operator
- * has confirmed its loss, so it may only be cut off. The move therefore waits if the unreachable replicas form a quorum
- * of any bucket: they could hold the only copy of a write, or keep serving reads.
+ * Whether a replica move must wait for a dead replica that the cluster has automatically decided to replace (state
+ * `out`). No operator has confirmed its loss, so it may still be running behind a network partition. The move therefore
+ * waits if the unreachable replicas form a quorum of any bucket: they could hold the only copy of a write, or keep
+ * serving reads.
  */
 export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'

@@ -26,7 +26,10 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
   return missing
 }
 
-/** Whether rebalancing is complete: every partition has its desired replicas, and needs no former replica any more. */
+/**
+ * Whether rebalancing is complete: every partition has exactly its desired replicas, in all configurations that the
+ * topology still lists, and no replica move is pending.
+ */
 export function hasWantedOwners(topology: Topology): boolean {
   const wanted = desiredReplicas(topology)
   return (

@@ -26,8 +26,8 @@ export interface LivenessView {
 }
 
 /**
- * What a member knows locally, in addition to the topology, when it plans configuration changes. Most of it concerns
- * partitions of which the member is the appointed leader.
+ * What a member knows locally, in addition to the topology, when it plans changes to partitions' leaders and replicas.
+ * Most fields concern the partitions whose configuration names this member as leader.
  */
 export interface ConfigPolicyView extends LivenessView {
   readonly self: MemberNumber
@@ -36,19 +36,26 @@ export interface ConfigPolicyView extends LivenessView {
   /** Whether this member has finished leader recovery in the given term. */
   readonly isSettled: (partition: number, term: number) => boolean
   /**
-   * Returns the replica that must lead instead, if this member cannot lead in the given term because it is missing
-   * records that the replica has.
+   * If this member cannot lead in the given term because another replica has records that it lacks, returns that
+   * replica, which must lead instead.
    */
   readonly betterLeader: (partition: number, term: number) => MemberNumber | undefined
-  /** Whether the member has damaged records in the partition, and cannot serve it yet. Not known for every member. */
+  /**
+   * Whether the member has damaged records in the partition, and cannot serve it yet. This node does not know that for
+   * every member.
+   */
   readonly isRepairing?: (partition: number, member: MemberNumber) => boolean
   /**
-   * Whether this member promised the given term before it restarted, and therefore cannot lead in that term (rule 9).
+   * Whether this member promised the given term before it restarted, and therefore cannot lead in that term (rule 9 in
+   * docs/cluster/strong.md).
    */
   readonly hasRestarted: (partition: number, term: number) => boolean
   /** Whether the given member has all or nearly all entries of the partition. */
   readonly isCaughtUp: (partition: number, member: MemberNumber) => boolean
-  /** Whether the member's disk rejects writes, or the member is about to shut down. Not known for every member. */
+  /**
+   * Whether the member's disk rejects writes, or the member is about to shut down. This node does not know that for
+   * every member.
+   */
   readonly refuses: (member: MemberNumber) => boolean
 }
 
@@ -89,9 +96,9 @@ export function nextConfigSteps(
 }
 
 /**
- * Whether a configuration step can be delayed, and batched with later steps into one topology change. It can if no
- * client waits for it: the step reconfigures a partition that is still available, or marks such a reconfiguration as
- * committed.
+ * Whether a change to a partition's configuration may be delayed, to batch it with later ones into one topology change.
+ * It may if no client waits for it: the change reconfigures a partition that is still available, or marks such a
+ * reconfiguration as committed.
  */
 export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
@@ -164,8 +171,8 @@ export function learnersOf({ rows, target }: Topology, partition: number, livene
 }
 
 /**
- * Returns the partitions whose copying to learners this leader postpones during re-replication. The partitions with the
- * fewest live replicas are copied first, so that the others do not slow them down.
+ * Returns the partitions that this leader should not copy to their learners yet during re-replication. Only the
+ * partitions with the fewest live replicas are copied now, so that they do not compete with less urgent ones.
  */
 export function postponedBy(
   topology: Topology,
@@ -263,9 +270,9 @@ function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): read
 }
 
 /**
- * Narrows the candidates for leading a partition whose leader, this member, restarted before any failover. If this
- * member is still preloading its SSTables, returns the members that have finished preloading. Otherwise, or if there
- * are none, returns all members.
+ * Narrows the candidates for a partition's next leader, after this member has restarted while still being its leader.
+ * If this member is still preloading its SSTables, returns the candidates that have finished preloading. Otherwise, or
+ * if there are none, returns all candidates.
  */
 function warmerThanSelf(
   { self, fitness }: ConfigPolicyView,
@@ -276,8 +283,8 @@ function warmerThanSelf(
 }
 
 /**
- * Returns the leadership transfers that this member proposes when it fails its health checks. It keeps a partition
- * unless a healthier replica can get promises from a majority.
+ * Returns the leadership transfers that this member proposes when it fails its health checks. It transfers a partition
+ * only if a healthier replica exists, and a majority of the replicas can store their promises to that new leader.
  */
 function unfitLeaderSteps(
   layout: PartitionLayout,
@@ -364,8 +371,8 @@ function replicaChangeSteps(layout: PartitionLayout, view: ConfigPolicyView, ste
       continue
     if (remove !== undefined && remove !== self && isNeededForQuorum(partition, owners, remove, view)) continue
     if (add !== undefined) {
-      // Add the new replica before removing a dead one. With only two replicas, a survivor would continue alone and
-      // hold the only copy of new writes.
+      // A new replica is added before a dead one is removed. In the opposite order, two replicas could remain. If one
+      // of them then failed, the other would continue alone and hold the only copy of new writes.
       if (isCaughtUp(partition, add)) steps.push({ partition, term, leader, owners: [...owners, add] })
     } else if (remove !== self) steps.push({ partition, term, leader, owners: without(owners, remove!) })
     else {
@@ -419,12 +426,12 @@ const mayBalanceTo = ({ fitness }: ConfigPolicyView, leader: MemberNumber, to: M
 const preferences = new WeakMap<Topology['target'], { circle: string; leaders: readonly MemberNumber[] }>()
 
 /**
- * Returns the leadership transfers that balance the load. Partitions go to their preferred leaders, unless some
- * preferred leader leads nothing because it is dead, unfit, warming up or new. In that case `balanceByCount` evens out
- * the leaderships.
+ * Returns the leadership transfers that balance the load. Normally each partition goes to its preferred leader (see
+ * `preferredLeaders`). If some preferred leader leads no partition, because it is dead, unhealthy, warming up or new,
+ * `balanceByCount` evens out the number of partitions per leader instead.
  *
- * The topology alone decides which rule applies, so members that disagree about liveness do not transfer a partition
- * back and forth.
+ * The choice between the two depends only on the topology, so members that disagree about liveness do not transfer a
+ * partition back and forth.
  */
 function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigStep[] {
   const { topology, lastConfigs, wanted, ledPartitions } = layout
@@ -435,8 +442,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
   const preferred = preferences.get(target)!.leaders
   const leads = (member: MemberNumber): boolean => Boolean(ledPartitions.get(member)?.length)
   if (!preferred.every(leads)) {
-    // Give partitions to the members that lead nothing first. If that yields no transfer, balance among the other
-    // members only, because an idle member may be unable to lead for a long time.
+    // First transfer partitions to the members that lead none. If no such transfer is possible, balance among the other
+    // members only, because a member that leads nothing may be unable to lead for a long time.
     const first = balanceByCount(layout, view, preferred).filter(({ leader }) => !leads(leader))
     return first.length > 0 ? first : balanceByCount(layout, view, preferred, leads)
   }
@@ -447,8 +454,9 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
       return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
-  // A preferred leader keeps at least one partition, because if it led none, all members would fall back to
-  // `balanceByCount`. A leader that is still warming up after a restart wants that fallback, and keeps none.
+  // If this member is any partition's preferred leader, it keeps leading at least one partition. If it led none, all
+  // members would ignore the preferred leaders and use `balanceByCount`. That is desirable only while this member is
+  // warming up after a restart, so it may then give up all partitions.
   const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
   return own
     .filter(isDue)

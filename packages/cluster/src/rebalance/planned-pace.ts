@@ -20,37 +20,38 @@ const [busyCommands, busyFractionMin] = [200, 1 / 40]
  */
 const peakSeconds = 60
 /**
- * Sets the speed at which rebalancing starts, as a multiple of the base copy rate: this factor times the fraction of
- * the latency budget that remains at the current load, but at most 1.
+ * Determines the speed at which rebalancing starts, as a multiple of the base copy rate. A busy node allows rebalancing
+ * only a fraction of `moveLatencyMs` (see `busyCommands`). The initial speed is that fraction times this factor, but at
+ * most 1.
  */
 const startFactor = 4
 /**
  * A pause in rebalancing that is shorter than this, such as between two batches of changes, still counts as
- * rebalancing. Heartbeat latency during the pause must not raise the estimate of the idle latency.
+ * rebalancing. Heartbeats in such a pause therefore do not raise the estimate of the latency without rebalancing.
  */
 const gapSecondsMax = 3
 /** The rebalancing speed is adjusted at most this often. */
 const periodMs = 500
 /**
- * Fraction by which heartbeat round trips may always exceed their idle baseline without slowing rebalancing. On a slow
- * network, jitter alone would exceed the latency budget.
+ * Rebalancing may always lengthen the heartbeat round trip by this fraction of its usual value, even if that exceeds
+ * `moveLatencyMs`. On a slow network, jitter alone would otherwise throttle rebalancing.
  */
 const jitterFraction = 0.2
 /**
- * If heartbeats are faster than their estimated idle round trip by this factor, that estimate is stale and is lowered
- * quickly, even during rebalancing.
+ * The node estimates the heartbeat round trip without rebalancing. If measured round trips are shorter than that
+ * estimate by this factor, the estimate is stale and is lowered quickly, even during rebalancing.
  */
 const staleBaselineFactor = 2
 /** Bounds of the factor by which one adjustment changes the rebalancing speed. */
 const [slowest, fastest] = [0.5, 2]
 /**
- * Weight of one period in the moving average of the idle heartbeat round trip: without rebalancing, and with
- * rebalancing at its lowest speed.
+ * Weights of a new measurement in the moving average that estimates the heartbeat round trip without rebalancing.
+ * `idleWeight` applies while nothing moves, and `movingWeight` while rebalancing runs at its lowest speed.
  */
 const [idleWeight, movingWeight] = [0.2, 0.015]
 /**
- * Maximum number of replica changes that a leader with clients proposes in one batch. The limit is lower while
- * rebalancing is throttled below the base rate.
+ * Maximum number of replica changes that a leader proposes in one batch while it serves client traffic. The limit is
+ * lower while rebalancing is throttled below the base copy rate.
  */
 const stepsMax = 128
 /**
@@ -58,7 +59,7 @@ const stepsMax = 128
  * because it pauses its partition until all transfers of the batch are done.
  */
 const stepsPerLeaderTransfer = 4
-/** Maximum number of partitions for which a leader with clients starts snapshots together. */
+/** Maximum number of partitions for which a leader starts sending snapshots at once, while it serves client traffic. */
 const learnersMax = 48
 
 export interface PaceConfig {
@@ -117,7 +118,7 @@ export class PlannedPace {
   #isAtFloor = false
   #quietSeconds = 0
   #peakPerSecond = 0
-  /** Seconds since the last period in which a move made progress. */
+  /** Seconds since rebalancing last made progress, by moving bytes or changing the topology. */
   #secondsSinceMove = gapSecondsMax
   #previous: Activity = { commands: 0, roundTrips: 0, roundTripsMs: 0, movedBytes: 0, epoch: 0 }
   #previousAtMs = Number.NEGATIVE_INFINITY
@@ -144,8 +145,8 @@ export class PlannedPace {
   }
 
   /**
-   * Multiplier for the time between batches of rebalancing changes, always a power of two. A high speed makes batches
-   * more frequent rather than larger, because larger batches would delay clients.
+   * Multiplier for the time between batches of rebalancing changes, always a power of two. When rebalancing speeds up,
+   * batches become more frequent rather than larger, because larger batches would delay clients.
    */
   get intervalFactor(): number {
     return this.share > 1 ? 1 / 2 : 2 ** Math.round(Math.log2(1 / this.share) / 2)
@@ -179,8 +180,8 @@ export class PlannedPace {
         ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds)
         : 0
     this.#peakPerSecond = Math.max(commandsPerSecond, faded)
-    // On a busy node, rebalancing may add less latency, because any delay reduces the throughput of clients that wait
-    // for each reply.
+    // Allow rebalancing to add only a fraction of `moveLatencyMs` on a busy node, because any delay reduces the
+    // throughput of clients that wait for each reply.
     const fraction = Math.max(busyFractionMin, Math.min(1, busyCommands / this.#peakPerSecond))
     const usedShare = (movedBytes - previous.movedBytes) / seconds / passBytesPerSecond
     if (roundTrips > previous.roundTrips) {
@@ -190,8 +191,8 @@ export class PlannedPace {
       // rate would otherwise keep rising, and take long to come down when clients suffer.
       if (isMoving) this.#allowed = Math.min(this.#allowed, Math.max(1, 1.5 * usedShare)) * factor
     }
-    // While nothing moves, raise the speed to its initial value only gradually, so that throttled rebalancing that has
-    // merely paused does not resume at full speed.
+    // While no partition moves, bring the allowed speed back to its starting value, but raise it only gradually.
+    // Otherwise throttled rebalancing would resume at full speed after a short pause.
     if (!isMoving) this.#allowed = Math.min(1, startFactor * fraction, this.#allowed * fastest)
   }
 
@@ -207,8 +208,9 @@ export class PlannedPace {
     // If rebalancing is already at its lowest speed, let the baseline (the estimated idle round trip) adapt slowly,
     // because the delay probably has another cause, such as higher load.
     const weight = isIdle ? idleWeight : this.#isAtFloor ? movingWeight : 0
-    // Lower a stale baseline quickly: it may date from a slow phase such as startup. Cap each rise, so that a few slow
-    // seconds do not raise the baseline much.
+    // The baseline estimates the heartbeat round trip without rebalancing. Lower it quickly if it is far too high,
+    // because it may date from a slow phase such as startup. Cap each rise, so that a few slow seconds do not raise it
+    // much.
     if (baselineMs > staleBaselineFactor * ms) this.#baselineMs = (baselineMs + ms) / 2
     else this.#baselineMs = baselineMs + Math.min(addedMs, allowedMs) * weight
     return addedMs <= 0 ? fastest : Math.min(fastest, Math.max(slowest, Math.sqrt(allowedMs / addedMs)))

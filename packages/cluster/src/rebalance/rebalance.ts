@@ -16,7 +16,7 @@ import { awaitsOutReplica, driverOf, hasMoves, lostMembersOf, nextMoveStep } fro
  * whether to propose that step.
  */
 const checkEveryMs = 200
-/** Timeout of a topology proposal, after which the step is proposed again. */
+/** Timeout for proposing the next step of replica moves as a topology change. After it, the step is proposed again. */
 const proposalTimeoutMs = 5000
 /**
  * Maximum pause between two topology proposals, which lets other members get their own changes through consensus. Half
@@ -33,8 +33,8 @@ export type Propose = (
 ) => void
 
 /**
- * This node's progress in the current step of a move. The step is complete once `lsn` is durable. `lsn` is infinite
- * while records are still being fetched.
+ * This node's progress in the current phase of a partition's replica move. Its work is complete once the store's writes
+ * up to `lsn` are durable. `lsn` is infinite while records are still being fetched.
  */
 interface MoveProgress {
   readonly replicaEpoch: number
@@ -51,7 +51,7 @@ interface MoveProgress {
  */
 export class Rebalance implements ColdReceiver {
   wakeAtMs = 0
-  /** Submits a topology change. If `undefined`, this node proposes no steps. */
+  /** Submits a topology change. If `undefined`, this node never proposes to start or advance a replica move. */
   propose: Propose | undefined
   /** Returns `PlannedPace.intervalFactor`, the throttle by which the limit on concurrent moves is divided. */
   intervalFactor = (): number => 1
@@ -114,14 +114,18 @@ export class Rebalance implements ColdReceiver {
     return this.#deps.routes.topology
   }
 
-  /** Performs this node's work for the current step of a move. Returns whether the work is complete and durable. */
+  /**
+   * Performs this node's work for the current phase of a replica move, such as fetching the partition's records.
+   * Returns whether the work is complete and durable.
+   */
   #doLocalStep(move: Move, replicaEpoch: number): boolean {
     const { self, store } = this.#deps
     const { partition, to, phase } = move
     const progress = this.#progress.get(partition)
     if (progress?.replicaEpoch === replicaEpoch) return progress.lsn <= store.durableTicket
     if (phase === 'readNew') {
-      // In this phase, the node only needs to have stored the topology durably. The current LSN covers that write.
+      // Reads already go to the new replicas, so this node only needs to have stored that topology durably. The store's
+      // current LSN covers that write.
       this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
@@ -141,9 +145,9 @@ export class Rebalance implements ColdReceiver {
   }
 
   /**
-   * Returns the old replicas to fetch from. These are normally all of them, because a write at level `one` may exist on
-   * only one. Replicas that are leaving and dead are skipped if the others must have every quorum write. Returns
-   * `undefined` if too few replicas remain.
+   * Returns the old replicas from which a new replica fetches the partition's records. These are normally all of them,
+   * because a write at consistency level `one` may exist on only one. Dead replicas that are leaving are skipped,
+   * provided that they are too few to form a write quorum. Returns `undefined` if too few replicas remain.
    */
   #sourcesOf({ partition, to }: Move): PullSource[] | undefined {
     const { routes, self } = this.#deps
@@ -156,12 +160,12 @@ export class Rebalance implements ColdReceiver {
       const old = routes.topology.claim[partition]!.slice(0, n)
       const sources = old.filter((member) => !lost.has(member))
       const missing = old.length - sources.length
-      // The sole replica has returned with an empty disk. Skip it, because waiting would block the moves of all buckets
-      // forever.
+      // The partition's only old replica has lost its data and rejoined as a new member. Skip it, because waiting for
+      // it would block the moves of all buckets forever.
       if (old.length === 1 && this.#deps.peers.of(old[0]!) === undefined) continue
       if (sources.length === 0 && isDeleted(routes.topology, bucket)) continue
-      // Wait if the lost replicas could form a write quorum. Only writes that a single replica acknowledged may be
-      // lost.
+      // Wait if the lost replicas could form a write quorum, because they may hold the only copies of an acknowledged
+      // write. That loss is accepted only if the write quorum is 1.
       if (sources.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue
       for (const member of sources)

@@ -53,10 +53,7 @@ export interface RecopyStatus {
   readonly inMs?: number
   /** Why re-replication is on hold, in the phase `held`. */
   readonly brake?: HoldReason
-  /**
-   * The node because of which re-replication is on hold, for the reasons `disk`, `no-report`, `new-owner-dead` and
-   * `damage`.
-   */
+  /** The node that holds up re-replication. Set if `brake` is `disk`, `no-report`, `new-owner-dead` or `damage`. */
   readonly brakeNode?: MemberNumber
   /**
    * Once the member's partitions are reassigned, the number of them still to be re-replicated. `progress` is the
@@ -78,7 +75,7 @@ const probationMaxMs = 24 * 3600 * 1000
 
 /**
  * Returns how long a member whose partitions were re-replicated must stay alive to get them back. The time grows
- * exponentially with repeated outages, so that a flapping member gets none.
+ * exponentially with repeated outages, so that a flapping member gets no partitions.
  */
 export function probationMs({ outages }: Member, afterMs: number): number {
   if (afterMs === Number.POSITIVE_INFINITY) return 0
@@ -123,8 +120,8 @@ interface DeadMemberPlan {
 }
 
 /**
- * Plans the re-replication of dead members. Nodes with too little disk space are excluded if the other nodes can then
- * take all replicas.
+ * Plans the re-replication of dead members' partitions. If a recipient has too little disk space, it plans again
+ * without that node, and picks the plan that leaves the fewest dead members on hold.
  */
 function planDead(
   topology: Topology,
@@ -146,11 +143,12 @@ function planDead(
 }
 
 /**
- * Plans the re-replication of the dead members in the order in which their waiting times end. Each is planned as if the
- * earlier members' partitions were already reassigned, so that the disks have space for all of them.
+ * Plans the re-replication of the dead members' partitions, beginning with the member whose re-replication is due
+ * first. Each member is planned as if the earlier members' partitions were already reassigned, so that the disk space
+ * check covers them all.
  *
- * Members in `withoutSpace` get no replicas. Members found to have too little space are added to that set for the
- * caller's next try.
+ * Members in `withoutSpace` get no replicas. Members found to have too little space are added to that set, so that the
+ * caller can plan again without them.
  */
 function planInOrder(
   topology: Topology,
@@ -172,8 +170,8 @@ function planInOrder(
       const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
       for (const each of full) withoutSpace.add(each)
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
-      // A recipient that has not reported its disk usage blocks re-replication, but only once the waiting time is over,
-      // because the first reports take a moment to arrive.
+      // A recipient that has not reported its disk usage blocks re-replication. Check that only once re-replication is
+      // due, because the first reports take a moment to arrive.
       const unreported = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
       if (unreported !== undefined && wait === 0)
         return { member, phase: 'held', brake: 'no-report', brakeNode: unreported }
@@ -191,8 +189,9 @@ function clusterHoldReason(
   if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = partitionCountsOf(topology)
-  // Do not count a replaced dead member whose only remaining work is blocked multi-master moves. Those moves may wait
-  // for an operator, and must not block the re-replication of other members.
+  // When counting dead machines, ignore a member whose partitions were already reassigned and that only blocked
+  // multi-master moves still depend on. Those moves may wait for an operator, and must not block re-replication for
+  // other dead members.
   for (const { member, phase } of out)
     if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
   const holders = topology.members.filter(({ number }) => loads.has(number))
@@ -209,8 +208,9 @@ const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: M
 
 /**
  * Returns the milliseconds until a majority of the voters wants to replace the member (`dead`) or give it partitions
- * again (`back`), so that no single clock, restart or broken link decides. Until a majority has reported, returns
- * either this node's own estimate, which is never 0, or the reason why re-replication is on hold.
+ * again (`back`). Requiring a majority keeps one node's clock, restart or broken link from deciding. Until a majority
+ * has reported, returns this node's own countdown if that is still running, or else the reason why re-replication is on
+ * hold.
  */
 function agreedWait(
   { voters }: Topology,
@@ -237,8 +237,8 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
   return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
-    // Require the returned member's own `back` report, which shows that it knows that its partitions were reassigned,
-    // and that it has not restarted meanwhile.
+    // The returned member must itself report that it is back. Its report shows that it knows that its partitions were
+    // reassigned, and that it has not restarted meanwhile.
     const own = valueIn(view.reports.get(member), member, 'back')
     if (own === undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: member }
     if (full.includes(member)) return { member, phase: 'held', brake: 'disk', brakeNode: member }

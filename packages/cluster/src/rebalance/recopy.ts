@@ -18,9 +18,12 @@ import {
 import { planRecopy, probationMs, type RecopyPlan, type RecopyStatus } from './recopy-policy.js'
 
 const checkEveryMs = 1000
-/** Time after which a member's report expires. */
+/** Time after which a member's re-replication report is discarded. */
 const reportTtlMs = 3500
-/** Delay between successive members proposing a change that is due, so that they do not all propose together. */
+/**
+ * Delay between successive members proposing the same topology change for re-replication, so that they do not all
+ * propose together.
+ */
 const proposerStaggerMs = 2000
 const proposalTimeoutMs = 3000
 /**
@@ -58,8 +61,8 @@ export class Recopy implements ColdReceiver {
   readonly #deps: RecopyDeps
   readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
   /**
-   * Monotonic time since which each member has been dead or back, keyed by member, `dead` or `back`, and the time of
-   * the member's last outage.
+   * Monotonic time since which each member has been dead, or alive again after its partitions were reassigned. A key
+   * consists of the member number, `dead` or `back`, and the time of the member's last outage.
    */
   #sinceMs = new Map<string, number>()
   /**
@@ -76,8 +79,8 @@ export class Recopy implements ColdReceiver {
   }
 
   /**
-   * When `onTimer` must run next. Without reports no timer is needed, because membership probes wake the node often
-   * enough.
+   * When `onTimer` must run next. While there are no re-replication reports, no timer is needed, because the failure
+   * detector's probes wake the node often enough.
    */
   get wakeAtMs(): number {
     return this.#reports.size > 0 ? this.#nextCheckAtMs : Number.POSITIVE_INFINITY
@@ -143,8 +146,8 @@ export class Recopy implements ColdReceiver {
   }
 
   /**
-   * Sends this node's re-replication report to all live members. It is also sent if only other members report a dead or
-   * returned member, because they need this node's disk usage.
+   * Sends this node's re-replication report to all live members, if it or any other member reports a dead or returned
+   * member. Even a report without such findings is needed then, because it carries this node's disk usage.
    */
   #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
     if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return
@@ -155,7 +158,7 @@ export class Recopy implements ColdReceiver {
     for (const { number, id } of living) if (number !== self) send(id, recopyType.report, body)
   }
 
-  /** Logs each member's phase once, and the copying progress at every 10 %. */
+  /** Logs each phase of a member's re-replication once, and the copying progress at every 10 %. */
   #log(nowMs: number): void {
     const before = this.#logsAtMs
     this.#logsAtMs = new Map()

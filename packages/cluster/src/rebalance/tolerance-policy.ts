@@ -25,16 +25,16 @@ export const isMissingData = (member: MemberCondition): boolean =>
   Boolean(member.refusesWrites || member.damagedPartitions || member.lastingDamage || member.partitionsBehind)
 
 /**
- * Whether `clusterOverview` counts the member towards quorums although it is missing data or unresponsive. Dead and
- * unfit members are already excluded there.
+ * Whether `clusterOverview` counts the member towards quorums although it is missing data or unresponsive. It already
+ * excludes members that are dead or fail their health checks.
  */
 const isOvercounted = (member: MemberCondition): boolean =>
   (isMissingData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
 
 /**
- * Returns how many nodes, machines or zones may fail now. `status` reports these numbers, and the simulator tests them
- * by injecting that many failures. This function lowers `quorumTolerance`, which `clusterOverview` computes from only
- * the topology, liveness and fitness.
+ * Returns how many nodes, machines or zones may fail now. `quorumTolerance` is the estimate of `clusterOverview`, which
+ * considers only the topology, liveness and health checks. This function lowers it for missing data, unresponsive
+ * members and broken links. `status` reports the result, and the simulator tests it by injecting that many failures.
  */
 export function toleratedFailures(quorumTolerance: Tolerance, members: readonly LocatedCondition[]): Tolerance {
   let tolerance = byDomain(members.filter(isOvercounted), ({ length }, kind) =>

@@ -9,8 +9,8 @@ import type { PeerTransport } from './peer-transport.js'
 /** Pause between two discovery rounds. */
 const retryMs = 250
 /**
- * Minimum time that a new node listens before it bootstraps a cluster. If an existing cluster misses a member at this
- * address, it probes the address within that time.
+ * Minimum time that a new node listens before it bootstraps a cluster. If an existing cluster expects one of its
+ * members at this address, it probes the address within that time, and so prevents a second cluster.
  */
 const listenMs = 2000
 /** Time for which a probe from a member of an existing cluster keeps this node from bootstrapping a new one. */

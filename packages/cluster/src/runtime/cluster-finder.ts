@@ -45,7 +45,7 @@ export interface FinderNode {
 export class ClusterFinder {
   /** The latest cluster bootstrap plan that this node has agreed to and stored on disk. */
   promise: FoundingPlan | undefined
-  /** The reason for rejecting joins that the last discovered member has reported, if any. */
+  /** Why the most recently discovered member rejects joins, or `undefined` if it has reported no such reason. */
   refusal: string | undefined
   readonly #options: ClusterFinderOptions
   readonly #node: FinderNode

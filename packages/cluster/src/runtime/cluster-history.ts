@@ -79,7 +79,10 @@ export class ClusterHistory implements StoreHistory {
   #closed = 0
   #polledAtMs = 0
   #added: TaskHandle[] | undefined
-  /** The catalog revision at the last maintenance round, and when that revision was first seen. */
+  /**
+   * The revision of the catalog (cluster-wide metadata) that history maintenance saw last, and when it first saw that
+   * revision.
+   */
   #seen = { revision: 0, atMs: 0 }
 
   constructor(node: NodeRequests, store: HistoryRecords, tasks: Tasks, warn: (error: Error) => void) {
@@ -141,8 +144,8 @@ export class ClusterHistory implements StoreHistory {
    * settings.
    */
   async confirmCatalog(): Promise<number> {
-    // Poll all leaders twice: after answering the first poll, a leader may still have run a transaction together with a
-    // leader that had the old settings.
+    // Poll all leaders twice. After answering the first poll, a leader may still have run a transaction together with
+    // another leader that had not adopted the new settings yet. The second poll's time bound covers such transactions.
     await this.#list(undefined, 0, changeTimeoutMs)
     return (await this.#list(undefined, 0, changeTimeoutMs)).history!.latest
   }
@@ -157,9 +160,9 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Completes switching the change history on or off, which takes two catalog changes: the second records the time at
-   * which the switch took effect (rule 6). Any node can make it, because the node that began the switch may have
-   * crashed.
+   * Completes switching the change history on or off. A switch takes two catalog changes, and this makes the second,
+   * which records the time at which the switch took effect (rule 6 in docs/engine/history.md). Any node may call it,
+   * because the node that began the switch may have crashed.
    */
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog
@@ -298,6 +301,9 @@ export class ClusterHistory implements StoreHistory {
 
 const endOfListing = ({ last }: ListedPage): number => timeOfHistoryKey(last!, 0)
 
-/** Serializes a catalog for comparison, without `history.since`, which changes with every trim. */
+/**
+ * Serializes a catalog for comparison. It omits the change history's start time (`since`), which changes whenever old
+ * history is removed.
+ */
 const settingsOf = (catalog: Catalog | undefined): string =>
   JSON.stringify(catalog?.history === undefined ? catalog : { ...catalog, history: { ...catalog.history, since: 0 } })

@@ -1,9 +1,10 @@
 import type { StoreStats } from '@caskade/engine'
 
 /**
- * Merges the stats of a member's record store and state store. The sequence and key count are the record store's,
- * because the state store also counts tombstones, hints and metadata. Without multi-master buckets, the state store
- * gets no client values, so its `writesRefused` is ignored.
+ * Merges the stats of a member's two stores: `records` for strong partitions, and `state` for node metadata and
+ * multi-master buckets. The sequence number and key count come from `records` alone, because `state` also counts
+ * tombstones, hints and metadata. Without multi-master buckets, `state` gets no client values, so its `writesRefused`
+ * is ignored.
  */
 export function combinedStats(records: StoreStats, state: StoreStats, hasBuckets: boolean): StoreStats {
   const larger = tableBytesOf(state) > tableBytesOf(records) && hasBuckets ? state : records

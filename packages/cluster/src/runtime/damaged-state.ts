@@ -62,7 +62,8 @@ export async function checkState(
   let reason: string | undefined
   try {
     const stores = await openState()
-    // A cluster's only member keeps its repaired state: no other node knows its votes or has its records.
+    // If this node is the cluster's only member, keep using the repaired state store, although it may have lost data.
+    // No other node knows its votes or has its records.
     if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state)))
       return await stores.engine.healing.forgetRepair()
     reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)

@@ -101,8 +101,8 @@ export class EngineStrongStore implements StrongStore {
   readonly #cursor = new WriteCursor()
   readonly #entries = new BlockCursor()
   /**
-   * Whether each partition may contain lock records. Scanning for them per partition would stall a node that becomes
-   * leader of hundreds of partitions.
+   * For each partition, whether it may contain transaction lock records. Without this flag, a node that becomes leader
+   * of hundreds of partitions would stall while scanning each for locks.
    */
   readonly #mayHaveLocks: boolean[]
   readonly hiddenPrefix: StrongStore['hiddenPrefix']
@@ -167,7 +167,10 @@ export class EngineStrongStore implements StrongStore {
         for (cursor.begin(bytes, entry.start, entry.end); cursor.next(); ) this.#write(cursor, entry.time)
   }
 
-  /** Prefetches the first key of each of the next entries, up to 32. Returns the offset at which those entries end. */
+  /**
+   * Prefetches the first key of each journal entry in `bytes`, for up to 32 entries. Returns the offset at which those
+   * entries end.
+   */
   #prefetch(bytes: Uint8Array, start: number, end: number): number {
     const entry = this.#entries.begin(bytes, start, end)
     const cursor = this.#cursor

@@ -4,10 +4,7 @@ import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3 | 4 | 5
 
-/**
- * Returns the lowest manifest version that locks out all releases which do not support this cluster protocol: they
- * refuse to open such a store.
- */
+/** Returns the lowest manifest version that releases without support for this cluster protocol refuse to open. */
 function formatFor(protocol: number): FormatVersion {
   if (protocol >= gates.manifestV5.protocol) return 5
   if (protocol >= gates.manifestV4.protocol) return 4
@@ -36,7 +33,7 @@ export class FormatGate {
   records: Raisable | undefined
   readonly #runtime: Runtime
   readonly #onFailure: (reason: string) => void
-  /** The latest format raise, either in progress or finished. */
+  /** The latest upgrade of the stores' on-disk format, either in progress or finished. */
   #raising: { readonly version: FormatVersion; readonly done: Promise<void> } | undefined
   #cancelRetry: Cancel | undefined
   #isClosed = false

@@ -8,9 +8,9 @@ const [yes, no] = [Buffer.from('true'), Buffer.from('false')]
 const requestTimeoutMs = 1000
 
 /**
- * Asks the other members whether their disks are full, for a node whose own disk is full. Normally only leaders learn
- * this, from their followers' heartbeat acks, but a node with a full disk hands over its leadership wherever another
- * replica can take it.
+ * Asks the other members whether their disks are full, for a node whose own disk is full. Leaders already learn that
+ * from their followers' heartbeat acks. This node must ask instead, because a full disk makes it give up leadership
+ * wherever another replica can take over.
  */
 export class FullDisks {
   readonly #node: NodeRequests

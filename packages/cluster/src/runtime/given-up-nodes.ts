@@ -57,8 +57,8 @@ export class GivenUpNodes {
 
   /**
    * Whether to drop a frame because its sender was declared lost. Once any node has been declared lost, frames from
-   * members outside the topology are dropped too: such a member may have joined the lost nodes, and may carry their
-   * topology.
+   * members outside the topology are dropped too. Such a sender may have joined a cluster that the lost nodes continued
+   * among themselves, and may carry its conflicting topology.
    */
   refuses(from: NodeId, frame: Uint8Array, topology: Topology | undefined): boolean {
     if (this.#ids.size === 0) return false

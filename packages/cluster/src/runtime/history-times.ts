@@ -114,9 +114,9 @@ export class HistoryTimes {
   }
 
   /**
-   * Returns the hybrid time after which commit timestamps ran ahead of the clocks. That is when `recordClockLead` last
-   * checked them, unless the local clock was ahead too or the process has just started, in which case `aheadSpanStart`
-   * determines it.
+   * Returns the hybrid time at which commit timestamps began to run ahead of the members' clocks. Normally that is the
+   * time of the previous check in `recordClockLead`. If the local clock was ahead too, or there was no previous check,
+   * `aheadSpanStart` determines the time.
    */
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
@@ -164,8 +164,9 @@ export class HistoryTimes {
       found,
       startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
-      // This process also belongs to the current timeline (period since the cluster's restart) if it has saved a lower
-      // bound for its timestamps, because only a process in the newest timeline asks others to save one.
+      // A timeline is the change history's period since the cluster last restarted. This process also belongs to the
+      // current timeline if it has persisted a lower bound for its timestamps, because only a process in that timeline
+      // asks others to do so.
       isInTimeline: this.#isInTimeline || hasSavedTimeFloor,
       ownId: this.#ownId,
       revision: this.#catalog.revision,

@@ -17,8 +17,8 @@ const checksMax = 200
 const checkMs = 100
 
 /**
- * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. `misses` is the
- * missing member that this node expects to find there (see `MemberNodeInfo`).
+ * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. `misses`, if given,
+ * is an unreachable member that this node tells them it is looking for (see `MemberNodeInfo`).
  */
 export async function discoverNodes(
   transport: PeerTransport,

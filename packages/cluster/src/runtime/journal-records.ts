@@ -32,10 +32,7 @@ export class JournalRecords {
   readonly #writer = new ByteWriter()
   readonly #blockWriter = new ByteWriter()
   readonly #reader = new ByteReader()
-  /**
-   * Two offsets per block (a log record that packs several journal records): its start, and the end of its last journal
-   * record.
-   */
+  /** Start and end offsets of the blocks, in pairs. A block is one log record that packs several journal records. */
   readonly #blocks = new OffsetList()
   /**
    * Whether the log's last record is a block of journal records that this process began, and to which it can try to

@@ -14,7 +14,7 @@ const isComplete = (directory: string): boolean => existsSync(join(directory, 'C
 
 /**
  * The store checkpoints in `lost/records-TIME`, which are taken before erasing records that may be the last copy of
- * acknowledged writes (rule 43). Only an operator deletes a complete checkpoint.
+ * acknowledged writes (rule 43 in docs/cluster/strong.md). Only an operator deletes a complete checkpoint.
  */
 export class KeptRecords {
   readonly #store: Store

@@ -18,8 +18,8 @@ export const defaultBacklogBytesMax: number = 16 * 2 ** 30
  */
 const segmentBytes = 16 << 20
 /**
- * Free disk space that log entries kept for absent replicas never use. On small disks, the reserve is a quarter of the
- * disk instead.
+ * Disk space that must stay free when log entries are kept for absent replicas. On small disks, a quarter of the disk
+ * stays free instead.
  */
 const reserveBytes = 2 ** 30
 /** Number of stored chunks (runs of log entries) to load per event loop turn at startup. */
@@ -32,7 +32,9 @@ export interface LogBacklogOptions {
   readonly runtime: Runtime
   /** Called when a background open, load, fsync or removal has finished. */
   readonly wake: () => void
-  /** Called if an earlier process's backlog is unreadable. That backlog is then removed. */
+  /**
+   * Called if the log entries that an earlier process kept for absent replicas are unreadable. They are then removed.
+   */
   readonly onUnreadable: (error: unknown) => void
 }
 
@@ -88,8 +90,8 @@ export class LogBacklog implements BacklogStorage {
 
   async #open(): Promise<void> {
     const { directory, encryption } = this.#options
-    // Disable mmap, because mapped segments would count as process memory. A corrupt chunk of entries is skipped, which
-    // breaks the gapless sequence of its partition's chunks at that point.
+    // Disable mmap, because mapped segments would count as process memory. Skip corrupt records: each merely leaves a
+    // gap in the entries that are kept for its partition.
     const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
     this.#log = await this.#openLog(directory, options)
   }
@@ -163,8 +165,8 @@ export class LogBacklog implements BacklogStorage {
   }
 
   /**
-   * Whether the backlog may grow. It stays below `bytesMax`, and leaves at least as much disk space free as it uses,
-   * besides the reserve.
+   * Whether more log entries may be kept for absent replicas. They must use less than `bytesMax`, and less than the
+   * disk space that is still free beyond `reserveBytes`.
    */
   hasFreeSpace(): boolean {
     const { directory, bytesMax } = this.#options

@@ -45,7 +45,10 @@ export class LogJournal implements JournalStorage {
   reservedTime: number
   timeFloorMs: number
   version: number
-  /** Whether the log contained neither a partition state nor a store sequence when it was opened. */
+  /**
+   * Whether the journal contained neither a partition's state nor a sequence number of the record store when it was
+   * opened.
+   */
   readonly isEmpty: boolean
   committedLsn = 0
   /** Whether the log was found corrupt at startup. `openStrongDisk` sets it after the replay. */
@@ -58,17 +61,17 @@ export class LogJournal implements JournalStorage {
   readonly #records: JournalRecords
   #begin = 0
   #syncing = 0
-  /** The store sequence that was logged last. */
+  /** The record store's sequence number, as last written to the journal. */
   #sequence: number
   #syncedSequence: number
   /**
-   * The record store whose sequence numbers this journal logs. `undefined` until `compare` has checked the store and,
-   * for a corrupt log, until `markRecovered`.
+   * The record store whose sequence numbers this journal logs. It is `undefined` until `compare` has checked the store
+   * for lost writes. If the journal is corrupt, it stays so until `markRecovered`.
    */
   #store: StoreSequences | undefined
   /**
-   * The record store, kept here instead of in `#store` while the log is corrupt. Its sequence numbers may be logged
-   * only after the partitions have been saved as damaged (`markRecovered`).
+   * The record store, kept here instead of in `#store` while the journal is corrupt. Its sequence numbers may be logged
+   * only once the journal has marked the partitions as damaged (see `markRecovered`).
    */
   #heldStore: StoreSequences | undefined
 
@@ -85,18 +88,19 @@ export class LogJournal implements JournalStorage {
     this.reservedTime = replay.reservedTime
     this.timeFloorMs = replay.timeFloorMs
     this.hadPowerLoss = log.lostUnsynced || replay.hadPowerLoss
-    // Record the power loss in the same commit as the first other record, because after that commit the log stops
-    // reporting `lostUnsynced`.
+    // Write the power loss to the journal now, so that it is part of the first commit. After that commit,
+    // `log.lostUnsynced` would not reveal the power loss to the next start.
     if (log.lostUnsynced) this.#recordPowerLoss(true)
     this.#stored = [...replay.result()]
     this.isEmpty = this.#stored.length === 0 && replay.storeSequence === undefined
-    // A version 1 log may not contain the synced sequence, but a clean shutdown has fsynced everything.
+    // A version 1 journal may not record up to which sequence number the record store was fsynced. After a clean
+    // shutdown, all of the store's writes were.
     this.#syncedSequence = replay.syncedSequence ?? (this.hadPowerLoss ? 0 : this.#reachedSequence)
   }
 
   /**
-   * The sequence that the store is known to have reached, or 0 if the logged value is `MAX_SAFE_INTEGER`, which carries
-   * no information.
+   * The sequence number that the record store is known to have reached. It is 0 if the journal records
+   * `MAX_SAFE_INTEGER`, which stands for an unknown number.
    */
   get #reachedSequence(): number {
     return this.#sequence === Number.MAX_SAFE_INTEGER ? 0 : this.#sequence
@@ -113,8 +117,8 @@ export class LogJournal implements JournalStorage {
       wasRepaired,
     )
     if (this.isDamaged) {
-      // The log is corrupt, so append nothing yet. If the process crashed before the partitions are saved as damaged,
-      // any new record could hide the corruption from the next start.
+      // The journal is corrupt, so append nothing until the partitions have been marked as damaged in it. If the
+      // process crashed in between, an appended record could hide the corruption from the next start.
       this.#heldStore = store
       return loss
     }
@@ -185,7 +189,10 @@ export class LogJournal implements JournalStorage {
     this.#records.end()
   }
 
-  /** The store sequence that was logged last. Later writes in the store may come from entries that the log has lost. */
+  /**
+   * The record store's sequence number, as last written to the journal. Later writes in the store may come from entries
+   * that the journal has lost.
+   */
   get storeSequence(): number {
     return this.#sequence
   }
@@ -252,8 +259,8 @@ export class LogJournal implements JournalStorage {
   }
 
   /**
-   * Logs the store's sequence, ignoring transient errors. Even on a full disk, the records that the log has already
-   * accepted must be committed.
+   * Writes the record store's sequence number to the journal, ignoring transient errors such as a full disk. Such an
+   * error must not prevent committing the records that are already appended.
    */
   #tryRecordSequence(): void {
     try {
@@ -271,8 +278,8 @@ export class LogJournal implements JournalStorage {
   }
 
   /**
-   * Logs the store's sequence and fsyncs the log. Afterwards, all writes that the store had at the call come from
-   * entries that survive a power loss.
+   * Writes the record store's sequence number to the journal, and fsyncs the journal. Afterwards, every write that the
+   * store had at the call comes from a journal entry that survives a power loss.
    */
   async syncStoreSequence(): Promise<void> {
     this.#recordSequence()
@@ -286,8 +293,8 @@ export class LogJournal implements JournalStorage {
   }
 
   commit(): void {
-    // Log the record store's sequence number only when this commit has other new records. Only such records can declare
-    // more entries as applied, so otherwise the logged number is still sufficient.
+    // Log the record store's sequence number only if this commit has other journal records. Without new records, the
+    // journal marks no further entries as applied, so the number that was logged last still suffices.
     if (this.lsn !== this.committedLsn) this.#tryRecordSequence()
     this.#log.commit()
     this.committedLsn = this.lsn

@@ -19,8 +19,8 @@ const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.hi
 
 /**
  * Searches a standalone node's store for a record that is too long to send between nodes, so that `RunningNode` can
- * reject joins while one exists. An embedding program may have stored it, or a node with a high `--value-bytes-max`.
- * Cluster members accept no such write, so one search that finds nothing is enough.
+ * reject joins while one exists. Such a record may come from a program that embeds the store, or from a node with a
+ * high `--value-bytes-max`. Cluster members accept no such write, so one search that finds nothing is enough.
  */
 export class LongRecordCheck {
   readonly #store: Store
@@ -55,8 +55,8 @@ export class LongRecordCheck {
   }
 
   /**
-   * Finds an oversized record that a snapshot has run into, and passes its description to `onRefusal`. Such a record
-   * exists in a cluster if an earlier release let other nodes join.
+   * Call this when a snapshot contains a record that is too long to send. It searches for the record, and passes a
+   * description to `onRefusal`. A cluster can have such a record if an earlier release let nodes join despite it.
    */
   report(onRefusal: (refusal: string) => void): void {
     if (this.#search !== undefined) return

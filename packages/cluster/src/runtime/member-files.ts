@@ -7,10 +7,10 @@ import { combinedStats } from './combined-stats.js'
 import type { MemberMarkerWriter } from './member-marker.js'
 import type { StrongDisk } from './open-strong-disk.js'
 
-/** One step of verifying a member's files. */
+/** A progress report from verifying a member's files: the bytes checked since the previous report. */
 export interface CheckedBytes {
   readonly bytes: number
-  /** Description of the corruption that this step found, if any. */
+  /** Description of the corruption found since the previous progress report, if any. */
   readonly damage?: string | undefined
 }
 
@@ -43,7 +43,7 @@ export interface MemberFilesDeps {
   readonly wake: () => void
 }
 
-/** Bytes per step of the journal check, which runs on the main thread. */
+/** Number of journal bytes to verify before yielding, because the verification runs on the main thread. */
 const journalStepBytes = 256 << 10
 /** Interval for checking whether the corrupt multi-master records have been replaced. */
 const checkEveryMs = 200
@@ -83,7 +83,8 @@ export class MemberFiles {
   get damage(): MemberDamage {
     const { strong, node } = this.#deps.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
-    // Report at least one partition until the affected partitions are identified and the corrupt blocks are gone.
+    // While healing is in progress, report at least one damaged partition, even if the affected partitions are not
+    // identified yet or only the removal of corrupt SSTable blocks remains.
     const isBusy =
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
@@ -107,7 +108,10 @@ export class MemberFiles {
     return node.strong?.distrust(partitions) ?? false
   }
 
-  /** Starts the multi-master replica comparison with this id, unless it has started, and returns its progress. */
+  /**
+   * Starts the scrub with this id, which compares the replicas of multi-master buckets, unless it has already started.
+   * Returns its progress.
+   */
   compareBuckets(id: string): ReplicaScrubProgress | undefined {
     this.#deps.wake()
     return this.#deps.node.node?.repair.scrub(id)
@@ -141,8 +145,8 @@ export class MemberFiles {
     const { disk, state, markerWriter } = this.#deps
     const { damages } = disk.storage
     const known = damages.size
-    // Skip corrupt journal segments that are already listed in `damages`, because recovering the journal's records
-    // repairs them too.
+    // Skip corrupt journal segments that were reported earlier (`damages`). The recovery that those reports triggered
+    // repairs the segments too.
     const journalDamages = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
     const manifestDamages = [...journalDamages, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
     this.#manifestDamage = manifestDamages.find(({ isHealed }) => isHealed !== true)?.message
@@ -157,7 +161,10 @@ export class MemberFiles {
     }
   }
 
-  /** Verifies the journal in steps. `known` is the number of corruptions that were known before the check. */
+  /**
+   * Verifies the journal's checksums, yielding periodically. `known` is the number of corruptions that were known
+   * before the check.
+   */
   *#checkJournal(known: number): Generator<CheckedBytes> {
     const { disk, node, wake } = this.#deps
     const { damages } = disk.storage
@@ -181,8 +188,8 @@ export class MemberFiles {
   onStateEvent({ name, details }: StoreEvent): void {
     const { node, disk, event } = this.#deps
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
-    // A truncated log counts as corruption only if there was no power loss. Writes that a power loss drops are restored
-    // by regular anti-entropy.
+    // A truncated write-ahead log counts as corruption only if there was no power loss. Regular anti-entropy restores
+    // the writes that a power loss drops.
     if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
     event('store-damaged', { where: `${details.file} at offset ${details.offset}` })
     node.node?.repair.refetchAll()
@@ -202,7 +209,8 @@ export class MemberFiles {
         rewriteMeta()
         await state.healing!.discardDamagedLog()
       } finally {
-        // Refetch even after a failed attempt, which may also have dropped writes.
+        // Fetch the multi-master records from other replicas even if removing the corruption failed, because a failed
+        // attempt may have dropped writes too.
         if (!this.#isClosed) node.node?.repair.refetchAll()
         wake()
       }

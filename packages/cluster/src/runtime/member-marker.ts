@@ -48,8 +48,8 @@ export function writeMemberMarker(directory: string, marker: MemberMarker, flush
 }
 
 /**
- * Keeps the `MEMBER` file up to date, by which a start detects that the state store has lost writes. The file is not
- * fsynced, because a stale one merely detects fewer lost writes.
+ * Keeps the `MEMBER` file up to date. At startup, the node compares the sequence number in that file with its state
+ * store's, to detect lost writes. The file is not fsynced, because a stale one merely detects fewer lost writes.
  */
 export class MemberMarkerWriter {
   readonly #directory: string
@@ -92,8 +92,8 @@ export class MemberMarkerWriter {
 
   #begin(): void {
     this.#cancelTimer = undefined
-    // Ignore errors: other callers that wait for the store's fsync report its failure, and a full disk leaves the older
-    // `MEMBER` file in place.
+    // Errors can be ignored. If the store's fsync fails, its other callers report that. If the disk is full, the older
+    // `MEMBER` file stays in place.
     this.#writing = this.#writing.then(() => this.#write()).catch(() => {})
   }
 

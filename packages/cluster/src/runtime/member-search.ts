@@ -7,8 +7,8 @@ import type { PeerTransport } from './peer-transport.js'
 
 const searchMs = 1000
 /**
- * While the node sees a majority and no dead member, it probes all `--join` addresses only once in this many search
- * rounds.
+ * While the node sees a majority and no dead member, it probes the entire `--join` list only once in this many searches
+ * for disconnected members.
  */
 const stableRounds = 5
 
@@ -33,7 +33,8 @@ export interface MemberSearchDeps {
 export class MemberSearch {
   readonly #deps: MemberSearchDeps
   /**
-   * Members at whose address an unrelated node has responded, while that node is being told which member was expected.
+   * Members whose address turned out to belong to an unrelated node. Each is listed while this node is telling that
+   * node which member it expected.
    */
   readonly #notifying = new Set<NodeId>()
   /** The member that last responded at each `--join` address. */

@@ -12,8 +12,8 @@ interface PendingRequest {
 }
 
 /**
- * Limits on running requests. They are well below `requestsInFlightMax` and `peerBytesMax`, which leaves capacity for
- * requests from other nodes.
+ * Limits on this process's multi-master requests in flight. They are well below `requestsInFlightMax` and
+ * `peerBytesMax`, which leaves capacity for requests from other nodes.
  */
 const runningMax = 1024
 const runningBytesMax = 4 << 20

@@ -36,8 +36,8 @@ export abstract class NodeRequests {
   /** Wakes the node, so that it does its pending work after the current event loop iteration. */
   protected abstract readonly wake: () => void
   /**
-   * Clock reading shared by consecutive commands, taken when the first was submitted. Clear it in each event loop turn,
-   * and for each received frame.
+   * Cached current time, so that consecutive commands need not each read the clocks. The subclass must clear it in each
+   * event loop iteration, and for each received frame.
    */
   protected submittedAt: Now | undefined
   readonly #clock: () => number
@@ -149,8 +149,8 @@ export abstract class NodeRequests {
   }
 
   /**
-   * Finishes a command that ran directly on this leader after `strong.beginHere`. The command's bytes must not change,
-   * because it runs again if the leader changes before the commit.
+   * Finishes a command that the caller ran directly on this node, as the partition's leader, after `strong.beginHere`.
+   * The command's bytes must not change, because it runs again if the leader changes before the commit.
    */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()

@@ -26,7 +26,7 @@ export interface StoresNode {
 }
 
 export interface DiskOrigin {
-  /** Whether the record store was in use standalone, before there was a journal. */
+  /** Whether the record store is already open because the node has been running standalone, without a journal. */
   readonly isAdopted: boolean
   /** Whether the node is joining, and will get its records from other members. */
   readonly isEmpty: boolean
@@ -225,8 +225,8 @@ export class NodeStores {
 }
 
 /**
- * Hands control of the store's catalog (its index and history settings) to the cluster and persists that, so that the
- * next open does not treat the store as standalone. Returns the latest hybrid time that the store has used.
+ * Hands control of the store's catalog (its index and history settings) to the cluster, and persists the handover, so
+ * that the next open does not treat the store as standalone. Returns the latest hybrid time that the store has used.
  */
 async function handOverCatalog({ catalog }: Store): Promise<number> {
   const time = catalog?.handOver() ?? 0

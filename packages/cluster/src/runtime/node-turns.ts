@@ -1,12 +1,13 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 /**
- * Maximum number of event loop iterations by which the node defers processing its pending work while input keeps
- * arriving. More would bring no gain.
+ * While input keeps arriving, the node defers its pending work by up to this many event loop iterations, to batch more
+ * commands. A higher limit would bring no gain.
  */
 const delaysMax = 4
 /**
- * Maximum time by which the node defers processing its pending work, because all responses wait for that processing.
+ * Maximum time by which the node defers its pending work to batch more input. It is short, because deferring delays all
+ * responses.
  */
 const delayMsMax = 2
 

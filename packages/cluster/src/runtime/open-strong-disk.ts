@@ -138,16 +138,16 @@ async function openRecords(
     ...(hasOtherCopies === true && { repairs: true }),
   }
   const sequenceMax = storage.storeSequence
-  // Roll the store back to the sequence number in the journal only after a power loss. Do not if the journal is
-  // corrupt, because the store may then have the only local copy of some entries' writes.
+  // Roll the store back to the sequence number in the journal only after a power loss. Skip the rollback if the journal
+  // is corrupt, because the store may then have the only local copy of some entries' writes.
   if (!storage.hadPowerLoss || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
   try {
     return await open({ ...options, sequenceMax })
   } catch (error) {
     if (!hasCode(error, 'CASKADE_TOO_OLD')) throw error
   }
-  // The store's tables contain writes beyond `sequenceMax`. Either a repair put them there, or the journal has lost
-  // fsynced records.
+  // The rollback failed, because the store's SSTables contain writes beyond the sequence number in the journal. Either
+  // a repair put them there, or the journal has lost fsynced records.
   const records = await open(options)
   if (records.healing?.wasRepaired !== true) {
     storage.isDamaged = true

@@ -36,7 +36,7 @@ export class PeerLink {
   /** The highest protocol that the peer supports. */
   readonly highest: number
   receivedAtMs = performance.now()
-  /** Time spent sending since the last byte was received. */
+  /** How long this node has kept sending on the connection without receiving a byte. */
   #silentMs = 0
   #checkedAtMs = 0
   readonly #socket: Socket
@@ -85,8 +85,8 @@ export class PeerLink {
   }
 
   /**
-   * Closes the connection if nothing has been received for `silenceMaxMs` of sending. Call it before each send. TCP
-   * alone would keep retransmitting for many minutes, with growing pauses.
+   * Closes the connection if this node has kept sending for `silenceMaxMs` without receiving a byte. Call it before
+   * each send. TCP alone would keep retransmitting for many minutes, with growing pauses.
    *
    * A pause of this process counts as at most 500 ms, because bytes that arrived meanwhile have not been read yet.
    */

@@ -15,8 +15,8 @@ export interface PeerCredential {
   readonly secret: string
   readonly isTls: boolean
   /**
-   * Restricts the credential to a rolling upgrade: it is valid only between members of the same cluster, and only while
-   * neither the cluster's protocol nor the caller's highest protocol exceeds this one.
+   * Restricts the credential to a rolling upgrade. It is then valid only between members of the same cluster, and only
+   * while both the cluster's protocol version and the caller's highest supported version are at most this number.
    */
   readonly upToProtocol?: number
 }

@@ -328,8 +328,8 @@ export class PeerTransport {
     if (peer.link !== undefined || peer.waiting.length === 0) return
     if (isPeerDialing) this.#dialSoon(peer)
     else {
-      // Report that frames may arrive if the send queue was full, because the layer above has then held frames back and
-      // will send them later.
+      // No queued frame has left this node. But if the queue was full, the layer above has held further frames back and
+      // will send them later, so report that frames may still arrive (`wasSent`).
       const wasSent = peer.waitingBytes >= this.#options.peerBytesMax
       this.#dropQueued(peer)
       if (!isBulk) this.#options.sink.disconnected(id, wasSent)
@@ -394,8 +394,8 @@ export class PeerTransport {
   }
 
   /**
-   * Exchanges node info with the node at this address. `misses` is the missing member that this node expects there (see
-   * `MemberNodeInfo`).
+   * Exchanges node info with the node at this address. `misses`, if given, is the unreachable member that this node
+   * expected at the address (see `MemberNodeInfo`).
    */
   async exchangeNodeInfo(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<PeerInfo> {
     const cluster = ofAnyCluster && { clusterId: undefined }
@@ -512,7 +512,7 @@ export class PeerTransport {
         if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return
         peer.link = undefined
-        // Redial, to find out quickly whether the peer's process has exited.
+        // Reconnect, because a refused connection quickly reveals that the peer's process has exited.
         if (!isBulk && this.#options.addressOf(id) !== undefined) this.#dialSoon(peer)
       },
     })
@@ -524,7 +524,7 @@ export class PeerTransport {
     if (!isBulk) sink.present(id)
     const { waiting } = peer
     this.#dropQueued(peer)
-    // The protocol may have been raised during the handshake.
+    // Close the connection if the cluster's protocol was raised during the handshake beyond what the peer supports.
     if (link.highest < this.#protocol) link.close()
     else for (const frame of waiting) link.send(frame)
   }

@@ -198,7 +198,7 @@ export interface RunningNodeSink {
   event(name: string, details: Readonly<Record<string, string | number>>): void
   /** Receives the engine events of the store that holds the node's own state and the multi-master buckets. */
   stateEvent?(event: StoreEvent): void
-  /** Reports what `open` is currently waiting for. The text before the first colon contains no addresses. */
+  /** Reports what `open` is currently waiting for. Any addresses in `reason` come after its first colon. */
   waits?(reason: string): void
   /** Called with each topology that the node adopts, in epoch order. The first call may come before `open` resolves. */
   adopted?(topology: Topology): void

@@ -360,9 +360,9 @@ export class RunningNode extends NodeRequests {
     }
     await this.#openDisk()
     await this.#startMember(step.do === 'found' ? foundedTopology(step.founding) : undefined)
-    // Wait until the strong partitions are running. Once this node reports itself as a member, the other bootstrapping
-    // nodes start the cluster too, so its membership must be on disk first. Clients need `strong` too: without it,
-    // their messages and requests would reach no other node.
+    // Wait until the strong partitions are running (`strong`), for two reasons. As soon as this node reports itself as
+    // a member, the other bootstrapping nodes start the cluster too, so its membership must be on disk first. And until
+    // then, clients' messages and requests would reach no other node.
     while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
@@ -467,8 +467,9 @@ export class RunningNode extends NodeRequests {
     // The first joining node may run the previous release, so a new cluster starts with a protocol that the joining
     // node supports.
     const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // Some features that the store already uses, such as collections, change history or eviction, and a non-default
-    // replication factor each need a minimum protocol. A joining node that does not support that protocol is rejected.
+    // A minimum protocol is needed by some features that the store may already use (collections, change history,
+    // eviction), and by a non-default replication factor. A joining node that does not support that protocol is
+    // rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
@@ -607,7 +608,7 @@ export class RunningNode extends NodeRequests {
 
   /**
    * Starts turning this standalone node into a cluster member. `joinedId` is the id of the cluster to join. Without it,
-   * the node begins a cluster with its own id.
+   * the node starts a new cluster under the cluster id that it generated at startup.
    */
   #leaveStandalone(joinedId?: string): void {
     this.#isStandalone = false
@@ -633,8 +634,8 @@ export class RunningNode extends NodeRequests {
   }
 
   async #beginJournals(): Promise<void> {
-    // Clients are blocked from here on. Check for oversized records again, because clients may have written some since
-    // the last search.
+    // Clients cannot write from here on. Search the store again for records that are too long to replicate, because
+    // clients may have written some since the last search.
     const isJoined = this.#seeds.size === 0 && this.#earlyFrames.length > 0
     if (isJoined && (this.#options.valueBytesMax ?? 0) + keyBytesMax > clusterRecordBytesMax) {
       const refusal = await this.#longRecordCheck.check()
@@ -652,9 +653,9 @@ export class RunningNode extends NodeRequests {
   // Joining a cluster, catching up after a restart, and transferring leadership before a stop
 
   /**
-   * Makes a standalone node that was never written to join the cluster of these members, optionally replacing the
-   * member `replaces`. Resolves when the join has started. The node is a member once it has a `topology`, and
-   * `joinRefusal` reports if it cannot become one.
+   * Makes this standalone node join the cluster of these members, optionally replacing the member `replaces`. The
+   * node's store must never have been written to. Resolves when the join has started. The node is a member once it has
+   * a `topology`, and `joinRefusal` reports if it cannot become one.
    *
    * @throws RangeError if this node is already in a cluster, or has records or users.
    * @throws RangeError if no member responds, the number of partitions differs, or the contacted node cannot accept
@@ -686,8 +687,8 @@ export class RunningNode extends NodeRequests {
 
   /**
    * Transfers leadership of this node's partitions to other replicas. Call it before `close`. During the first half of
-   * `timeoutMs` (milliseconds), it transfers a few partitions at a time, and then all the rest. Resolves when it is
-   * done, at the timeout, or when `signal` is aborted.
+   * `timeoutMs` (milliseconds), it transfers a few partitions at a time. After that, it transfers all remaining ones at
+   * once. Resolves when it is done, at the timeout, or when `signal` is aborted.
    */
   async handOver(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     for (const hasTime of [true, false])

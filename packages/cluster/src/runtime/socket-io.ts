@@ -24,8 +24,8 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
   const bufferField = named('kBuffer')
   const callbackField = named('kBufferCb')
   const handle = inner._handle
-  // The `data` listener is the fallback. It also receives bytes that the stream has already buffered, which are emitted
-  // before the next read.
+  // The `data` listener is the fallback if Node lacks the private fields used below. It also receives any bytes that
+  // the stream has already buffered, which Node emits before the next read from the socket.
   socket.on('data', (chunk: Buffer) => onBytes(chunk, chunk.length))
   if (bufferField === undefined || callbackField === undefined || typeof handle?.useUserBuffer !== 'function') return
   inner[bufferField] = shared

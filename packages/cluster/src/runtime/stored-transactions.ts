@@ -7,7 +7,7 @@ import { WriteCursor } from '../strong/journal/write-list.js'
 import { hiddenKeys } from './engine-strong-store.js'
 
 /**
- * Resolves the unfinished transactions in a cluster member's records that are opened standalone, such as a backup. Each
+ * Resolves the unfinished transactions in a cluster member's store that is opened standalone, such as a backup. Each
  * transaction ends as the cluster's leaders would have ended it, and its internal lock and outcome records are removed.
  * Idempotency tokens stay, because a standalone node uses them too.
  */
@@ -43,7 +43,8 @@ export function endStoredTransactions(store: Store): void {
 
 /**
  * Whether a partition has yet to apply a transaction's writes, which is the case if any written key is still locked.
- * Not all of them need to be, because a lock names a collection's root record but not its B-tree pages.
+ * One locked key is enough, because some written keys are never locked: a lock names a collection's root record but not
+ * its B-tree pages.
  */
 function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
   for (const cursor = new WriteCursor().begin(writes); cursor.next(); )

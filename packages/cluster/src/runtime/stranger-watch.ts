@@ -10,8 +10,8 @@ import { noopSink, PeerTransport } from './peer-transport.js'
 export interface StrangerMark {
   readonly isSet: boolean
   /**
-   * Sets the flag, after which the node serves no clients. `caller` describes which node called, and which member it
-   * expected.
+   * Sets the flag that this node occupies the address of another cluster's member, after which it serves no clients.
+   * `caller` describes which node connected, and which member it expected.
    */
   set(caller: string): void
   /** Clears the flag, once the node has found its cluster. */
@@ -36,7 +36,10 @@ const listenAgainMs = 1000
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
   readonly #own: () => ClusterAffiliation | undefined
-  /** Calls seen from protocol 5 nodes, keyed by node id, process id and whether the call was authenticated. */
+  /**
+   * Incoming connections seen from protocol 5 nodes, keyed by node id, process id and whether the connection was
+   * authenticated.
+   */
   readonly #calls = new Set<string>()
 
   /** `own` returns this node's cluster, or `undefined` while the node is joining one. */
@@ -55,10 +58,11 @@ export class StrangerWatch {
   }
 
   /**
-   * Handles a connection from a protocol 5 member of another cluster, which disconnects before authenticating if it
-   * reaches an unexpected node. Such an unauthenticated call counts as evidence that this node has a member's address
-   * only if there is no secret, or if the same process has also authenticated itself. That process does so at startup,
-   * with an identity check at each member's address.
+   * Handles a connection from a protocol 5 member of another cluster, which may show that this node occupies the
+   * address of one of that cluster's members. Such a caller disconnects before authenticating if it reaches an
+   * unexpected node. The connection therefore counts as evidence only if no secret is configured, or if the same
+   * process has authenticated on another connection. It does so at startup, when it checks which node is at each
+   * member's address.
    */
   onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
     const own = this.#own()
@@ -74,15 +78,16 @@ export class StrangerWatch {
 
   #mark(caller: string): void {
     const { stranger, listen } = this.#options
-    // Never flag a node that listens on a randomly assigned port. The port may have been a member's, but no operator
-    // gave this node that address.
+    // Never flag a node that listens on a randomly assigned port as occupying another cluster's address. The port may
+    // have been a member's, but no operator gave this node that address.
     if (listen.port !== 0 && stranger?.isSet === false) stranger.set(caller)
   }
 }
 
 /**
- * Detects whether another cluster expects a member at this node's address, for a node that serves standalone because
- * its peer port was in use. Listens on that port as soon as it is free, until `signal` is aborted.
+ * Detects whether another cluster expects a member at this node's address. It is meant for a node that serves
+ * standalone because its peer port was in use at startup. Listens on that port as soon as it is free, until `signal` is
+ * aborted.
  */
 export async function watchPeerPort(options: StrangerWatchOptions, signal: AbortSignal): Promise<void> {
   const watch = new StrangerWatch(options, () => ({ clusterId: '', members: [] }))

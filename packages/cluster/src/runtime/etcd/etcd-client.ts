@@ -68,8 +68,8 @@ export class EtcdClient {
   }
 
   /**
-   * Returns the `EtcdKey` of a cluster. `input` must run its argument as an input of the node's state machine, passing
-   * the current time.
+   * Returns the `EtcdKey` of a cluster. Each etcd response is delivered through `input`, which must call its argument
+   * with the current time, like any other event of the node's state machine.
    */
   keyOf(clusterId: string, input: (call: (now: Now) => void) => void): EtcdKey {
     const response = async (request: Promise<KeyContent>, reply: (response: KeyResponse, now: Now) => void) => {
@@ -150,8 +150,8 @@ export class EtcdClient {
       const response = await connection.call('/etcdserverpb.Auth/Authenticate', credentials(user, password))
       connection.metadata.token = tokenOf(response)
     } catch (error) {
-      // As etcdctl does, ignore that authentication is disabled, so that clients can get passwords before etcd requires
-      // them.
+      // Continue if etcd has authentication disabled, as etcdctl does. An operator can then configure the clients'
+      // passwords before enabling authentication.
       if (!(error as Error).message.includes('authentication is not enabled')) throw error
     }
     return connection
