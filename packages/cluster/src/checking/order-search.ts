@@ -149,7 +149,8 @@ export class OrderSearch {
       const { command, result } = this.#answered[i]!
       const next = this.#next(value, command, result)
       if (next === undefined) continue
-      // Skip this operation if it leaves the same value without the assumed unanswered commands.
+      // Some unanswered commands are assumed to have run before this operation. Skip the operation if it produces the
+      // same value without them, because the assumption is then unnecessary.
       if (value !== state.value && next === this.#next(state.value, command, result)) continue
       this.#add({ first: state.first, ahead: [...state.ahead, i], value: next, assumed })
     }

@@ -60,7 +60,10 @@ export class CheckedPartition {
   readonly #refused = new Set<string>()
   /** For each node, the id of its last acknowledged write. */
   readonly #written = new Map<MemberNumber, number>()
-  /** Operations that overtook an earlier operation of the same node, which has to be retried at another leader. */
+  /**
+   * Ids of operations that ran ahead of an earlier operation from the same node, because the earlier one must be
+   * retried at another leader. Acknowledging one of them as a write is an ordering violation.
+   */
   readonly #overtaking = new Set<number>()
 
   constructor(number: number, owners: readonly MemberNumber[], { isValidNextReplicaSet }: StrongModules) {
@@ -71,7 +74,10 @@ export class CheckedPartition {
 
   // Changes to the partition's configurations, in place of the cluster topology
 
-  /** Appends a configuration with the next term. Does nothing if the replica change is invalid (rule 6). */
+  /**
+   * Appends a configuration with the next term. Does nothing if the change of replicas is invalid (rule 6 of
+   * docs/cluster/strong.md).
+   */
   addConfig(leader: MemberNumber, owners: readonly MemberNumber[]): void {
     if (!this.#isValidNextReplicaSet(this.partitionConfigs, owners)) return
     this.partitionConfigs = [
@@ -146,8 +152,8 @@ export class CheckedPartition {
   }
 
   /**
-   * Checks ordering for an operation that will be retried at another node: no later write of the same client that ran
-   * before the retry may be acknowledged.
+   * Checks the order of writes when operation `id` must be retried at another node. Later writes of the same client
+   * would take effect before the retry, so none that has already been submitted may be acknowledged.
    */
   #expectNoLater(id: number): void {
     if ((this.#written.get(memberOf(id)) ?? 0) > id) throw new Violation(`operation ${id} runs after later ones`)

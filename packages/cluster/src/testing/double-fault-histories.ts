@@ -80,7 +80,8 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
   }
 
   for (let round = 0; round < 4; round++) {
-    // Aim at the key indexes where the intact replica may change, so that a repair needs two sources.
+    // Damage the keys around multiples of 10, where the replica that holds the undamaged copy may change. Repairing
+    // such a range then needs records from two replicas.
     const borders = Array.from({ length: 1 + random.below(4) }, () => 10 * random.between(1, holders.length))
     for (const index of [...borders, borders[0]!])
       for (const member of random.shuffled(owners))

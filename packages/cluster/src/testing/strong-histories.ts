@@ -333,7 +333,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.start(first!)
     history.appoint(1)
     history.work(300, [1, 2])
-    // Member 1 has yielded to member 2, which must learn of its appointment.
+    // Member 2 has replaced member 1 as leader. Give member 2 the topology that says so.
     history.syncTopology(second!)
     history.work(400, [1, 2])
     if (first!.store.contents(1).a === undefined) throw new Violation('a write was given up that member 2 had')
@@ -507,8 +507,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(250, [1, 3], isAppend)
     history.appoint(2)
     history.work(250, [2, 3])
-    // Members 2 and 3 both keep the entry of term 2. But if they lose the entry of term 4, member 1's entry of term 3
-    // looks newer.
+    // After the power losses, members 2 and 3 still have the entry of term 2. If they have lost the entry of term 4,
+    // however, member 1's journal looks newer than theirs, because it has an entry of term 3.
     history.restartMachine(2, 0)
     history.restartMachine(3, 0.5, 0)
     history.appoint(2)

@@ -79,13 +79,14 @@ const sweepMs = 100
  */
 const keepaliveTtlMs = 2000 + sweepMs
 /**
- * Time within which a finished transaction's outcome record is removed (rule 6), plus the five timer intervals
- * (`sweepMs`) that a leader needs to visit all its partitions.
+ * Time within which the record that stores a finished transaction's outcome is removed (rule 6 of
+ * docs/cluster/transactions.md). It includes the five timer intervals (`sweepMs`) that a leader needs to visit all its
+ * partitions.
  */
 const outcomeRemovalMs = 1500 + 5 * sweepMs
 /**
  * Age of a transaction's stored outcome at which a leader resends the transaction's writes itself, without waiting for
- * the coordinator (rule 7).
+ * the coordinator (rule 7 of docs/cluster/transactions.md).
  */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
@@ -98,8 +99,9 @@ function isWithdrawal(keepalive: Uint8Array): boolean {
 }
 
 /**
- * Scans all keys of the partition that executes the transaction (`home`), which locks them. If the scan and point reads
- * disagree, it writes an invalid value instead of throwing, because only an execution that commits must be consistent.
+ * Scans all keys of the partition that executes the transaction (`home`), which locks them, and compares the result
+ * with point reads. On a mismatch it writes an invalid value rather than throwing. The test then fails only if this
+ * execution commits, because an aborted one may see inconsistent data.
  */
 function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
   const listed = Array.from(storedKeys(records, {}), ({ key }) => Buffer.from(key).toString('latin1'))
@@ -133,8 +135,8 @@ export class TransactionWorld implements ListCluster {
   #delayMaxMs: number
   #isHealed = false
   /**
-   * Number of messages that withdraw a keepalive (rule 16 of docs/cluster/transactions.md), and that were sent but are
-   * lost or still in flight.
+   * Number of keepalive withdrawals that were lost or are still in flight. A withdrawal cancels the keepalive of a long
+   * transaction (rule 16 of docs/cluster/transactions.md).
    */
   #undeliveredWithdrawals = 0
   /** For each partition, the time of the last leader change in the topology. */
@@ -251,9 +253,9 @@ export class TransactionWorld implements ListCluster {
   }
 
   /**
-   * Creates the simulated worker thread for offloaded commands, which knows only each command's first key in advance.
-   * Its size limits are so high that no B-tree pages are written ahead of the commit, because nothing in this test
-   * deletes orphaned pages.
+   * Creates the simulated worker thread for commands that are offloaded from the leader. The thread knows only each
+   * command's first key in advance. Its size limits are high, so that it writes no B-tree pages before the commit. Such
+   * pages could be orphaned, and nothing in this test would delete them.
    */
   #largeRunner({ store }: TransactionMember): LargeRunner {
     const sizes = { stagedBatchBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
@@ -505,7 +507,8 @@ export class TransactionWorld implements ListCluster {
     if (token === '' && keys.every((key) => partitionOf(key) === partition))
       member.partitions.submit(new Command(asker, 0, partition, bytes, writes, deadlineMs), now)
     else {
-      // Some commands declare only their first key in advance.
+      // Let about a quarter of the transactions declare only their first key, so that their other keys become known
+      // only during execution.
       const hasOtherKeys = bytes.length % 4 === 0
       member.partitions.transact(
         {

@@ -128,7 +128,7 @@ export interface DatabaseEnv {
   /** Returns whether the key exists, reflecting all writes acknowledged before the call. */
   has(key: Uint8Array): Promise<boolean>
 
-  // The following steps read and write atomically, at the leader of their keys.
+  // The following methods read and write atomically, on the node that leads the partition of the affected keys.
 
   /** Runs `workOnIndex` until all keys are processed, and resolves to the record keys that it reported. */
   work(work: IndexWork): Promise<Uint8Array[]>

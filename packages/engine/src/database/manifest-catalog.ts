@@ -60,7 +60,8 @@ export class ManifestCatalog implements StoreFeatures {
     this.#state = host.initialState
     const env = new StoreEnv(host.store, runtime, {
       plain: host.plain,
-      // Present stale indexes as unbuilt until `#finishStart` has persisted their reset.
+      // If the indexes may not match the records, report them as unbuilt, even before `#finishStart` has persisted that
+      // they must be rebuilt.
       catalog: () =>
         this.#state?.hasStaleIndexes === true ? withIndexesReset(this.value!, runtime.random()) : this.value,
       admit: () => {
@@ -108,8 +109,8 @@ export class ManifestCatalog implements StoreFeatures {
     const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
     this.#activate(latest, lastCommit)
     const { isReadOnly, store } = this.#host
-    // Date the start two hybrid clock ticks early. A cursor issued immediately can lie up to two ticks before now, and
-    // would otherwise be rejected as dating from when the store was down.
+    // Record the store's start time as two hybrid clock ticks before now. A cursor issued immediately can be up to two
+    // ticks old, and would otherwise be rejected as dating from when the store was down.
     const began = hybridTimeOf(store.clock.now()) - 2
     if (!isReadOnly) this.#pendingStart = { from: this.latest, began, mayHaveLost }
     this.#bestEffort(() => this.#finishStart())
@@ -170,8 +171,8 @@ export class ManifestCatalog implements StoreFeatures {
     }
     this.#persist({ ...state, value })
     this.#pendingStart = undefined
-    // Remove the previous process's shared memory (`HistoryWitness`) only once the manifest durably names the new one.
-    // Until then, the next open needs the old one to detect lost writes.
+    // The previous process left in shared memory how far its history readers had read (`HistoryWitness`). The next open
+    // needs that to detect lost writes, so remove it only once the manifest durably refers to this process's memory.
     this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
@@ -188,8 +189,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Records a span in `history.ahead` if commit timestamps are ahead of the clock, so that backups offer no restore
-   * point in that span.
+   * If commit timestamps are ahead of the clock, records the affected period in `history.ahead`, so that backups offer
+   * no restore point in that period.
    */
   #recordClockLead(): void {
     const history = this.value?.history

@@ -86,8 +86,8 @@ const retryMs = 1000
 const sharedPauseMsMax = 1000
 const slowShare = 0.01
 /**
- * A task with the pace `slow` rests only after this many milliseconds of work. Each scan first sorts what was written
- * since the previous scan, so scans are cheaper in bursts.
+ * A task with the pace `slow` pauses only after this many milliseconds of work. Working in bursts is cheaper, because
+ * each range scan of the store must first sort what was written since the previous scan.
  */
 const burstMs = 500
 

@@ -42,9 +42,11 @@ const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * Returns the write with the minimum timestamp that later reads must return. A last-write-wins write may have two
- * timestamps, because its client retried it or its coordinating replica reissued it with a later one. The timestamp
- * that `read` returned is used, unless `read` was guaranteed to find the acknowledged one.
+ * Returns `write` with the lowest timestamp that reads after `read` may return for it.
+ *
+ * Under last-write-wins, a write can have two timestamps: its client may retry it, or its coordinating replica may
+ * reissue it with a later one. If `read` was guaranteed to find the acknowledged write, the acknowledged timestamp
+ * applies. Otherwise the timestamp that `read` returned applies.
  */
 function asShown(write: Operation, read: Operation): Operation {
   const isSettled = !write.contested && write.endedAtMs < read.beganAtMs && quorumsMeet(read, write)

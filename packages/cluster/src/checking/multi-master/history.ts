@@ -140,8 +140,9 @@ export interface History {
   readonly lostDisks: number
   /**
    * Whether any member was down for so long that its partitions could be re-replicated without it (the state `out`).
-   * That must not lose a write. However, that member may have served a single-replica request, so the checkers do not
-   * expect such a request to share a replica with one at the level `all`.
+   * The re-replication must not lose a write. However, a request that needed only one replica may have been served by
+   * that member. The checkers therefore do not assume that such a request shares a replica with a request at the level
+   * `all`.
    */
   readonly wasAnyOut?: boolean
 }

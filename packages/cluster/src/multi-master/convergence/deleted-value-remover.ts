@@ -110,8 +110,8 @@ export class DeletedValueRemover {
     const removed = [...withVerdict('deleted'), ...hidden]
     if (removed.length === 0) {
       const confirmers = responses.filter((response) => values.some((value) => confirmsDeletion(response, value)))
-      // The comparison with each replica that confirms the deletion finds this key again. Count it once, for the
-      // replica with the lowest member number.
+      // Anti-entropy finds this key once for each replica that confirms the deletion. To count the key only once, count
+      // it when the compared replica (`job.source`) is the one with the lowest member number.
       if (Math.min(...confirmers.map(({ member }) => member)) === job.source) findings.count('undecided', key)
       return true
     }
@@ -132,8 +132,9 @@ const hasReplaced = (response: ReplicaResponse, value: Siblings[number]): boolea
   !response.state!.siblings.some(({ actor, counter }) => actor === value.actor && counter === value.counter)
 
 /**
- * Builds a version vector for the remaining siblings that does not cover the quarantined values. If it covered them, a
- * merge would also remove them from a replica that still has them.
+ * Builds the version vector for a record from which suspected resurrected values were removed and quarantined. The
+ * vector covers the remaining siblings, but not the removed values. Otherwise a merge would also remove those values
+ * from a replica that still has them.
  */
 function historyOf(siblings: Siblings, responses: readonly ReplicaResponse[]): RecordState['history'] {
   const isContained = ({ state }: ReplicaResponse): boolean =>

@@ -41,8 +41,9 @@ export class PartitionHandoff {
    */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
     const { routes, self, store, local, config, sink } = this.#deps
-    // A handoff is needed only if this member was ever down long enough for its partitions to be re-replicated. It may
-    // have missed topology changes, so it cannot tell which partitions moved without copying its records.
+    // Records need converting to hints only if this member was ever down long enough for its partitions to be
+    // re-replicated. Such a member may have missed topology changes, so it cannot tell which partitions moved without a
+    // copy of its records.
     if (!routes.member(self)?.outages?.times) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`

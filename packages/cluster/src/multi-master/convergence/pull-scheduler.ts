@@ -46,9 +46,10 @@ export interface PullSource {
 }
 
 /**
- * Why a partition's records are fetched from other replicas. `fill` (the partition moves here) and `refetch` (after
- * corruption) are urgent, because this node may be missing records that all replicas once had. With `repair` (periodic
- * anti-entropy) and `scrub`, this node has already received such records.
+ * Why a partition's records are fetched from other replicas.
+ * - `fill` (the partition moves here) and `refetch` (after corruption) are urgent, because this node may be missing
+ *   records that all replicas once had.
+ * - With `repair` (periodic anti-entropy) and `scrub`, this node has already received those old records.
  */
 type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
 
@@ -65,8 +66,8 @@ interface PassState extends PullSource {
    */
   readonly isFirstSource: boolean
   /**
-   * Set if a received record was rejected or the partition lost records. The exchange continues, but is reported as
-   * incomplete.
+   * Set if this node rejected a received record, or lost records of the partition meanwhile. The anti-entropy exchange
+   * continues, but is reported as incomplete.
    */
   isPartial?: boolean
   /** The running search for resurrected values in the key range of the last response. */
@@ -271,8 +272,8 @@ export class PullScheduler {
     const { store, local, routes } = this.#deps
     const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
-    // Keys that this response adds need their own check for resurrected values, because the replicas that were queried
-    // earlier will not be compared again.
+    // The partition is fetched from several replicas in turn, and earlier ones are not compared again. Keys that a
+    // later replica adds therefore need a separate check for resurrected values.
     const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
     for (const each of response.records) {
       const { ticket: lsn } = store

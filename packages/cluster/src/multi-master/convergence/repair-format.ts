@@ -52,8 +52,9 @@ export interface RepairReport {
   readonly wallMs: number
   readonly fencedMs: number
   /**
-   * Partitions for which the receiver must not advance its `pulledMs` on the basis of this report. The sender holds
-   * hints for them, may hold their records without being a replica, or is recovering them from corruption.
+   * Partitions for which this report must not advance the receiver's `pulledMs`, the timestamp up to which the receiver
+   * has every write. The sender holds hints for these partitions, may hold their records without being a replica, or is
+   * recovering them from corruption.
    */
   readonly blocked: ReadonlySet<number>
   /** For each partition, the timestamp up to which the sender has fetched every write. */

@@ -16,8 +16,8 @@ export interface RoundDeps {
   readonly pulls: PullScheduler
   readonly send: SendCold
   /**
-   * Returns the partitions for which this node's report must keep replicas from declaring that they have all writes.
-   * See `RepairReport.blocked`.
+   * Returns the partitions for which replicas must not yet conclude that they have all writes, for example because this
+   * node still holds hints for them. See `RepairReport.blocked`.
    */
   blocked(): Iterable<number>
   /**

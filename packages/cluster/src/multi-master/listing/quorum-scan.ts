@@ -52,8 +52,9 @@ export interface ScannedKey {
    */
   readonly differs: boolean
   /**
-   * The read quorum with which the caller must read this key to include all replicas that responded to the scan. Set
-   * only with `queriesAll`, and absent if the bucket's r is enough or if no valid quorum is.
+   * The read quorum that the caller must use for this key, so that the read includes all replicas that responded to the
+   * scan. Set only with `queriesAll`. Absent if the bucket's own r is large enough, or if no valid quorum is large
+   * enough.
    */
   readonly r?: number | undefined
   /**
@@ -287,8 +288,8 @@ export class QuorumScan {
     const keys: ScannedKey[] = []
     let next = 0
     /**
-     * Adds the keys that only the hash comparison reported (`extra`) and that sort before the record, without
-     * duplicates. Returns whether the record's own key was also reported.
+     * Appends to the results the keys in `extra` that sort before `record`, without duplicates. `extra` holds the keys
+     * that other replicas reported as differing. Returns whether it also contains the key of `record`.
      */
     const addExtra = (record: Position | undefined): boolean => {
       let hasKey = false

@@ -143,8 +143,8 @@ export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
 }
 
 /**
- * Adds a context to the list. If it covers or is covered by another context, the two are joined and keep the later
- * timestamp.
+ * Adds a causal context to the list. If the version vector of `added` covers that of a listed context, or the reverse,
+ * the two are joined into one context with the later timestamp.
  */
 function addContext(contexts: Context[], added: Context): void {
   if (contexts.some(({ keyHash }) => keyHash !== added.keyHash)) throw badContext('it belongs to another key')

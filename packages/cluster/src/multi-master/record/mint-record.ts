@@ -84,9 +84,9 @@ const containsRequest = ({ siblings }: RecordState, { requestHigh, requestLow }:
   siblings.some((each) => each.requestHigh === requestHigh && each.requestLow === requestLow)
 
 /**
- * Validates a client's causal context. It may cover other nodes' writes that this replica has not received yet, but not
- * writes that this replica supposedly made and does not know. If the context covers nothing new, its timestamp is
- * ignored, because the record's own timestamps are at least as late.
+ * Validates a client's causal context. The context may cover writes of other nodes that this replica has not received
+ * yet. It is rejected if it covers a write by this replica that this replica never made. If the record already covers
+ * the context, the context's timestamp is ignored, because the record's own timestamps are at least as late.
  */
 export function acceptContext(
   context: Context,

@@ -10,15 +10,15 @@ import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './recor
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /**
- * Sibling and size limits for a record that a restore or import writes. They exceed the merge of 15 replicas that have
- * each accepted 255 siblings and 4 MiB on their own.
+ * Sibling and size limits for a record that a restore or import writes. Merges can make a record large: 15 replicas may
+ * each have accepted 255 siblings and 4 MiB independently. The limits leave room for the merge of all of these.
  */
 export const restoredSiblingsMax = 4096
 export const restoredBytesMax: number = 64 << 20
 const replicasMax = 15
 /**
- * Size limit of a record to which a restore adds values. It exceeds the 20 MiB that a merge yields if five replicas
- * have each accepted 4 MiB on their own.
+ * Size limit of an existing record after a restore has added values to it. It leaves room for the 20 MiB that result
+ * from merging five replicas' records, each with 4 MiB of different values.
  */
 const addedBytesMax = 24 << 20
 
@@ -68,8 +68,9 @@ export function mintRestored(
 }
 
 /**
- * Whether a record with these values would have too many siblings or bytes. A restore that adds to a record can be
- * repeated, so its growth is limited to roughly what merges can produce.
+ * Whether a record with these values would have too many siblings or bytes. Repeated restores that add values could
+ * grow a record without bound, so the record is limited to roughly the size that merging the replicas' records can
+ * produce.
  */
 function exceedsMergeLimits(values: RestoredRecord['values'], resolution: Resolution): boolean {
   const siblingsMax = resolution.rule === 'lww' ? 1 : resolution.siblingsMax

@@ -274,9 +274,9 @@ export class GetCoordinator {
   }
 
   /**
-   * Restarts a read, at most once, if replicas with full disks reject its read repair and are enough to form a read
-   * quorum. The retry avoids the replicas that hold the newest record, and so needs no such repair. Otherwise the key
-   * could be neither read nor deleted.
+   * Restarts a read, at most once, if its read repair cannot succeed: the replicas that rejected the repair for a full
+   * disk could form a read quorum by themselves. The retry avoids the replicas that hold the newest record, so it has
+   * nothing to repair. Without the retry, the key could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
     const { route, holders, diskFull, r } = request

@@ -53,9 +53,11 @@ export class Messenger {
   }
 
   /**
-   * Sends a record to a replica once this node's `MintingEpoch` is durable. The epoch is part of the record's dot, so a
-   * crash that lost it could reuse that dot. A replayed hint also waits until the hint itself is durable, because the
-   * receiver accepts hints without its check for late timestamps (`fencedMs`).
+   * Sends a record to a replica once this node's `MintingEpoch` is durable. The epoch is part of each dot (write id),
+   * so a node that lost the epoch in a crash could reuse the record's dot.
+   *
+   * A replayed hint also waits until the hint itself is durable, because the receiver exempts hints from its check that
+   * rejects writes with old timestamps (`fencedMs`).
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch

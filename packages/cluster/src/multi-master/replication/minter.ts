@@ -281,10 +281,11 @@ export class Minter {
   }
 
   /**
-   * Reissues a last-write-wins write with a later timestamp. A replica has kept a competing write with a later
-   * timestamp, which may have been acknowledged before this write began and so must lose. One retry is enough: w
-   * replicas have reported their timestamps, and if write quorums overlap, any write that none of them had is
-   * concurrent.
+   * Reissues a last-write-wins write with a later timestamp, because a replica has kept a competing write with a later
+   * one. The competing write may have been acknowledged before this write began, so this write must win.
+   *
+   * One retry is enough. w replicas have reported their timestamps, and if write quorums overlap, any write that none
+   * of these replicas had is concurrent with this write.
    */
   #remint(request: MintedWrite, now: Now): void {
     const { local } = this.#deps

@@ -52,8 +52,9 @@ export const defaultPageBytes = 1024
  */
 const deletedPagesMax = 256
 /**
- * After a mass removal, copying a collection's remaining pages to a new id can be cheaper than deleting the removed
- * pages. The copy may write this many bytes per deletion that it avoids, up to `movedBytesMax` in total.
+ * After most members of a collection are removed, it can be cheaper to copy the remaining B-tree pages under a new
+ * collection id than to delete the removed pages. The copy may write this many bytes for each page deletion that it
+ * avoids, and at most `movedBytesMax` in total.
  */
 const movedBytesPerPage = 512
 const movedBytesMax = 4 << 20
@@ -336,8 +337,8 @@ export class Collection {
   }
 
   #copyPage(number: number, target: Pages): void {
-    // A request restarts after each asynchronous page read, until it has done too many searches. Count each copied page
-    // as a search, so that a large copy soon switches to synchronous reads.
+    // Each asynchronous page read restarts the request, so a request switches to synchronous reads after a certain
+    // number of tree searches. Count each copied page as a search, so that a large copy switches soon.
     this.#pages.cache.loads.searches++
     const { bytes, valueStart, valueEnd } = this.#pages.peek(number)
     if (bytes === this.#pages.memory.bytes) target.put(number, bytes, valueStart, valueEnd)

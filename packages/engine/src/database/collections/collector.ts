@@ -180,8 +180,8 @@ export function runGarbageStep(
   const head = store.borrow(key, 0, key.length)
   if (isHeadOf(ownerKey, key, head)) return 0
   store.atomic(() => {
-    // Delete the collection's key even though it reads as missing: it may merely have expired, and a lagging clock
-    // would resurrect it without its pages.
+    // Delete the collection's key even though it reads as missing. The key may merely have expired, and a clock that is
+    // behind would then make it visible again, without its B-tree pages.
     if (version === 0 && head === undefined) store.deleteSync(key)
     for (const each of deleted) store.deleteSync(each)
   })

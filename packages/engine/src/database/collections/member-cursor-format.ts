@@ -18,8 +18,8 @@ export interface MemberCursor {
    */
   readonly anchor: Buffer
   /**
-   * Number of members before the position whose truncated key equals `anchor`. If `anchor` is empty, this is the
-   * position's rank.
+   * Number of members to skip from `anchor` to reach the position. Several members can have the same truncated key, and
+   * this counts those before the position. If `anchor` is empty, it counts all members before the position.
    */
   readonly skip: number
 }

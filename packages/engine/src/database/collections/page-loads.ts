@@ -12,8 +12,8 @@ export const pageNotLoaded: unique symbol = Symbol('a page is being loaded')
  */
 const searchesMax = 64
 /**
- * Maximum number of commands awaiting page reads whose random numbers are saved, so that their retry picks the same
- * members.
+ * Maximum number of commands whose random numbers are saved while they wait for pages from disk. A retried command
+ * reuses its numbers, so that it picks the same random members again.
  */
 const savedDrawsMax = 1024
 

@@ -30,7 +30,8 @@ const pinnedAt = -2
 const indexedAt = -1
 
 /**
- * Default capacity of a block, in bytes. It leaves space for a 1 KiB page to exceed its split threshold without moving.
+ * Default capacity of the memory block that holds a cached page, in bytes. A 1 KiB page can grow slightly past its
+ * split threshold without moving to a larger block.
  */
 export const defaultPageCapacity = 1120
 const pooledBlocksMax = 64
@@ -52,7 +53,7 @@ export class PageMemory {
   bytes: Uint8Array
   view: DataView
   words: Int32Array
-  /** Total size of the blocks in the hash table, in bytes. */
+  /** Total size of the memory blocks whose pages are entered in the cache's hash table, in bytes. */
   usedBytes = 0
   evictions = 0
   hasGrown = false
@@ -94,7 +95,9 @@ export class PageMemory {
     return this.words[(page >> 2) + lengthAt]!
   }
 
-  /** Sets a page's length, which must fit its block, and discards the page's search index. */
+  /**
+   * Sets a page's length, which must fit into the memory allocated for the page, and discards the page's search index.
+   */
   setLength(page: number, length: number): void {
     this.words[(page >> 2) + lengthAt] = length
     this.words[(page >> 2) + indexedAt] = 0

@@ -11,7 +11,9 @@ interface SortKeys {
   readonly indexes: Int32Array
 }
 
-/** While sorting, one unit of work is reported to `CollectionPlace.onPage` for each this many members merged. */
+/**
+ * Sorting reports one unit of work to `CollectionPlace.onPage` whenever the merge sort has merged this many members.
+ */
 const mergedPerPage = 256
 
 const hashedKey = new Scratch()

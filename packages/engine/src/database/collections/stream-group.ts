@@ -85,7 +85,10 @@ export class StreamGroup {
   pendingCount = 0
   readonly #tree: Tree
   readonly #prefix: Buffer
-  /** Whether `advance` has run on this object. Later calls then skip the lookup of the stream's first entry. */
+  /**
+   * Whether `advance` has run on this object. Once it has, `lastId` cannot precede the stream's first entry, so
+   * `advance` need not look that entry up again.
+   */
   #hasAdvanced = false
 
   static find(stream: Stream, name: Buffer): StreamGroup | undefined {

@@ -15,7 +15,8 @@ export const loadedPagesMax = 4096
 const childrenEstimate = 32
 
 /**
- * Returns the child page numbers of an inner page, optionally only for the links between the offsets `start` and `end`.
+ * Returns the child page numbers of an inner page. `start` and `end` restrict the result to the child pointers between
+ * these byte offsets in the page.
  */
 export function childrenOf(pages: Pages, number: number, start = 0, end?: number): number[] {
   const page = pages.at(number)
@@ -29,8 +30,8 @@ export function childrenOf(pages: Pages, number: number, start = 0, end?: number
 }
 
 /**
- * Starts loading these pages and their descendants, down to level `lowest`. `count` is a budget of pages, and the
- * result is the unused budget.
+ * Starts loading the pages `roots` and their descendants, down to level `lowest` (leaves are level 0). It stops after
+ * about `count` pages of that level, and returns how much of `count` is left.
  */
 export function loadSubtrees(
   pages: Pages,
@@ -50,8 +51,8 @@ export function loadSubtrees(
 }
 
 /**
- * If the request may wait, loads these subtrees down to level `lowest` concurrently. Throws `pageNotLoaded` if any page
- * has to come from disk.
+ * Loads these subtrees concurrently, down to level `lowest`, and throws `pageNotLoaded` if any page has to come from
+ * disk. Does nothing unless the running request can be retried after an asynchronous read (`mayWait`).
  */
 export function awaitSubtrees(pages: Pages, roots: readonly number[], level: number, lowest: number): void {
   const { loads } = pages.cache

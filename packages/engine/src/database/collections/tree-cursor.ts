@@ -39,7 +39,7 @@ export class TreeCursor {
   protected readonly pages: Pages
   /**
    * Page numbers on the path from the current leaf (index 0) up to the root. For each inner page, `linkEnds` holds the
-   * end offset of the link that the path follows.
+   * end offset of the child pointer that the path follows.
    */
   protected readonly pathPages: number[] = [0, 0, 0, 0]
   protected readonly linkEnds: number[] = [0, 0, 0, 0]
@@ -150,7 +150,8 @@ export class TreeCursor {
       const page = memory.withIndex(pages.at(number))
       const { bytes, words } = memory
       const index = memory.indexOf(page)
-      // Binary search for the last link whose key is not above the search key. The first link's key is ignored.
+      // Binary search for the last child pointer whose key is not above the search key. The first pointer's key is
+      // ignored.
       let low = 0
       for (let high = memory.entriesOf(page) - 1; low < high; ) {
         const middle = (low + high + 1) >> 1
@@ -369,8 +370,9 @@ export class TreeCursor {
       const page = pages.at(number)
       linkEnds[level - 1] = isReverse ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
-    // In a very long scan, count each leaf as a search, so that the request soon switches to synchronous reads. An
-    // asynchronous read restarts the request, which would have to read the earlier pages from disk again.
+    // In a very long scan, count each leaf as a tree search, because a request switches to synchronous reads after a
+    // certain number of searches. An asynchronous read would restart the request, which would then have to read the
+    // earlier pages from disk again.
     if (++this.#leavesVisited > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
     this.#enterInScan(pathPages[0]!)
     if (isReverse) this.at = this.stop

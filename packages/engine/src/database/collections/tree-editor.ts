@@ -41,8 +41,8 @@ export class TreeEditor extends TreeCursor {
   readonly #leafInHead: number
 
   /**
-   * `root` must describe an empty tree. Its negative page number stands for the leaf stored inline in the collection's
-   * root record, and is kept for when the tree becomes empty again.
+   * `root` must describe an empty tree. Its page number is negative, which denotes a leaf stored inline in the
+   * collection's root record. The editor remembers that number, and restores it when the tree becomes empty again.
    */
   constructor(root: TreeRoot, pages: Pages, isCounted: boolean) {
     super(root, pages)
@@ -281,8 +281,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Prepares the page at this level to get a sibling: flushes the pending counts, and adds a new root if the page is
-   * the root.
+   * Prepares the parent of the page at this level to get another child. It applies the buffered member count changes to
+   * the inner pages, and adds a new root if the page has no parent.
    */
   #prepareParent(level: number): void {
     const { root, pages } = this
@@ -295,8 +295,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Replaces the bytes `[start, end)` of an inner page with a link, whose key is copied from address `key` in the page
-   * memory. Returns the address of the link's end, for `setLinkBefore`.
+   * Replaces the bytes `[start, end)` of an inner page with a child pointer entry, whose key is copied from address
+   * `key` in the page memory. Returns the entry's end address, which `setLinkBefore` needs to fill in the pointer.
    */
   #insertLink(number: number, start: number, end: number, key: number, keyLength: number): number {
     const page = this.pages.splice(number, start, end, entryBytes(keyLength, linkBytes))
@@ -351,8 +351,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Merges the two sibling pages whose links meet at offset `middle` in their parent. Returns `false` if they do not
-   * fit into one page.
+   * Merges two adjacent sibling pages. `middle` is the offset in their parent between the two child pointers. Returns
+   * `false` if the pages do not fit into one.
    */
   #merge(level: number, middle: number): boolean {
     const { pages } = this

@@ -83,8 +83,8 @@ export class Tree {
   }
 
   /**
-   * Returns the position of a key in a tree that is a single leaf inside the collection's root record, in any order.
-   * Returns -1 if the key is missing or the tree is stored in pages.
+   * Returns the zero-based position of a key, if the tree is a single leaf inside the collection's root record. The
+   * leaf's entries need not be sorted. Returns -1 if the key is missing or the tree is stored in pages.
    */
   findInHead(key: Uint8Array): number {
     return this.#root.root < 0 && this.cursor.seekInHead(key, 0, key.length) ? this.cursor.rank() : -1

@@ -22,9 +22,11 @@ export function rankingOf({ policy }: EvictionSettings, random: () => number): R
 }
 
 /**
- * Returns the eviction order for the next scan of the store. Each scan evicts by the current order, but samples keys by
- * the next, to find the next cutoff. Random orders get a new seed, because a constant seed would evict the same keys
- * each time they are written.
+ * Returns the eviction order for the next scan of the store. A scan evicts keys in the current order. It also samples
+ * keys in the next order, from which the next scan's eviction threshold is computed.
+ *
+ * A random order gets a new seed for each scan. With a constant seed, the same keys would be evicted each time they are
+ * written.
  */
 export const nextRanking = (ranking: Ranking | undefined): Ranking | undefined =>
   ranking?.by === 'random' ? { by: 'random', seed: (ranking.seed + 0x9e3779b9) >>> 0 } : ranking
@@ -50,7 +52,8 @@ export interface Census {
   /** Size of the records that the scan chose to evict. It is not included in `bytes`. */
   readonly chosenBytes: number
   /**
-   * Samples of the evictable keys: those that would be evicted last and together fit within `maxmemory`, plus one more.
+   * Samples of the evictable keys, limited to those that would be evicted last. The data that they represent fits
+   * within `maxmemory`, except for one extra sample beyond that limit.
    */
   readonly samples: readonly Sample[]
 }
@@ -130,7 +133,7 @@ export interface EvictionPlan {
   readonly chosenBytes: number
   /** Size that eviction aims for: the limit, or the size of the exempt keys if that is larger. */
   readonly targetBytes: number
-  /** Keys at or below this threshold must be evicted. `undefined` if no key must be. */
+  /** Keys whose eviction rank is at or below this threshold must be evicted. `undefined` if nothing needs evicting. */
   readonly cutoff: Cutoff | undefined
 }
 
@@ -192,8 +195,9 @@ export function nextWalk(
   const hasEvicted = request.cutoff !== undefined
   if (excessOf(plan) <= (hasEvicted ? toleratedExcess : 0)) return undefined
   if (hasEvicted && ignoresReads) return undefined
-  // If the scan evicted very little, clients may be rereading all keys between scans, so rank by writes only. Do this
-  // only if the data was far above its target: otherwise the low yield may be chance.
+  // If the scan evicted very little, clients may be rereading all keys between scans, which makes every key look
+  // recently used. Rank keys by their last write instead. Do this only if the data was far above its target size,
+  // because otherwise the scan may have evicted little by chance.
   const wasFarAbove = hasEvicted && excessOf(before!) > toleratedExcess
   if (wasFarAbove && plan.chosenBytes < (before!.bytes - before!.targetBytes) / 10)
     return { settings, ranking, ignoresReads: true }
@@ -205,7 +209,7 @@ export function nextWalk(
  * writes, because keys also expire.
  */
 export function idleMsAfter(plan: EvictionPlan, writtenBytes: number, walkMs: number): number {
-  // The last round ended without reaching the target, so back off.
+  // The last series of eviction scans ended with the data still well above its target size, so back off.
   if (excessOf(plan) > toleratedExcess) return 4 * walkMs
   const excess = excessOf(plan, writtenBytes)
   if (excess > toleratedExcess) return 0

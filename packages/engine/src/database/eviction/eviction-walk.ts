@@ -84,8 +84,8 @@ export async function walk(
     if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.addExempt(bytes)
     const hash = hashKey(key, 0, key.length)
     const time = scope.timeOf({ sequence, stamp: stampOf(owner) })
-    // A record larger than the limit keeps rank 0, so that it is evicted first. Otherwise the cutoff would rise to its
-    // rank, and evict all lower-ranked keys too.
+    // A record larger than `maxmemory` keeps eviction rank 0, so that it is evicted first. Otherwise the eviction
+    // threshold would rise to its rank, and all lower-ranked keys would be evicted too.
     let rank = 0
     let sampleRank = 0
     if (bytes <= settings.maxmemory) {

@@ -81,8 +81,8 @@ export class Evictor {
 
   /**
    * Stops the task, and runs a final eviction if one is overdue. A short-lived process may never have measured the
-   * database. It then does so with a probability proportional to its writes, so that many short processes together
-   * measure as often as one long one.
+   * database's size. In that case the final eviction runs with a probability proportional to the bytes that the process
+   * wrote, so that many short processes together measure the size as often as one long-running process.
    */
   async finish(): Promise<void> {
     this.stop()

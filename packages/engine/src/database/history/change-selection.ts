@@ -35,8 +35,9 @@ export class ChangeSelection {
   }
 
   /**
-   * Whether the page of changes may end here. While it is unknown whether the newest change ends its commit, `result`
-   * defers that change to the next page. This page must then hold another change, or the reader would make no progress.
+   * Whether the page of changes may end here. `result` holds the newest change back for the next page while it is
+   * unknown whether that change is the last of its commit. In that case this page needs at least one other change, or
+   * the reader would make no progress.
    */
   get canEnd(): boolean {
     return !this.#isOpen || this.changes.length > 1

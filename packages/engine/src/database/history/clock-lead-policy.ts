@@ -42,8 +42,8 @@ export function mergeSpans(spans: readonly TimeSpan[]): TimeSpan[] {
 }
 
 /**
- * Threshold for a clock jump: 2 seconds, in hybrid time units. The clock is observed once a second, so a longer step is
- * a jump or a pause of the process.
+ * Minimum clock advance between two observations that counts as a jump: 2 seconds, in hybrid time units. The clock is
+ * observed once a second, so a larger advance means that the clock jumped or the process was paused.
  */
 const jumpMin = 2000 * 4096
 const jumpsMax = 16

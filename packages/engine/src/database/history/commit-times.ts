@@ -39,7 +39,8 @@ export class CommitTimes {
 
   /**
    * Returns a new upper bound on timestamps to persist for crash recovery, or 0 if `reserved` still suffices. The bound
-   * is a fixed lead ahead of the clock rather than of `latest`, or each crash would push timestamps further ahead.
+   * is normally the wall clock plus a fixed margin. If that margin were added to `latest` instead, each crash would
+   * push timestamps further ahead of the clock.
    */
   reservationDue(nowMs: number): number {
     const now = hybridTimeOf(nowMs)

@@ -68,8 +68,8 @@ export async function* followHistory(
       let { latest } = await read(undefined, 0)
       for (let isComplete = false; !isComplete; ) {
         const page = await read(from, 0)
-        // If the page starts with a `reset` event (an order to reread everything), extend the snapshot to include it. A
-        // reset that was caused by lost writes is delivered only once.
+        // A `reset` event tells the reader to reread all records. If the page starts with one, extend the snapshot to
+        // include it, because a reset that was caused by lost writes is delivered only once.
         if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
         const later = page.changes[changes.length]
@@ -82,7 +82,8 @@ export async function* followHistory(
     for (let reportedAtMs = runtime.nowMs(); ; ) {
       const page = await read(from, Math.max(1, Math.ceil(reportedAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
-      // If `since` is a time in the future, keep it: the page's end is not a valid cursor yet.
+      // Advance the read position, unless `since` is a time in the future. In that case the page ends in the future
+      // too, and its end is not a valid cursor yet.
       if (page.end.time <= page.latest) from = endOf(page)
       if (events.length === 0 && runtime.nowMs() < reportedAtMs + progressMs) continue
       reportedAtMs = runtime.nowMs()

@@ -156,9 +156,9 @@ export class HistoryFeed {
   }
 
   /**
-   * Builds the response to a cursor into history that this database does not have, as after lost writes: a `reset`,
-   * which makes the reader reread all records. The reset carries a valid cursor, which is later than `time` if the
-   * history already reaches that far.
+   * Builds the response for a reader whose cursor points into history that this database does not have, for example
+   * after lost writes. The response is a `reset`, which makes the reader reread all records. It carries a valid cursor,
+   * which is later than `time` if the history already reaches that far.
    */
   async #resetAfter(time: number): Promise<SourcePage> {
     const newest = await this.#newest()

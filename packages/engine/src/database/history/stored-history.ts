@@ -29,7 +29,7 @@ export interface CatalogHooks {
   /** Whether the store writes its own history: it is standalone, writable and open, and assigns commit timestamps. */
   isActive(): boolean
   /**
-   * Throws if a cluster has taken the store over. Set `isReading` during a read: the error is then the retryable
+   * Throws if the store has become part of a cluster. Set `isReading` during a read: the error is then the retryable
    * `CASKADE_UNAVAILABLE`, and a closed store throws too.
    */
   admit(isReading?: boolean): void

@@ -39,8 +39,8 @@ export function recoveredTimes(
   // If possible, resume from the highest timestamp that the previous process gave to readers, which it left in shared
   // memory. The upper bound in the manifest (`reserved`) is seconds ahead of the clock, so it is only the fallback.
   const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
-  // A read-only store ignores `reserved`. The next writer may resume from a lower timestamp, and a reader with a later
-  // cursor would miss its commits.
+  // A read-only store does not start from the manifest's upper bound (`reserved`), because the next writer may resume
+  // from a lower timestamp. A reader with a cursor at that bound would then miss the writer's commits.
   return { latest: Math.max(closed ?? (isReadOnly ? 0 : reserved), lastCommit), lastCommit, mayHaveLost }
 }
 
@@ -63,8 +63,8 @@ export function unrecordedAheadSpan(
 }
 
 /**
- * Returns the start of a period in which timestamps ran ahead of the clock. That is the latest time, up to `now`, known
- * to precede all writes whose timestamps are later than `now`.
+ * Returns the start of a period in which commit timestamps ran ahead of the clock. Some writes may have timestamps
+ * later than `now`. The result is the latest time, at most `now`, that is known to precede all those writes.
  */
 export function aheadSpanStart(
   store: Pick<Store, 'borrowRange'>,

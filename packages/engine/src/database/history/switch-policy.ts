@@ -14,8 +14,9 @@ export function hasTemporaryHistory({ history, switched, lastSwitch }: Partial<C
 }
 
 /**
- * Applies the first of the two metadata changes that switch a cluster's history on or off. The second fills in the
- * timestamp of the switch. A backup never disables a history that a user has enabled.
+ * Returns the catalog with a cluster's history switched on or off. This is the first of two metadata changes, and the
+ * second records the timestamp of the switch. A backup (`isForBackup`) never disables a history that a user has
+ * enabled.
  */
 export function withSwitch(
   catalog: Catalog,

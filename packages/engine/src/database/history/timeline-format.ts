@@ -17,8 +17,8 @@ const downtimeMarks = { from: 0xb200, to: 0xc000 }
 const uptimeMarks = { from: 0xc000, to: 0xffff }
 const untaggedMark = 0xffff
 /**
- * A cursor is accepted without reading the history if it decodes to a write index (within its commit) below this. A
- * cursor into lost history decodes to such an index only once in 180,000 cases.
+ * A cursor encodes the index of a write within its commit. If the decoded index is below this limit, the cursor is
+ * accepted without reading the history. A cursor into lost history passes this test only once in 180,000 cases.
  */
 const trustedWriteIndexes = 16
 
@@ -79,8 +79,8 @@ export function untagged(history: Timelines, cursorPosition: HistoryPosition): U
   const hasTag = isEndOfTime(cursorPosition)
     ? mark !== untaggedMark
     : writeIndex >= offsets.from - 1 && !isBetweenCommits(cursorPosition)
-  // Cursors from earlier releases do not identify their timeline. Accept them unless the database was not running at
-  // their timestamp, in which case it cannot have issued them.
+  // Cursors from earlier releases do not identify their timeline (period between restarts). Accept such a cursor unless
+  // the database was down at its timestamp, and so cannot have issued it.
   if (!hasTag) return timeline && isDowntime(timeline, time) ? undefined : { position: cursorPosition, isCertain: true }
   if (isEndOfTime(cursorPosition))
     return timeline?.id && mark === endMarkOf(timeline, time)

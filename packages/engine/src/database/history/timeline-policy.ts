@@ -12,8 +12,9 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
  */
 const timelinesMax = 1000
 /**
- * Normally each open starts a new timeline, a separately identified part of the history. Beyond this many, consecutive
- * opens without a history reader share one. Otherwise a frequently started program would soon reach `timelinesMax`.
+ * Normally each open of the store starts a new timeline, a part of the history with its own id. Once there are more
+ * timelines than this, consecutive opens during which nothing reads the history share one timeline. Otherwise a
+ * frequently started program would soon reach `timelinesMax`.
  */
 const sharingThreshold = 100
 

@@ -173,8 +173,8 @@ test.each([false, true])(
     put(store, 'right')
     time.nowMs += 1000
     await read(store, undefined)
-    // Without a restart, the recorded period of too-high timestamps starts at the observed clock jump. After a restart,
-    // only the last commit's time is known.
+    // `history.ahead` records the period in which timestamps were ahead of the clock. Without a restart, it starts at
+    // the observed clock jump. A restart forgets the jump, so the period then starts at the last commit before it.
     const before = hybridTimeOf(time.nowMs - (restarts ? 1000 : 0))
     time.nowMs += 3_600_000
     const ahead = put(store, 'ahead')

@@ -50,8 +50,8 @@ export class IndexBuilder {
   readonly #tasks: Tasks
   readonly #task: TaskHandle
   /**
-   * Fingerprint of the existing indexes when the entries of dropped indexes were last deleted. While it is unchanged,
-   * there is nothing to delete.
+   * Fingerprint of the set of indexes, taken when the entries of dropped indexes were last deleted. While the current
+   * fingerprint is the same, no index has been dropped since, so there is nothing to delete.
    */
   #swept = ''
 

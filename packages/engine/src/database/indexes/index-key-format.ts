@@ -29,8 +29,8 @@ export const stringBytesMax = 256
 export const indexedKeyBytesMax = 4096
 
 /**
- * Markers that replace the values in an entry, to record why a record was not fully indexed. They sort before all
- * values.
+ * Markers that take the place of the indexed values in an index entry's key, to record why a record was not fully
+ * indexed. They sort before all real values.
  */
 export const skipMarker = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
 export const lowestValue = '\x10'

@@ -211,8 +211,8 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
 }
 
 /**
- * Returns whether an index entry exists although its record does not produce it. Entries that only mark an overlong key
- * never count, because they do not contain that key and so cannot be checked.
+ * Returns whether an index entry exists although its record does not produce it. Returns `false` for a marker entry
+ * that says the record's key is too long to index: the marker does not contain that key, so it cannot be checked.
  */
 function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
   const values = valuesOf(entry)

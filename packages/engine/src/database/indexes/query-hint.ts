@@ -39,7 +39,8 @@ export async function explainQuery(
 ): Promise<string | undefined> {
   const hasResults: HasResults = async (probe) => {
     const { entries, cursor } = await indexes.query(name, { ...probe, limit: 1 })
-    // Count a cursor as a result, because following it could take as long as reading the entire index.
+    // Treat an empty page with a continuation cursor as having results. Following the cursor to find out could take as
+    // long as reading the entire index.
     return entries.length > 0 || cursor !== undefined
   }
   const hasEntries = (await hasResults(query)) || (await hasResults({}))
@@ -68,7 +69,10 @@ export async function explainQuery(
   return bounds.length === 0 ? undefined : typeHint(hasResults, eq, status.paths[eq.length]!, bounds)
 }
 
-/** Returns a hint if, among the entries that match `eq`, the next path never has the type of any of `values`. */
+/**
+ * Returns a hint if a query compares the JSON field `path` with values of the wrong type: among the index entries that
+ * match `eq`, that field never has the type of any of `values`.
+ */
 async function typeHint(
   hasResults: HasResults,
   eq: readonly IndexValue[],
