@@ -82,8 +82,8 @@ export class CommandArguments {
   }
 
   /**
-   * Drops the reference to the received bytes, which no longer count towards any memory limit. A partly parsed command
-   * keeps its offsets.
+   * Drops the reference to the received bytes, so that this object does not keep alive memory that no limit accounts
+   * for. With `isParsing`, the argument offsets of the partly parsed command are kept.
    */
   release(isParsing: boolean): void {
     this.bytes = empty

@@ -29,8 +29,8 @@ export interface DatabaseSize {
 }
 
 /**
- * Counts keys without switching the store to sorting new memtable writes as they arrive, which other scans do. Clients
- * and monitors poll sizes regularly, so that sorting would otherwise stay switched on.
+ * Counts keys with `sortsAhead: false`. An ordinary scan makes the store sort later memtable writes as they arrive.
+ * Clients and monitors poll sizes regularly, so an ordinary scan here would keep that extra sorting switched on.
  */
 function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
   const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
@@ -128,8 +128,8 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
   if (!counts.includes(limit)) return sizes
   counts.push((yield* countWithoutSortingAhead(store, { ...pageKeys, limit })).keys)
   yield* sortSteps(store)
-  // Divide the uncounted keys among the databases that reached the count limit and the B-tree pages of collections, in
-  // proportion to their sizes in bytes.
+  // Estimate the key ranges whose count stopped at `limit`, which may be databases or the B-tree pages of collections.
+  // Divide the store's remaining estimated keys among those ranges, in proportion to their sizes in bytes.
   const bytes = [...databasePrefixes.map((prefix) => ({ prefix })), pageKeys].map((range, index) => {
     if (counts[index]! < limit) return 0
     return Math.max(1, store.approximateSize(range) - (index === 0 ? store.approximateSize(databaseKeys) : 0))

@@ -59,8 +59,8 @@ const lengthBytes = 4
 const shared = new ByteWriter()
 
 /**
- * Returns the shared writer, emptied. It is shared because allocating a new writer's ArrayBuffer takes longer than a
- * read. Call `takeBytes` before encoding anything else.
+ * Empties and returns the writer that the encoders in this file share. Sharing avoids allocating an ArrayBuffer, which
+ * takes longer than reading a record. Call `takeBytes` before encoding anything else.
  */
 function sharedWriter(): ByteWriter {
   shared.clear()

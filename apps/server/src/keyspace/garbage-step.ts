@@ -12,8 +12,8 @@ export function encodeGarbageStep({ ownerKey, version, deleted }: GarbageStep): 
 }
 
 /**
- * At the leader, runs a forwarded step of deleting the B-tree pages that a removed collection has left behind. The
- * reply is a list with one version.
+ * At the leader, runs a forwarded command that deletes some of the B-tree pages that a removed collection has left
+ * behind. The reply is a list with one version.
  */
 export function runEncodedGarbageStep(store: CommandStore, command: Uint8Array): Uint8Array {
   const reader = new ByteReader()

@@ -3,7 +3,7 @@ import { CaskadeError, type Catalog, recordKeyOf, workOnIndex } from '@caskade/e
 import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './forwarded-command-format.js'
 import { loadKeys } from './key-loading.js'
 
-/** Runs one step of building, checking or dropping an index at the leader. */
+/** At the leader, runs a forwarded command that adds, removes or checks the index entries of one batch of keys. */
 export function runIndexWork(store: PartitionStore, command: Uint8Array, catalog: Catalog | undefined): Uint8Array {
   const { action, number, keys } = decodeIndexWork(command)
   if (action === 'remove') return encodeIndexWorkDone(workOnIndex(store, { action, keys }))

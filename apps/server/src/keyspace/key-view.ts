@@ -180,8 +180,8 @@ class KeyView implements PartitionStore {
     try {
       return this.store.borrow(source, start, end) === undefined
     } catch {
-      // The record is corrupt, or a transaction has not fetched it. Neither may prevent the write, so assume that the
-      // record exists.
+      // The read failed, because the record is corrupt or the running transaction has not fetched it from its
+      // partition. That must not make the caller's write fail, so assume that the record exists.
       return false
     }
   }

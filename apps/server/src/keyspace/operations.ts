@@ -243,8 +243,9 @@ export function runOperations(
   const failed = failedConditions(store, list)
   if (failed !== undefined) return { failed, version: 0, records: [] }
   const records = readAll(store, operations)
-  // Skip the deletion of a missing record only in a single operation without a token. In a transaction, a deleted key
-  // may belong to another partition, and its record was not fetched from there.
+  // Deleting a missing record is skipped only if it is the request's sole operation and there is no idempotency token.
+  // Other requests may run as transactions, which do not fetch a deleted key's record from another partition, and so
+  // cannot tell whether it is missing.
   const apply = () => applyWrites(store, list, now, operations.length === 1 && !hasToken)
   return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
 }

@@ -94,8 +94,8 @@ export function historyChangeChecks(
 ): AclCheck[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // Allow a reduction of 1 ms from `temporaryKeepMs`, the retention with which an earlier release marks a change
-  // history as temporary. A backup run makes this reduction to make that history permanent.
+  // An earlier release marks a change history as temporary by setting its retention to `temporaryKeepMs`. A backup run
+  // makes such a history permanent by lowering that retention by 1 ms, so this reduction needs no extra permission.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needsCommand('caskade.history|off')]
     : []

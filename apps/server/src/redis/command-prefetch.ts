@@ -36,8 +36,9 @@ export function prefetchArguments(store: CommandStore, args: CommandArguments, f
 }
 
 /**
- * Prefetches the next batch of a key list when `index` reaches that batch. Call before reading each key. The list must
- * begin at argument 1; `runInDatabase` has prefetched its first batch.
+ * Prefetches the keys of a command such as MGET in batches: call before reading the key in argument `index`, and if
+ * that key begins a new batch, the batch is prefetched. The keys must begin at argument 1. `runInDatabase` has already
+ * prefetched the first batch.
  */
 export function prefetchLaterKeys(store: CommandStore, args: CommandArguments, index: number, end: number): void {
   if (index > 1 && index % keysPerPrefetch === 1) prefetchArguments(store, args, index, end)

@@ -69,8 +69,9 @@ export class ScanCursors {
   }
 
   /**
-   * Returns how often the scan of an unknown cursor may still start over. Returns 0 for a cursor that this table has
-   * issued and evicted, so that a scan over one connection never returns a key twice.
+   * Returns how many more times a scan may restart from the beginning, given its cursor, whose position is unknown.
+   * Returns 0 for a cursor that this table has issued and evicted, so that a scan over one connection never returns a
+   * key twice.
    */
   restartsLeft(cursor: string): number {
     const number = Number(cursor)

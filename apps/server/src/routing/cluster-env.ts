@@ -21,7 +21,7 @@ import { workOnIndexIn } from './ranges/partition-writes.js'
 import { RangeJobs, type RangeProgress } from './ranges/range-jobs.js'
 import { ReplicationTracker, registerReplicationHandlers } from './replication-tracker.js'
 
-/** Default number of keys that a background task lists in one step, across all partitions. */
+/** Default number of keys that a background task lists in one batch, across all partitions. */
 const keysPerStep = 4000
 const syncMs = 30_000
 

@@ -121,7 +121,8 @@ export class ClusterEviction implements EvictionTarget {
       const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
       const total = await this.#partitions.callMember<number>(member, request)
       if (total === undefined) return
-      // A restarted member counts from 0, and its writes before the restart are unknown, so assume `maxmemory` bytes.
+      // `total` counts the member's written bytes since its startup, so a decrease means that it has restarted. Its
+      // last writes before the restart are then unknown, so assume `maxmemory` bytes.
       const added = total - (this.#writtenByMember.get(member) ?? 0)
       this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / replicaCount
       this.#writtenByMember.set(member, total)
@@ -170,8 +171,8 @@ export class ClusterEviction implements EvictionTarget {
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
     if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
-    // Until a rolling upgrade is finished, requests name no ranking and every eviction policy runs as LRU, which needs
-    // read tracking.
+    // Until a rolling upgrade is finished, requests do not say how to rank keys for eviction, and every policy runs as
+    // LRU. So start tracking reads, which LRU needs.
     if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const response: WalkResponse = {}
     const controller = new AbortController()

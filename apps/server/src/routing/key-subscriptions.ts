@@ -16,8 +16,8 @@ interface Subscription {
   readonly leader: number
   readonly requestedAtMs: number
   /**
-   * When `hasData` was last set or the subscription renewed. The entry is removed only some time after this, so a busy
-   * queue keeps its `hasData` even after its subscription has expired.
+   * When `hasData` was last set or the subscription was last renewed. This object is removed only some time later, so
+   * `hasData` of a busy queue's key survives the expiry of the subscription.
    */
   usedAtMs: number
   hasData: boolean

@@ -118,8 +118,8 @@ test('the node that joins serves clients only when it can pass their messages on
   const first = await start(0)
   await first.partitions!.node.beginCluster()
   await (await redisClient(first)).all('SET a 1', 'SUBSCRIBE channel')
-  // A joining node gets its topology before it records its own start. Make that recording fail twice, to prolong the
-  // time between the two.
+  // A joining node gets its topology, and then writes the `boot` entry that records its startup. Make that write fail
+  // twice, to prolong the time between the two.
   let failures = 2
   failToRecordStart(() => failures-- > 0)
   const redis = await redisClient(await start(1, { join: [peer(0)] }))

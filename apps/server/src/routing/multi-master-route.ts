@@ -67,8 +67,8 @@ export interface KeyWrites {
  *
  * - `add`: keeps them.
  * - `replace`: replaces the siblings that a quorum read finds.
- * - `restore`: replaces, without a read, the siblings on the replica that accepts the write. Only an earlier attempt of
- *   the same restore can have written the key.
+ * - `restore`: replaces the siblings on the replica that accepts the write. No read is needed, because only an earlier
+ *   attempt of the same restore can have written the key.
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
@@ -198,7 +198,8 @@ export class MultiMasterRoute {
         value: withTag(tag, value),
         expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
       }))
-      // The siblings travel in `restoredRecord`. The empty put only triggers the keyspace events.
+      // Pass the siblings in `restoredRecord`, which is written instead of the operation's value. The put with an empty
+      // value serves only to trigger the keyspace events.
       const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
       const replaces = mode !== 'add' && write!.context === undefined
       return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]

@@ -97,8 +97,9 @@ export class NodeEviction implements EvictingNode {
   }
 
   /**
-   * Persists this node's command-line eviction flags as database-wide settings, but only if they differ from the flags
-   * stored last or switch eviction off. A restart therefore never undoes a CONFIG SET that switched eviction off.
+   * Persists this node's command-line eviction flags as database-wide settings. Flags that switch eviction off are
+   * always stored. Other flags are stored only if they differ from those stored last, so a restart with the same flags
+   * never undoes a CONFIG SET that switched eviction off.
    *
    * A cluster member stores the flags in the background, because it must be able to start while its peers are down.
    */

@@ -87,8 +87,8 @@ export async function openRecords(
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
     member = partitions.node
-    // Also fsync the partitions' replicated logs (journals) at the sync interval. After a power loss, the store keeps
-    // only what those logs have, so its own fsyncs are not enough.
+    // Also fsync the partitions' replicated logs (journals) at the sync interval. Syncing the store alone is not
+    // enough, because after a power loss it keeps only the writes that are in those logs.
     const syncJournals = () => partitions.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
@@ -137,8 +137,9 @@ function commonOptions(config: NodeConfig): OpenOptions {
 }
 
 /**
- * Whether the peer port is really meant for this node. A node with a custom Redis port but the default peer address is
- * probably the second on its machine, and the peer port belongs to the first.
+ * Whether the configured peer port, which another process is using, is really meant for this node. A node with a custom
+ * Redis port but the default peer address is probably the second node on its machine, so the peer port belongs to the
+ * first node.
  */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   const defaults = resolveNodeConfig({})
@@ -150,9 +151,9 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
 }
 
 /**
- * Listens on a peer port that was in use at startup, as soon as the port is free. The previous holder may be a cluster
- * member that is shutting down. That cluster must be able to reach this node, so that this node learns that another
- * member is expected at its address, and refuses clients.
+ * Listens on a peer port that was in use at startup, as soon as the port is free. The process that held it may be a
+ * cluster member that is shutting down. Its peers can then reach this node, which learns from them that they expect a
+ * different member at this address, and then refuses clients.
  */
 function withPeerPortWatch(
   opened: OpenRecords,

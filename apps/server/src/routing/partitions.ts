@@ -138,8 +138,9 @@ export class Partitions {
    */
   waitedMs: number | undefined
   /**
-   * Set by a Redis connection while it submits commands, if an earlier command that had already waited past the request
-   * timeout also used up its grace period (`timeoutMsMin`).
+   * Whether an earlier command of the submitting Redis connection has timed out twice: it waited past the request
+   * timeout, and then also used up its grace period (`timeoutMsMin`). The connection sets this only while it submits
+   * commands.
    */
   hasTimedOutAgain = false
   readonly requestTimeoutMs: number

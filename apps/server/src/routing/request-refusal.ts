@@ -11,8 +11,8 @@ export function refusalOf(request: Request, buckets: BucketTable | undefined): R
   const byBucket = buckets && bucketProblem(buckets, request)
   if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
   const { keyCount } = request
-  // A single key that moves to another database may not exist, so its length in the target database is checked only
-  // when `KeyView` writes it.
+  // The target database's prefix may make a key too long. For a request with a single key, such as MOVE, that is
+  // checked only when `KeyView` writes the key, because the key may not exist and then nothing is written.
   const database = (keyCount > 1 && request.targetDatabase) || request.database
   for (let i = 0; i < keyCount; i++) {
     const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))

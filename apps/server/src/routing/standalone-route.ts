@@ -180,7 +180,8 @@ export class StandaloneRoute implements Route {
       if (this.#route() !== this) return this.#route().clear(database)
     }
     this.#observer().flushed(database)
-    // Prefer `store.clear`, which also frees the disk space immediately.
+    // If all records are to be deleted, use `store.clear` rather than range deletions, because it also frees the disk
+    // space immediately.
     if (database === undefined || soleDatabaseAt === store.stats().sequence) await store.clear()
     else if (ordered) deleteRanges(store, database)
     else

@@ -12,8 +12,8 @@ const leaderMsMax = 200
  */
 const untimedPages = 1024
 /**
- * Requests that access more B-tree pages than this, plus `pagesPerArgument` per argument, share one time limit per
- * event loop turn.
+ * A request counts as large if it accesses more B-tree pages than this, plus `pagesPerArgument` per argument. All large
+ * requests in one event loop turn share a single time limit.
  */
 const manyPages = 4096
 const pagesPerArgument = 4
@@ -65,7 +65,10 @@ export class LeaderBudget {
     this.#pages = this.#earlierPages = this.#pagesAtLastCheck = 0
   }
 
-  /** Call before each command of an EXEC that has `count` commands. */
+  /**
+   * Charges one command of an EXEC to the leader's work budget. Call before each command. `count` is the number of
+   * commands in the EXEC.
+   */
   nextCommand(count: number): void {
     this.#earlierPages = this.#pages
     this.add(1, count)

@@ -108,8 +108,9 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
       '1',
       'list',
     ]
-    // Cover both ways in which a rolled-back write's version can be assigned again: a standalone node counts its
-    // writes, and a leader gives the same version to all commands within one millisecond.
+    // Cover both ways in which the version of a rolled-back write can be assigned again. A standalone node numbers its
+    // writes consecutively, so its next write reuses the version. A leader gives the same version to all commands
+    // within one millisecond.
     for (const between of [[], ['SET a 1']]) {
       const replies = await pipeline(client, undone, ...between, 'EXPIRE list 1000', 'LINDEX list 0')
       expect([replies[0], replies.at(-1)]).toEqual([expect.stringContaining('invalid expire time'), filling[0]])

@@ -93,8 +93,8 @@ export class WriteGroup {
   #write(collection: OpenCollection): void {
     if (!collection.isDirty) return
     const { key, place, tag, exists, isStored } = collection
-    // The collection was created and emptied within the group. Write its root record anyway, so that WATCH sees a
-    // change.
+    // If the collection was created and emptied again while its writes were buffered, write its root record anyway, so
+    // that WATCH sees a change.
     if (!exists && !isStored) place.heads.putFrom(key, 0, key.length, noPage, 0, 0, 0, tag, 0)
     collection.exists = true
     collection.save()

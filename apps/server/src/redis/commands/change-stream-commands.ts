@@ -138,8 +138,9 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const { id, latest } = await readHistory(session, selection)
   const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
   const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
-  // Only a cursor, whose check digits identify this change history, can be recognised as coming from a diverged copy of
-  // the history. For any other id, read from the start of its millisecond and skip the changes before the id.
+  // The start may be a cursor: a stream id whose check digits identify this change history. Only with a cursor can the
+  // read detect that the id comes from a diverged copy of the history. For any other id, read from the start of the
+  // id's millisecond and skip the changes before the id.
   const from = start.replace('(', '')
   const isCursor = isCursorOf(id, from)
   let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]

@@ -130,8 +130,8 @@ const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
     if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
     if (old !== undefined) run(['del', key])
     for (const argv of value.commands()) {
-      // Count each argument against the leader's work budget, because a compressed payload can be far more work than
-      // its length suggests.
+      // RESTORE rebuilds the value by running write commands. Charge each of their arguments to the leader's work
+      // budget, because a compressed payload can be far more work than its length suggests.
       for (const _ of argv) call.onPage()
       run(argv)
     }

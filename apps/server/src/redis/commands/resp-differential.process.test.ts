@@ -50,7 +50,7 @@ function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   const itself = ['list', 'info', 'docs', ''].includes(sub) && ['command', 'client'].includes(name)
   if (itself || (name === 'slowlog' && /^(len|get)$/.test(sub))) return theirs[0] === ours[0]
   if (name === 'config' && sub === 'set' && /immutable/.test(ours)) return theirs[0] === '-'
-  // The number of keys in one reply may differ.
+  // The two servers may return different numbers of keys for one SCAN call, so compare only the start of the reply.
   if (name === 'scan' && !words.includes('1000')) return theirs.slice(0, 4) === ours.slice(0, 4)
   if (name === 'hello' && ours[0] === theirs[0]) return /^[%*]/.test(ours)
   return false
@@ -101,7 +101,8 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
   for (const protocol of ['2', '3']) {
     test.each(seeds)(`RESP${protocol}, seed %i: the same replies, byte for byte`, async (seed) => {
       const commands = new RandomCommands(new SeededRandom(seed * 2 + Number(protocol)))
-      // In a cluster, the second client connects to a node that runs some of the commands itself.
+      // In a cluster, the second client connects to a node that leads some partitions, and so runs some of the commands
+      // without forwarding them.
       const pairs = await Promise.all(
         [0, 1].map(async (client) => ({
           theirs: await RespClient.connect(redis.port),

@@ -101,9 +101,9 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
 }
 
 /**
- * Returns whether a key that was missing when it was watched, while this node was still standalone, may have been
- * written since. Leaders cannot detect such a write, because only the local store tracks these keys, and only while
- * this node is a replica of their partitions.
+ * Checks the keys that were missing when they were watched, while this node was still standalone. Returns true if any
+ * may have been written since. Leaders cannot check this: only the local store tracks writes to these keys, and it sees
+ * them only while this node is a replica of their partitions.
  */
 function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {

@@ -33,8 +33,9 @@ describe.each([
   const exec = (key: string) => send(watcher, ['MULTI'], ['SET', key, 'mine'], ['EXEC'])
 
   /**
-   * Watches a missing key, calls `between`, and expects `reply` from EXEC. The transaction writes either the watched
-   * key or a key of another partition, so it runs in the watched key's partition or fetches that key.
+   * Watches a missing key, calls `between`, and expects `reply` from EXEC. The test is repeated with two kinds of
+   * transaction: one writes the watched key, and so runs in that key's partition. The other writes a key of another
+   * partition, and so must fetch the watched key.
    */
   async function expectAfter(between: (key: string) => Promise<unknown>, reply: string): Promise<void> {
     for (const written of [undefined, ...others.slice(0, 5)]) {

@@ -190,7 +190,8 @@ function runAsync(
     session.runningRead = { command, args: own }
   return pending.catch(fail).then((reply) => (later) => {
     session.runningRead = undefined
-    // The recorded run time includes the time spent serving other clients, because this client had to wait meanwhile.
+    // The recorded run time includes the time for which the command yielded to other clients, because its own client
+    // was waiting then too.
     addRunTime(node, command, started)
     const at = later.length
     try {

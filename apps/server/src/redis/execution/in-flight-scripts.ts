@@ -44,13 +44,16 @@ export class InFlightScripts implements Asker {
   readonly #partitions: Partitions
   readonly #scripts: InFlightScript[] = []
   /**
-   * Number of outstanding responses per partition. Partitions are counted separately, because one partition's scripts
-   * may be held back until another's have finished.
+   * Number of requests to each partition's leader that have not been answered yet. Partitions are counted separately,
+   * because one partition's scripts may be held back until another's have finished.
    */
   readonly #pendingCounts = new Map<number, number>()
   /** Partitions in which a script's response was a failure, so that `#resume` must query its outcome or resend it. */
   readonly #needsRecovery = new Set<number>()
-  /** Partitions in which a script's outcome has been uncertain since the scripts were last sent. */
+  /**
+   * Partitions in which a script got the response `uncertain` (it may or may not have run), since that partition's
+   * scripts were last sent.
+   */
   readonly #interrupted = new Set<number>()
 
   constructor(client: number, partitions: Partitions) {
@@ -77,7 +80,11 @@ export class InFlightScripts implements Asker {
     partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
   }
 
-  /** Records that a later command is being sent to `destination`, so earlier scripts for it must not be resent. */
+  /**
+   * Records that a later command of the pipeline is being sent to the partition `destination` (or to
+   * `severalPartitions`). Earlier scripts for that partition must then not be resent, because they would run out of
+   * order.
+   */
   overtake(destination: number): void {
     for (const script of this.#scripts)
       script.isOvertaken ||= destination === severalPartitions || script.partition === destination

@@ -61,12 +61,16 @@ export class PartitionReplies implements Asker {
   /** Memory used by the commands and replies. It counts towards the node's `clientBytes`. */
   #bytes = 0
   readonly #out: ReplyWriter
-  /** Offset in `out` from which `hold` moves replies into this reorder buffer. Earlier bytes stay in `out`. */
+  /**
+   * Offset in the reply writer `out` from which the method `hold` moves replies into this reorder buffer. Earlier bytes
+   * stay in `out`.
+   */
   heldFrom = 0
   #held: ByteWriter | undefined
   /**
-   * The reply of each pending command, by slot. An empty entry means that the reply is the slot's range of `#held`.
-   * This array and `#bounds` are reused, so they may have entries beyond `nextSlot`.
+   * The reply of each pending command, by reply slot. An entry is empty if the reply is instead in `#held`, the buffer
+   * for the replies of commands that ran locally. This array and `#bounds` are reused, so they may have entries beyond
+   * `nextSlot`.
    */
   readonly #replies: Uint8Array[] = []
   /**
@@ -87,7 +91,10 @@ export class PartitionReplies implements Asker {
   readonly lastByKey = new Map<number, QuorumRun>()
   /** Whether later commands must wait until all pending replies have arrived. */
   hasBarrier = false
-  /** The only partition to which further commands may be submitted, or -1 for any. */
+  /**
+   * The only partition to which the connection may submit further commands until the pending replies have arrived, or
+   * -1 for any partition. It is set after a script that may use undeclared keys.
+   */
   onlyPartition = -1
   #deferred: { readonly slot: number; readonly begin: () => void } | undefined
   /** Whether any command has received no response from its leader. */
@@ -131,7 +138,8 @@ export class PartitionReplies implements Asker {
 
   /**
    * Reserves keys for a transaction, and returns whether that transaction may start now. Transactions are not ordered
-   * with other commands, so all commands in flight must have reserved different keys.
+   * with other commands. So one may start only if all of the connection's commands in flight are transactions that have
+   * reserved other keys.
    */
   reserve(keys: readonly string[]): boolean {
     const reserved = this.#reserved
@@ -237,9 +245,9 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Writes all replies to `out` in command order, and clears the slots. `written` is called after each reply, except
-   * those copied from the local replies in `#held`. `errors` receives the error replies, including those that CLIENT
-   * REPLY suppresses.
+   * Writes all replies to `out` in command order, and clears the reply slots. `written` is called after each reply,
+   * except the replies of commands that ran locally, which are copied from `#held`. `errors` receives the error
+   * replies, including those that CLIENT REPLY suppresses.
    */
   writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out

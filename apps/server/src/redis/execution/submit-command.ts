@@ -291,7 +291,7 @@ const splitIfTooLong = (
 
 /**
  * Splits a command into one part per partition, plus one part for all keys in multi-master buckets, and submits the
- * parts. For `replaced`, see `PartitionReplies.split`.
+ * parts. If `replaced` is given, the merged reply is sent in that existing reply slot: see `PartitionReplies.split`.
  */
 function submitParts(
   session: Session,

@@ -86,8 +86,8 @@ function runInView(
 }
 
 /**
- * The arguments of `runNext`, set by `runAtomically`. They are passed here because a closure per write would account
- * for a tenth of a cluster's allocations.
+ * The arguments of `runNext`, set by `runAtomically`. A shared object is used instead of a closure, because a closure
+ * per write would account for a tenth of a cluster's allocations.
  */
 const next = {} as {
   node: CommandHost
@@ -137,8 +137,9 @@ export function runOnKeys(
   } catch (error) {
     out.length = start
     if (error === postponed) return void (context.store as PartitionStore).postpone()
-    // The next two errors mean that data must be fetched first. A script may continue after them, but that execution
-    // has no effect and is repeated anyway.
+    // The next two errors mean that data must first be fetched from another partition or from disk. A script may catch
+    // the error reply and continue. That is harmless, because this execution of the script has no effect and is
+    // repeated.
     if (error === notLent) return void out.error('ERR the key is in another partition')
     if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
     // The command read corrupt data, and will run again on another replica.

@@ -62,7 +62,7 @@ function afterBrackets(tokens: Tokens, at: number): number {
   return at
 }
 
-/** Returns the index after the expression that begins at `at`. */
+/** Returns the index of the first token after the Lua expression that begins at token `at`. */
 function afterExpression(tokens: Tokens, at: number): number {
   for (;;) {
     while (['#', '-', 'not'].includes(tokens[at]!)) at++
@@ -98,8 +98,8 @@ function isOnlyRead(tokens: Tokens, at: number): boolean {
 }
 
 /**
- * Returns the names that may hold something other than a declared key: all that are assigned anywhere, except by
- * `local name = KEYS[…]` or `for _, name in ipairs(KEYS)`.
+ * Returns the Lua variables that may hold something other than a declared key. These are all variables that the script
+ * assigns anywhere, except by `local name = KEYS[…]` or `for _, name in ipairs(KEYS)`.
  */
 function findNonKeyNames(tokens: Tokens, use: KeyUse): Set<string> {
   const names = new Set<string>()
@@ -126,7 +126,10 @@ function getsKey(tokens: Tokens, at: number, use: KeyUse): boolean {
   )
 }
 
-/** Returns whether a declared key followed by the tokens `rest` is still a key that `use` allows. */
+/**
+ * Returns whether a Lua expression that consists of a declared key and then the tokens `rest` is allowed as a key.
+ * `rest` must be empty or, if `use` is `suffixed`, a concatenation.
+ */
 const keepsKey = (rest: Tokens, use: KeyUse): boolean =>
   rest.length === 0 || (use === 'suffixed' && rest[0] === '..' && !rest.includes('and') && !rest.includes('or'))
 
@@ -149,7 +152,8 @@ function callsWithKeys(
   const last = lastKey < 0 ? Number.POSITIVE_INFINITY : lastKey
   return args.every((arg, i) => {
     const isKeyPosition = i >= firstKey && i <= last && (i - firstKey) % keyStep === 0
-    // A function call in the last position may expand to any number of arguments.
+    // In Lua, a function call as the last argument may expand to any number of arguments, and some of those could be
+    // keys.
     const mayGiveKeys = i === args.length - 1 && i < last && !/^(?:\w+|\])$/.test(arg.at(-1) ?? '')
     return !(isKeyPosition || mayGiveKeys) || isKey(arg)
   })

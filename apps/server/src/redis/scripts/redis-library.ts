@@ -16,8 +16,8 @@ const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 
 const commandWork = 200
 const workPerCommandMs = workPerCheck / 2
 /**
- * If a script does fewer interpreter loop iterations than this between two commands, the clock is not read. Such work
- * takes only a few microseconds, which are attributed to the next command.
+ * Minimum number of Lua interpreter loop iterations between two of a script's commands for which the clock is read
+ * again. Fewer iterations take only a few microseconds, which are counted in the next command's run time.
  */
 const untimedWork = 2000
 /**
@@ -88,8 +88,9 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
     // Most commands update `lastMonotonicMs` when they end. Rejected commands and scans at a leader do not, so read the
     // clock for them.
     if (node.lastMonotonicMs === started) node.lastMonotonicMs = node.monotonic()
-    // Cap the work charged per command. A slow command is indistinguishable from a process stall, and a few stalls must
-    // not get a short script interrupted for exceeding its time limit.
+    // Count the command's duration as interpreter work, which triggers the checks of the script's time limit. Cap the
+    // amount: a slow command looks the same as a process stall, and a few stalls must not get a short script
+    // interrupted.
     lua.addWork(Math.min(commandWork + workPerCommandMs * (node.lastMonotonicMs - started), workPerCheck) | 0)
     workAtClockRead = lua.workDone
     lua.top = 0

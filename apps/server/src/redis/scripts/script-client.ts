@@ -156,8 +156,9 @@ export class ScriptClient {
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
     if (refusal === undefined) this.#recordKeys(command, args)
     const limit = refusal ?? sizeError(this.node, args) ?? this.#refusalInCluster(command, args)
-    // A script may catch a rejected RANDOMKEY before its first write: there is nothing to roll back, and no script can
-    // rely on getting a particular key.
+    // A Caskade limit normally aborts the script and rolls it back. But if RANDOMKEY is rejected before the script's
+    // first write, the script may catch the error: there is nothing to roll back, and no script can rely on getting a
+    // particular key.
     const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
     if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
@@ -201,7 +202,8 @@ export class ScriptClient {
     if (keyCount === 0) return false
     if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
       return true
-    // From other partitions, only the declared keys in the client's database were fetched.
+    // The key is in another partition. Such a key has been fetched only if the script declared it, and only from the
+    // database that the client has selected.
     const database = databaseOf(context.store)
     if (this.#caller.database !== database || (command.targetDatabase?.(called) ?? database) !== database) return false
     this.#declaredKeys ??= new Set(Array.from({ length: keyCount }, (_, i) => args.text(firstScriptKey + i)))

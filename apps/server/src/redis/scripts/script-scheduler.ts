@@ -37,7 +37,7 @@ interface ExecBudget {
   chargedAt: number
 }
 
-/** Script time per event loop turn, after which further scripts are postponed. */
+/** Maximum time that scripts may run in one event loop turn before further scripts are postponed. */
 const turnMsMax = 50
 /**
  * Extra time per event loop turn for short scripts, once long ones have used up `turnMsMax`. Each short script gets at
@@ -48,13 +48,13 @@ const shortMs = 2
 /** Factor by which an interrupted script's time allowance grows each time it is retried. */
 const growth = 4
 /**
- * Maximum fraction of a time limit that one process stall consumes, however long it lasts. Applies to limits that
- * several scripts share, as in an EXEC.
+ * Maximum fraction of a shared time limit, such as that of an EXEC's scripts, that is charged for one process stall (a
+ * period in which the process does not run), however long the stall lasts.
  */
 const stallShareMax = 1 / 10
 /**
- * Fraction of the time limit that an EXEC must have used as CPU time before it can be aborted for time lost in process
- * stalls.
+ * An EXEC that has exceeded its time limit is aborted only if it has also used this fraction of the limit as CPU time.
+ * Process stalls alone therefore cannot abort it.
  */
 const execShareMin = 1 / 4
 /** Maximum number of times that a running script's deadline is extended by the time spent waiting for a CPU. */
@@ -82,7 +82,10 @@ export class ScriptScheduler {
   /** Whether a script in this event loop turn was interrupted, or used at least half of `turnMsMax` as CPU time. */
   #hasLongScript = false
   #compilingMs = 0
-  /** Scripts that were interrupted, and have not completed within `shortMs` since. */
+  /**
+   * Scripts that are considered long-running. A script is added when it is interrupted, and removed when it completes
+   * within `shortMs`.
+   */
   readonly #long = new WeakSet<object>()
   /** Time that the latest script execution spent on a CPU (`#ranMs`) and waiting for one (`#stalledMs`). */
   #ranMs = 0
@@ -157,8 +160,9 @@ export class ScriptScheduler {
       return
     }
     if (this.#turnMs >= turnMsMax) {
-      // If only short scripts have used up this event loop turn's time, postpone this one rather than run it with a
-      // tight deadline. Interrupting it would discard the interpreter and everything that it has compiled.
+      // This event loop turn's time for scripts is used up. A script may still run with the tight deadline `shortMs`,
+      // but only if a long script has taken that time. Otherwise postpone it, because interrupting it would discard the
+      // interpreter and everything that it has compiled.
       if (!this.#hasLongScript || this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
       if (this.#endsWithin(shortMs, attempt)) return
       this.#long.add(script)

@@ -4,8 +4,8 @@ import { testNode } from '../../testing/test-node.js'
 import { ScriptClient } from './script-client.js'
 
 /**
- * Runs a script whose commands take the given times. Both the monotonic clock and the CPU time advance, as in a stall
- * during which other threads run.
+ * Runs a script in which each command takes the time given by `msOfCall`. Both the monotonic clock and the process's
+ * CPU time advance, as they do when the main thread stalls while other threads run.
  */
 async function run(source: string, msOfCall: (call: number) => number): Promise<{ reply: string; calls: number }> {
   const { node } = await testNode({ scriptTimeoutMs: 40 })

@@ -7,8 +7,8 @@ export class StoreClock {
   readonly now: () => number
 
   constructor(clock: () => number) {
-    // Never run ahead of the real clock. `frozenAt` may be a partition's time, which can be ahead, and the store would
-    // retain that time and apply it to all other partitions.
+    // Never run ahead of the real clock. `frozenAt` may come from one partition's clock, which can be ahead. The
+    // store's time never goes back, so the store would then also expire the keys of all other partitions too early.
     this.now = () => (this.frozenAt === undefined ? clock() : Math.min(this.frozenAt, clock()))
   }
 }

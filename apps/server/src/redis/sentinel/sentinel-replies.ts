@@ -56,8 +56,8 @@ function writeNode(
 }
 
 /**
- * Writes the reply to SENTINEL MASTER. Without a master it is an error, because with the flag `s_down` node-redis would
- * keep querying this node.
+ * Writes the reply to SENTINEL MASTER. If no master is known, the reply is an error. Reporting a master with the flag
+ * `s_down` instead would make node-redis keep querying this node.
  */
 const writeMaster: WriteView = (out, view, client) => {
   const { name, master, epoch } = view

@@ -11,8 +11,8 @@ const refreshEveryMs = 100
  */
 const recentMs = 1000
 /**
- * Delay before `+switch-master` is published. ioredis closes permanently if it receives that message while it is
- * looking up the master, which it does after its node was killed. By the end of the delay, it has found the new master
+ * Delay before `+switch-master` is published. When its master is killed, ioredis looks up the new one, and it closes
+ * permanently if it receives `+switch-master` during that lookup. By the end of the delay, it has found the new master
  * and closed the subscription.
  */
 const switchDelayMs = 1000
@@ -112,8 +112,8 @@ export class Sentinel {
   }
 
   /**
-   * Publishes `+switch-master` after a delay, provided that `to` is still the master then. Jedis follows the last
-   * message from any Sentinel without querying again.
+   * Publishes `+switch-master` after a delay, provided that `to` is still the master then. An outdated message would
+   * mislead Jedis, which follows the last message from any Sentinel without querying again.
    */
   #announceLater(isTls: boolean, to: SlotNode, listeners: readonly SentinelListener[]): void {
     const history = this.#histories.get(isTls)!

@@ -11,7 +11,10 @@ export class Monitors {
   /** Whether any connection is monitoring. Callers skip `show` and `watch` otherwise. */
   isOn = false
   readonly #readers = new Set<Receiver>()
-  /** While `watch` runs, buffers the lines of the commands inside a script or an EXEC. */
+  /**
+   * The MONITOR lines of the commands inside a script or an EXEC, buffered while this class's `watch` method runs that
+   * script or EXEC.
+   */
   #held: Buffer[] | undefined
   #heldBytes = 0
 

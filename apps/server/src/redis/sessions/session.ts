@@ -204,8 +204,9 @@ export class Session {
   replyMode: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
   /**
-   * Whether the client connected before the node began to refuse all clients. The node may have announced itself as the
-   * master to that client, so the connection is closed after the first refusal.
+   * Whether the client connected before the node began to reject the commands of all clients (see
+   * `ConfigParameters.refusal`). As a Sentinel, the node may have told that client that it is the master, so the
+   * connection is closed after its first rejected command.
    */
   predatesRefusal = false
   /** Whether the latest command was postponed: it had no effect and no reply, and must run again soon. */

@@ -37,9 +37,9 @@ export class SlowLog {
   }
 
   /**
-   * Whether to log a command that has waited for `ms`. Under overload all commands wait, and logging each would add
-   * load and evict the command that caused the overload. So once the waits in one window have filled half the log, only
-   * a new maximum is logged.
+   * Whether to log a command that was slow because it waited for `ms`. Under overload all commands wait, and logging
+   * each would add load and evict the entry of the command that caused the overload. So once such commands have filled
+   * half the log within `windowMs`, a further one is logged only if its wait is the longest so far.
    */
   admitsWait(ms: number, nowMs: number): boolean {
     if (nowMs >= this.#window.endMs) this.#window = { endMs: nowMs + windowMs, waits: 0, longestMs: 0 }

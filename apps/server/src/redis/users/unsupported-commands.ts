@@ -1,6 +1,6 @@
 /**
- * Commands and categories of Redis and Valkey that Caskade does not support. `module` and `sentinel` stand for their
- * unsupported subcommands.
+ * Commands and categories of Redis and Valkey that Caskade does not support. The entries `module` and `sentinel` cover
+ * the unsupported subcommands of MODULE and SENTINEL.
  */
 const names: ReadonlySet<string> = new Set(
   `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa

@@ -66,7 +66,10 @@ export class Users {
   readonly runtime: Runtime
   readonly log: AccessLog
   readonly default: User
-  /** The user for a script forwarded by another node on behalf of an unrestricted user. */
+  /**
+   * A user with all permissions. A script runs as this user if another node has forwarded it for a client without ACL
+   * restrictions.
+   */
   readonly unrestricted: User
   /**
    * Callbacks that run after each change, to close connections that are now forbidden. `locked` holds the users that

@@ -185,7 +185,10 @@ export class BucketChanges {
     })
   }
 
-  /** Waits until all members have blocked the bucket, after which none of them acknowledges a write to it. */
+  /**
+   * Waits until all members have adopted the topology that blocks requests to the bucket. After that, none of them
+   * acknowledges a write to the bucket.
+   */
   #fenceMembers({ since: epoch, multiMaster: bucket }: MultiMasterBucket): Promise<void> {
     return this.#waitUntil('not all nodes answer', async () => {
       const others = this.#partitions.node.strong?.others

@@ -59,7 +59,7 @@ export class BucketKeys {
       const { keys, last } = await this.#requestFromAll(bucket, range, r)
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
-      // Yield to the event loop, so that other clients are served even if no peer is awaited.
+      // Yield to the event loop. If no peer had to be queried, nothing else in this loop lets other clients be served.
       await this.#partitions.runtime.sleep(0)
     }
   }

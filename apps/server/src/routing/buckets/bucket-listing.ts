@@ -62,8 +62,8 @@ export class BucketListing {
   async #pageOf(bucket: MultiMasterBucket, range: PageRange, after: Uint8Array | undefined): Promise<EntryPage> {
     const { limit, bytesMax, keysOnly } = range
     const { found, last } = await this.#partitions.bucketPages.next(bucket, {
-      // With a SCAN filter, ignore the prefix, so that about COUNT keys are visited even if none matches. The caller
-      // filters the result.
+      // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
+      // keys even if none matches. The caller filters the result.
       ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes)!,
       partitions: [...(range.partitions ?? Array(this.#partitions.count).keys())].sort((a, b) => a - b),
       after,

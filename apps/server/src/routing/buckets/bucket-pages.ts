@@ -145,7 +145,8 @@ export class BucketPages {
       hasFailed: (member) =>
         runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + failedMemberBackoffMs,
     }
-    // Yield to the event loop, so that other clients are served even if no peer is awaited.
+    // Yield to the event loop. A scan that needs no response from a peer would otherwise never let other clients be
+    // served.
     await runtime.nextTurn()
     do {
       // The timeout grows with each attempt, so that a replica with a slow disk can finish.

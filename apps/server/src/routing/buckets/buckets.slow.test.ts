@@ -196,7 +196,8 @@ describe('on the Redis port', () => {
         all(`SET hot:a ${i}`, `MSET hot:${i} ${i} hot:a ${i} hot:b ${i}`, 'EXPIRE hot:b 500', `DEL hot:${i} hot:a`),
       ),
     )
-    // Each DEL counts the key that only its own client uses, even if it had to retry for the shared key `hot:a`.
+    // Each DEL must reply at least 1, for the key that only its own client uses, even if the DEL was retried because of
+    // contention on the shared key `hot:a`.
     for (const each of replies) expect(each).toEqual(['+OK', '+OK', ':1', expect.stringMatching(/^:[12]$/)])
     const replacing = (value: number) =>
       a.ask(

@@ -156,7 +156,8 @@ function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, c
  * against the machine's clock, which may have been set back.
  */
 function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
-  // The key may be missing because it has just expired, so advance the store's clock to keep it expired.
+  // The key may be missing because it has just expired. Reading the store's clock advances it, and it never goes back,
+  // so the key stays expired even if the machine's clock is set back.
   if (result.status === 'notFound') clock.now()
   if (result.status !== 'ok') return result
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)

@@ -87,7 +87,8 @@ export class QuorumRun {
   #hasEnded = false
 
   constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
-    // Make sure that the cluster clock has a time, before any TTL is computed from it.
+    // If this node has not yet learned the cluster's time from its peers, fall back to the system clock, before any TTL
+    // is computed.
     partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
@@ -208,7 +209,8 @@ export class QuorumRun {
   #retry(refused: readonly FetchedKey[]): void {
     const { runtime } = this.#partitions
     const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
-    // Keep a margin, because a write that starts just before the deadline would end as UNCERTAIN.
+    // Retry only if enough time remains. A write that starts just before the deadline would time out with an unknown
+    // outcome (`CASKADE_UNCERTAIN`).
     if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.#deadlineMs) {
       runtime.after(pauseMs, () => this.#read(this.#request.read ?? quorum, this.#hasWritten ? refused : undefined))
       return

@@ -23,7 +23,8 @@ export interface RangeWatcher {
   /** Returns false to cancel the work, which then fails with an error. */
   readonly isWanted?: () => boolean
   /**
-   * Brings the result of `isWanted` up to date, before a leader starts each piece of the work. See `RangeJob.confirm`.
+   * Awaited before a leader starts each piece of the count or deletion, so that `isWanted` then gives an up-to-date
+   * answer. See `RangeJob.confirm`.
    */
   readonly confirm?: () => Promise<void>
   /** Called with the number of keys processed since the previous call. */

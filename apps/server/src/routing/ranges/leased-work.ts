@@ -13,8 +13,8 @@ export interface Lease {
   readonly id: string
   readonly isValid: () => boolean
   /**
-   * Waits for proof that the requester still wants the work: a poll with a handle (lease renewal token) that was issued
-   * after this call. Also resolves when the lease has expired.
+   * Waits for proof that the requester still wants the work. The proof is a poll that carries a lease renewal token
+   * (handle) which was issued after this call. Also resolves when the lease has expired.
    */
   readonly confirm: () => Promise<void>
 }

@@ -29,9 +29,9 @@ export class RangeCursors {
   }
 
   /**
-   * Starts one subtask (a short piece of the job) per idle leader, covering the leader's partitions that are furthest
-   * behind. The subtask ends where the leader's next partitions stand. Partitions taken over from another leader thus
-   * catch up, and then share one scan with the rest.
+   * Starts one subtask (a short piece of the job) per idle leader, covering those of the leader's partitions that are
+   * furthest behind in key order. The subtask ends at the key that the leader's next-slowest partitions have reached.
+   * Partitions taken over from another leader thus catch up, and then share one scan with the rest.
    */
   begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SubtaskBounds> {
     const subtasks = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()
@@ -50,8 +50,8 @@ export class RangeCursors {
   }
 
   /**
-   * Applies a subtask's result to the cursors. Returns the longest time for which any of the subtask's partitions has
-   * been failing.
+   * Advances the partitions' cursors after a subtask (one leader's piece of the job) has ended. Returns the longest
+   * time for which any of the subtask's partitions has been failing.
    */
   end({ partitions }: SubtaskBounds, { completed, last, count }: SubtaskResult, elapsedMs: number): number {
     const isComplete = new Set(completed)

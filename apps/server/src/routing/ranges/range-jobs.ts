@@ -65,11 +65,20 @@ interface JobState extends Pick<RangeJob, 'confirm'> {
 
 const pollMsMax = 20
 const retryMs = 50
-/** Time after which the coordinator abandons a leader's piece of the job if that leader does not respond. */
+/**
+ * Time without a response from a leader after which the node that coordinates a scatter-gather job abandons that
+ * leader's piece of the job.
+ */
 const unresponsiveMsMax = 5000
-/** A job that writes retries a failing partition for this many request timeouts. A key count retries for only one. */
+/**
+ * How long a scatter-gather job that writes keeps retrying a failing partition, as a multiple of the request timeout. A
+ * key count retries for only one request timeout.
+ */
 const writeTimeouts = 6
-/** A long job retries a failing partition for as long as the job has already run, up to this limit. */
+/**
+ * A scatter-gather job that has already run for a long time may retry a failing partition for equally long, up to this
+ * limit.
+ */
 const failureTimeoutMsMax = 60_000
 /**
  * Maximum time after a forwarded multi-master write's deadline at which a replica may still accept it, because of clock
@@ -115,8 +124,8 @@ export class RangeJobs implements SubtaskHost {
   // Coordinator side: splitting a job into subtasks for the leaders, and polling for their results
 
   /**
-   * Maximum time after its start at which a multi-master deletion may still take effect. A lease cannot stop a deletion
-   * that is waiting at another replica.
+   * Maximum time from the start of a key's deletion in a multi-master bucket until it may still take effect. The expiry
+   * of the job's lease cannot stop a deletion that is already waiting at another replica.
    */
   get lateDeletionMs(): number {
     return this.partitions.requestTimeoutMs + lateWriteMs
@@ -168,8 +177,8 @@ export class RangeJobs implements SubtaskHost {
         lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
-      // Count at most one request timeout of this subtask towards the partition's retry limit, because a long subtask
-      // has done useful work for most of its duration.
+      // Each partition may fail only for a limited time. Count at most one request timeout of this subtask's duration
+      // as failed time, because a long subtask has done useful work for most of its duration.
       const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
@@ -229,8 +238,8 @@ export class RangeJobs implements SubtaskHost {
         : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
-      // When polling this node itself, pause only if the returned handle is unchanged. A handle contains the time at
-      // which it was issued, and `Lease.confirm` waits for a poll with a later one.
+      // When polling this node itself, poll again without a pause if the response has a new handle (lease renewal
+      // token). The subtask may be waiting in `Lease.confirm`, which needs a poll with a newly issued handle.
       const hasSameHandle = response === undefined || response.handle === handle
       if (response !== undefined) [handle, respondedAtMs] = [response.handle, runtime.nowMs()]
       if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)

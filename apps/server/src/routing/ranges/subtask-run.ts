@@ -13,9 +13,9 @@ import { deleteCollections, deleteKeys, workOnIndexIn } from './partition-writes
 import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-format.js'
 
 /**
- * Limits of a subtask, one leader's piece of a scatter-gather job. It ends after the page of scan results with which it
- * reaches `ms` or `keys`. It buffers up to `batchKeys` keys or `batchBytes` bytes before writing, so that each
- * partition gets many keys per command.
+ * Limits of a subtask, one leader's piece of a scatter-gather job. Once it has run for `ms` or scanned `keys` keys, it
+ * ends after the current page of scan results. It buffers up to `batchKeys` keys or `batchBytes` bytes before writing,
+ * so that each partition gets many keys per command.
  */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
 
@@ -49,9 +49,9 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
 })
 
 /**
- * Whether a subtask may be retried after this error. A bulk deletion with an uncertain outcome may be retried only if
- * it ran under a lease at the leader. Otherwise the original deletion could still run after the client has got its
- * reply.
+ * Whether a leader's piece of a job (a subtask) may be retried after this error. A bulk deletion with an uncertain
+ * outcome may be retried only if it ran under a lease at the leader. Without a lease to stop it, the first try could
+ * still delete keys after the client has got its reply.
  */
 export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
@@ -108,8 +108,8 @@ export class SubtaskRun {
         error: this.#error,
       }
     } catch (error) {
-      // Only a bulk deletion reports its partial count, because its retry will not find the deleted keys. Other actions
-      // would count the same keys again.
+      // After a failure, only a bulk deletion reports how many keys it has processed, because its retry will not find
+      // those keys again. The retry of any other action would count the same keys twice.
       return { ...failedSubtask(error as Error), count: this.#request.action.name === 'clear' ? this.#round.done : 0 }
     }
   }
@@ -206,8 +206,8 @@ export class SubtaskRun {
   }
 
   /**
-   * Writes one chunk of keys, with one command per partition. A partition that fails, for example after a leader
-   * change, is left to a later subtask.
+   * Writes one chunk of keys, with one command per partition. If a partition fails, for example after a leader change,
+   * it is dropped from this piece of the job (subtask), and a later subtask retries it.
    */
   async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
     const { partitions } = this.#host

@@ -81,9 +81,9 @@ export class ChangeCollector {
 
   #add(change: VersionedChange): void {
     const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Skip internal keys and keys of other databases. An unbounded range deletion is reported even if it starts at such
-    // a key: the engine splits range deletions around the internal records of the change history, and the second part
-    // starts right after them.
+    // Skip internal keys and keys of other databases, unless the change is a range deletion without an upper bound. The
+    // engine splits such a deletion around the internal records of the change history, so its second part starts at a
+    // key that clients cannot use, but still deletes client keys.
     if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
     const isHead = change.type === 'put' && isOfCollection(change.tag)
     this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)

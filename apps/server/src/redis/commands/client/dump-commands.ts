@@ -44,7 +44,8 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
   const { partitions } = router
   if (args.count === 4 && partitions !== undefined && router.route.epoch !== 0) {
     const argument = copyOf(args, 3)
-    // The client sends the key list back as one argument of SIBLINGS, so the list must fit `valueBytesMax`.
+    // The client sends the reply to CASKADE.DUMP KEYS back as one argument of CASKADE.DUMP SIBLINGS, so that key list
+    // must fit `valueBytesMax`.
     if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
     if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
     if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))

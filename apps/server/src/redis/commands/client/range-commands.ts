@@ -105,8 +105,9 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
-      // A job handle that this node does not know may come from another node, which may still be deleting keys. Delay
-      // completion until that node's lease on the job, and then the leaders' leases, have expired.
+      // The client has sent a job handle that this node does not know, unless `handle` is empty. That job may still be
+      // deleting keys from another node. So delay completion until that job's lease, and then the leases that it gave
+      // to the leaders, have expired.
       const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }
@@ -121,8 +122,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     return (out) => out.bulkText(first)
   }
   const { result } = polled
-  // If the job must restart, return its handle anyway: the handle of an ended job is unknown, so the next poll starts a
-  // new job.
+  // If the job must restart, return its handle as if it were still running. This node has forgotten the ended job, so
+  // the client's next poll with that handle starts a new one.
   if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
   if (result.error !== undefined) throw result.error
   return (out) => out.integer(1)

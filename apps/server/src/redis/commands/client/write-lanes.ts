@@ -44,8 +44,8 @@ export function runOnce(
 }
 
 /**
- * Writes the key of the idempotency token's record into `key`, and returns its length. The record belongs to the
- * highest partition that the write touches, because a transaction executes there.
+ * Writes the key of the idempotency token's record into the scratch buffer `key`, and returns the key's length. The
+ * record is placed in the highest-numbered partition that the write touches, because a transaction executes there.
  */
 function writeTokenKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail

@@ -79,7 +79,7 @@ export const writeInfo: WriteSlotMap = (out, { nodes, epoch }, { node }) => {
   const overview = node.partitions?.node.overview
   const failed = overview === undefined ? 0 : (overview.withoutLeader * slotCount) / overview.partitions
   const fields = {
-    // Report `fail` only if all slots are down, because clients would then stop using the healthy slots too.
+    // Report `fail` only if all slots are down, because clients that see `fail` stop using the healthy slots too.
     state: failed < slotCount ? 'ok' : 'fail',
     slots_assigned: slotCount,
     slots_ok: slotCount - failed,

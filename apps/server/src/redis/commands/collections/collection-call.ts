@@ -276,8 +276,8 @@ export class CollectionCall implements CollectionPlace {
     this.cache.changes++
     if (!exists && remains) this.deps.admit()
     if (collection.leaveRemovedPages()) this.deps.reportGarbage()
-    // Count deleted B-tree pages against the leader's work budget, because each replica applies all the deletions in
-    // one event loop turn.
+    // Charge the deleted B-tree pages to the budget that limits a command's work on the leader's event loop, because
+    // each replica applies all the deletions in one event loop turn.
     this.expectMembers(3 * collection.removedPages)
     if (this.#isInGroup) {
       const grouped = collection as OpenCollection

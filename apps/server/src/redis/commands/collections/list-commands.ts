@@ -31,7 +31,8 @@ function put({ cursor }: Tree, rank: number, replaces: boolean, args: CommandArg
 /** Writes `count` elements starting at `rank` to the reply, in reverse order if `isReverse` is set. */
 function writeElements({ out }: CollectionCall, tree: Tree, rank: number, count: number, isReverse = false): void {
   const { cursor } = tree
-  // `show` leaves the cursor on the element, so a pop needs no second tree search.
+  // `tree.show` moves the B-tree cursor to the element and leaves it there, so a pop can delete the element without a
+  // second tree search.
   if (count === 1) return void out.bulkIn(tree.show(rank), cursor.keyEnd, cursor.end)
   if (count > 0) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {

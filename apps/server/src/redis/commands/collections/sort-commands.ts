@@ -34,7 +34,10 @@ function sortOptions(args: CommandArguments): SortOptions {
   return options
 }
 
-/** Parses the options, or returns `undefined` if they are invalid. An invalid SORT uses no key besides its first. */
+/**
+ * Parses SORT's options to find out which keys it uses. Returns `undefined` instead of throwing if they are invalid,
+ * because such a SORT fails without using any key besides its first.
+ */
 function validOptions(args: CommandArguments): SortOptions | undefined {
   try {
     return sortOptions(args)

@@ -149,7 +149,8 @@ export function writeMembers(
   const { cursor } = byScore
   if (count > 1) cursor.seekRank(isReverse ? rank + count : rank)
   for (let i = 0; i < count; i++) {
-    // `show` leaves the cursor on the member, so a pop needs no second tree search.
+    // `byScore.show` moves the B-tree cursor to the member and leaves it there, so a pop can delete the member without
+    // a second tree search.
     if (count === 1) byScore.show(rank)
     else cursor.advance(isReverse)
     if (isPaired) out.array(2)

@@ -63,8 +63,8 @@ const newId = new Uint8Array(idBytes)
 const newIdView = viewOf(newId)
 
 /**
- * Sets `newId` to the lowest id that XADD's id argument allows. Returns how many leading bytes of the id that argument
- * fixes.
+ * Sets `newId` to the lowest id that XADD's id argument allows. Returns how many leading bytes of the id the client has
+ * specified: none for `*`, half for `ms-*`, and otherwise all.
  */
 function beginNewId({ args, context }: CollectionCall, index: number): number {
   const requested = requestedId(args, index)

@@ -53,7 +53,7 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     const random = new SeededRandom(nodes)
     const element = () => Buffer.from(Array.from({ length: random.below(36) }, () => random.below(256)))
     for (let length = 0; length < 24_000; length += 1 + (length >> 3))
-      // Count two keys, so that Redis does not cache the count in the value.
+      // Pass two keys to PFCOUNT, because with one key Redis would cache the cardinality in the stored value.
       await same(['PFADD', 'a', ...Array.from({ length }, element)], 'PFCOUNT a missing', 'GET a', 'PFADD a again')
     await same('PFCOUNT a')
   })
@@ -66,7 +66,8 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     ])
       await same(['SET', 'a', withRanks(rankAt)], 'PFMERGE b a', 'GET b', 'PFCOUNT a')
     expect(withRanks((i) => (i === 5 ? 33 : 0))).toHaveLength(12_304)
-    // This element's rank comes from the high half of its hash.
+    // The low half of this element's hash has no set bit above the register index, so the register's value (its rank)
+    // comes from the high half.
     await same('PFADD c 632060', 'GET c')
   })
 

@@ -87,8 +87,8 @@ function* draw(store: ListableStore, database: number, random: () => number): St
 function* groupOf(store: ListableStore, database: number, branch: Branch): Steps<Group> {
   const { entries } = yield* listPage(store, { ...branch, keysOnly: true })
   const wanted = keysOf(database)
-  // Give the prefix a weight of at least 1: even if all scanned keys belong to other databases, keys of this database
-  // may follow them.
+  // The prefix's weight in the random draw is its number of keys in this database. Make it at least 1: even if all
+  // scanned keys belong to other databases, keys of this database may follow them.
   const weight = Math.max(1, entries.filter((entry) => isListedIn(wanted, entry)).length)
   return { prefix: branch.prefix, entries, weight }
 }

@@ -58,7 +58,8 @@ export function nextCursor(
 ): string {
   if (last === undefined) return '0'
   const { partitions } = from
-  // A scan of selected partitions cannot restart, because losing the cursor also loses the partition list.
+  // A scan normally restarts from the beginning if its cursor is lost. A scan of selected partitions cannot, because
+  // the partition list is lost with the cursor.
   const restartsLeft = partitions === undefined ? from.restartsLeft : 0
   const fields: PositionJson = [
     database,

@@ -59,8 +59,9 @@ function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
 }
 
 /**
- * Returns whether an argument may be a secret, judging by the parameter name before it, even one that only Redis has.
- * If an argument is missing, names and values may be misaligned, so any position may be a value.
+ * Returns whether argument `index` of CONFIG SET may be a secret, judging by the parameter name before it, even if only
+ * Redis has that parameter. If a name or value is missing, the pairs may be misaligned, so every argument is treated as
+ * a possible value.
  */
 function isSecret(index: number, args: CommandArguments): boolean {
   const mayBeValue = index % 2 === 1 || args.count % 2 === 1

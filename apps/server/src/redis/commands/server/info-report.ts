@@ -7,8 +7,8 @@ import type { RespNode, Session } from '../../sessions/session.js'
 
 const fewKeys = 1000
 /**
- * Maximum number of records that INFO reads for an exact key count before it falls back to the estimate. Even a few
- * keys, such as those of a queue, may have had many writes.
+ * Maximum number of records that INFO reads for an exact key count before it falls back to the store's estimate. Even a
+ * store with few keys may hold many records, if those keys are written often, as a queue's are.
  */
 const countingWorkMax = 4096
 

@@ -132,8 +132,8 @@ export class LeaderPoller {
       else if (await this.#pop(key)) return true
     }
     if (unavailable !== undefined) await this.#retryLater(unavailable)
-    // Retry if the subscription to a key's writes is lost: a new leader may have served the read, while the
-    // subscription went to the old leader.
+    // Poll again soon if this node is no longer subscribed to the writes of every key. A new leader may have served the
+    // read while the subscription went to the old leader, so no notification would arrive.
     else if (!keys.every((key) => this.#keySubscriptions.isSubscribed(key))) await this.#wakeLater()
     return false
   }
@@ -158,8 +158,9 @@ export class LeaderPoller {
    * time.
    */
   async #pop(key: string): Promise<boolean> {
-    // On a retry, assume that the key will be empty afterwards: a client that had to wait probably gets the only
-    // element. If other elements remain, the pop causes a notification.
+    // If the client has already had to wait, predict that the key will be empty after this pop, because the client
+    // probably gets the only element. If other elements remain, the leader sends a write notification, which corrects
+    // the prediction.
     if (!this.#isFirst) this.#keySubscriptions.expect(key, false)
     const isDone = await this.#attempt(key)
     if (this.#isFirst) this.#keySubscriptions.expect(key, isDone)

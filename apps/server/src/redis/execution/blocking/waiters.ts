@@ -71,7 +71,8 @@ export class Waiters implements BlockedClients {
     }
     const { reply } = waiter.result ?? {}
     return (out) => {
-      // Set `wrote` only together with the reply, so that this reply waits until the pop is durable.
+      // `session.wrote` makes the connection's next replies wait for durability. Set it only when writing this reply,
+      // so that it is this reply that waits until the pop is durable.
       session.wrote ||= command.isWrite
       if (reply === undefined) return out.nullArray()
       if (reply[0] !== 0x2d) return out.raw(reply)

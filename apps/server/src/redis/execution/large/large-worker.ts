@@ -11,8 +11,8 @@ import { WorkClock } from './work-clock.js'
  */
 const movedBytesMin = 256 << 10
 /**
- * Time per fetched record that does not count against a script's time limit. Until the code is JIT-compiled, a record
- * takes up to this much longer in this worker thread than on a standalone node.
+ * Extra time that a script gets, beyond its time limit, for each record that it fetches from a leader. Until this
+ * worker thread's code is JIT-compiled, a record takes up to this much longer here than on a standalone node.
  */
 const extraMsPerRecord = 0.2
 

@@ -51,7 +51,10 @@ class ThreadRun implements LargeRun, ThreadListener {
   readonly #thread: LargeThread
   readonly #notify: (update: LargeRunEvent) => void
   readonly #addRunTime: () => void
-  /** Whether a request for records is outstanding. No further event may be reported until `supply` is called. */
+  /**
+   * Whether the worker thread has asked for records and is waiting for them. Until `supply` delivers them, `#notify`
+   * must not be called again.
+   */
   #isAwaitingRecords = false
   #result: (LargeRunEvent & Partial<DeferredEffects>) | undefined
 

@@ -73,9 +73,9 @@ export class ExpiryWatch {
   }
 
   /**
-   * Whether to scan the store for expiring keys. The first scan finds the keys written before expiry tracking started.
-   * Later scans find the keys that did not fit into the in-memory schedule, and start halfway to the earliest of their
-   * expiry times.
+   * Whether it is time to scan the store for expiring keys. The first scan finds the keys written before expiry
+   * tracking started. Later scans find the keys that did not fit into the in-memory schedule. Each starts halfway
+   * between the previous scan and the earliest time at which such a key may expire.
    */
   get #isScanDue(): boolean {
     const last = this.#scannedAt
@@ -115,8 +115,9 @@ export class ExpiryWatch {
   }
 
   /**
-   * Removes a due key from the schedule, and emits its event if this node is the leader. If there is no leader or the
-   * expiry is unconfirmed, the key stays scheduled and is retried.
+   * Removes an expired key from the expiry schedule, and emits its `expired` event if this node leads the key's
+   * partition. If there is no leader, or `confirmExpired` cannot confirm the expiry, the key stays scheduled and is
+   * retried.
    */
   async #notify(key: string): Promise<void> {
     const time = this.#schedule.get(key)
