@@ -31,7 +31,8 @@ export class Batches {
   }
 
   /**
-   * Invalidates all batches so far. Call it when any record may have been replaced by another with the same version.
+   * Makes `isValid` return `false` for every batch so far. Call it when a record may have changed while keeping its
+   * version, because caches can then no longer trust versions.
    */
   invalidateAll(): void {
     this.#firstValid = ++this.current

@@ -28,17 +28,18 @@ export interface TimeSpan {
  */
 export interface Timeline {
   /**
-   * 12 random hexadecimal digits that identify this timeline (a period between restarts). Empty until the history is
-   * first read in it: until then, no cursor refers to the timeline, so later restarts can share it.
+   * Id of this timeline (a period between restarts): 12 random hexadecimal digits. It is empty until the history is
+   * first read during the timeline. No cursor can refer to a timeline without an id, so the next restart can continue
+   * that timeline.
    */
   readonly id: string
   readonly from: number
   /**
-   * The latest hybrid timestamp from before the restart. It can be later than `from`, because a cluster may hold
-   * commits that no reader has received.
+   * The latest hybrid timestamp from before the restart that began this timeline. It can be later than `from`, because
+   * a cluster may hold commits that no history reader has received.
    */
   readonly stopped?: number
-  /** Hybrid timestamp at which the database started. */
+  /** Hybrid timestamp of the database start that began this timeline (a period between restarts). */
   readonly began: number
 }
 
@@ -49,8 +50,8 @@ export interface CatalogHistory extends HistorySettings {
   /** The history's periods between one database start and the next, oldest first. */
   readonly timelines?: readonly Timeline[] | undefined
   /**
-   * Spans in which commit timestamps ran ahead of the clock. A write acknowledged within such a span may have any
-   * timestamp up to the span's end.
+   * Periods in which commit timestamps ran ahead of the wall clock. A write acknowledged during such a period may have
+   * any timestamp up to the period's end.
    */
   readonly ahead?: readonly TimeSpan[] | undefined
 }
@@ -127,12 +128,13 @@ export interface Catalog {
   /** In a cluster, the number of times that the history (change log) has been enabled, disabled or reconfigured. */
   readonly switched?: number
   /**
-   * In a cluster, the hybrid timestamp up to which the history was last on, or 0 while that is still being determined.
+   * In a cluster, the hybrid timestamp at which the history (change log) ended when it was last disabled. It is 0 while
+   * the cluster is still determining that timestamp.
    */
   readonly historyEnd?: number
   /**
-   * Describes the last change of the history settings: `isTemporary` means that the history is on only for backups. It
-   * is stale unless `number` equals `switched`.
+   * The last change of the history (change log) settings. `isTemporary` means that the history is on only for backups.
+   * The entry is out of date if its `number` differs from the counter `switched`.
    */
   readonly lastSwitch?: { readonly number: number; readonly isTemporary: boolean }
   readonly users?: readonly CatalogUser[]
@@ -166,9 +168,9 @@ export interface StoreCatalog {
    */
   change(edit: (catalog: Catalog) => Catalog): Promise<void>
   /**
-   * Hands the catalog (the store's metadata) over to a cluster, which then writes versions, history and index entries
-   * itself. The store treats history and index entries as ordinary records, even after reopening. Returns the latest
-   * hybrid timestamp that the store has used, or 0 if it has no catalog.
+   * Hands the catalog (the store's metadata) over to a cluster, which then writes record versions, history records and
+   * index entries itself. From then on, even after reopening, the store treats those records and entries as ordinary
+   * data. Returns the latest hybrid timestamp that the store has used, or 0 if it has no catalog.
    */
   handOver(): number
   /**

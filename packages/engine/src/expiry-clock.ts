@@ -13,16 +13,17 @@ export interface ClockPersistence {
  * system clock catches up, so expired records stay expired. Each store owns one, and reports to it the expiry times
  * that it reads and writes.
  *
- * The next process starts from the persisted time. That time is capped at the latest expiry that this process has seen,
- * since a later time would hide no more of those records. Nothing is therefore persisted until a record expires, and a
- * system clock that was years ahead freezes time only up to the latest expiry.
+ * The clock's time is persisted, and the next process starts from it. The persisted time is capped at the latest expiry
+ * time that this process has seen, because that is enough to keep those records expired. So nothing is persisted until
+ * a record expires. And if the system clock was wrongly years ahead, the next process's clock stands still only until
+ * that latest expiry time.
  */
 export class ExpiryClock implements StoreClock {
   latestMs: number
   readonly #clock: () => number
   readonly #persistence: ClockPersistence | undefined
   #persistedMs: number
-  /** Bounds on the observed expiry times that are later than the persisted time. */
+  /** The range of record expiry times that this clock has seen and that are later than `#persistedMs`. */
   #soonestExpiry = Infinity
   #latestExpiry = 0
 
@@ -69,7 +70,8 @@ export class ExpiryClock implements StoreClock {
 
   #persist(): void {
     this.#persistedMs = Math.min(this.latestMs, this.#latestExpiry)
-    // The next expiry among the remaining records is unknown, so assume the earliest possible one.
+    // Only the bounds of the expiry times are tracked. If some records have not expired yet, assume that the next one
+    // expires as early as possible.
     this.#soonestExpiry = this.#latestExpiry > this.#persistedMs ? this.#persistedMs + 1 : Infinity
     this.#persistence?.persist(this.#persistedMs)
   }

@@ -34,7 +34,7 @@ export interface ListRange extends ScanOptions, ReadOptions {
   readonly database?: number | undefined
 }
 
-/** A point at which the consumer of an incremental scan may yield to the event loop. */
+/** A marker that an incremental scan yields between records. There, its consumer may let the event loop run. */
 export class Pause {
   /** Key after which a new scan can resume, or `undefined` if this scan has not passed any key yet. */
   readonly after: Uint8Array | undefined
@@ -50,13 +50,13 @@ export class Pause {
 export type Steps<T> = Generator<Pause, T, undefined>
 
 const workPerPause = 64
-/** Units of work counted for one `Scan.prepareStep` call. */
+/** Cost of one `Scan.prepareStep` call, expressed as an equivalent number of small record reads. */
 export const prepareStepWork = 512
 /** Number of key and value bytes that count as one unit of work. */
 const bytesPerWork = 512
 /**
- * Maximum work per event loop turn, in units of one small record read. `turnMs` can end a turn earlier, because the
- * disk or the consumer may be slow.
+ * Maximum work that an incremental scan does per event loop turn, measured in reads of a small record. The scan also
+ * yields after `turnMs`, because the disk or the scan's consumer may be slow.
  */
 const workPerTurn = 8192
 const turnMs = 5
@@ -70,7 +70,10 @@ export function* sortSteps(store: Pick<Store, 'prepareScan'>): Steps<void> {
 export const isListedIn = ({ purpose, database }: ListRange, { key, tag }: Pick<Entry, 'key' | 'tag'>): boolean =>
   (purpose === undefined || tagIs[purpose](tag)) && (database === undefined || databaseOfKey(key) === database)
 
-/** Yields the records of a range, interleaved with pauses. It reads a snapshot taken at its first step. */
+/**
+ * Yields the records of a range, with `Pause` markers at which the caller may let the event loop run. It reads a
+ * snapshot that is taken at the first `next` call.
+ */
 export function* listing(store: ListableStore, range: ListRange): Generator<Entry | Pause, undefined, undefined> {
   const scans = scanRangesOf(store, range).map((part) => store.scan(part))
   const iterators = scans.map((scan) => scan[Symbol.iterator]())
@@ -102,8 +105,8 @@ export function* listing(store: ListableStore, range: ListRange): Generator<Entr
 }
 
 /**
- * Minimum work, in small record reads, before `renewedListing` replaces its scan with a new one. Four times the cost of
- * the scan's initial memtable sort is added, to amortise that sort.
+ * `renewedListing` replaces its scan with a new one only after this much work, measured in reads of a small record. It
+ * adds four times the cost of the memtable sort with which the scan began, to amortise that sort.
  */
 const workPerScanMin = 16_384
 
@@ -120,8 +123,8 @@ export function* renewedListing(
   do {
     const steps = listing(store, { ...range, gt: after })
     let workLeft = workPerScanMin
-    // Switch to a new scan only if this one has found records from before the call. Otherwise, successive scans could
-    // chase a writer of ascending keys forever.
+    // Switch to a new scan only if this one has found a record that is older than this function's start. Otherwise,
+    // while a writer adds ascending keys, each new scan would find more records and the loop would never end.
     let hasOldRecords = false
     after = undefined
     for (const step of steps) {
@@ -172,8 +175,8 @@ export interface PageLimits {
    */
   readonly bytesMax?: number | undefined
   /**
-   * Limit on the work for one page of results, in small record reads. The page may end without any records, but only
-   * after the scan has advanced by at least one key.
+   * Limit on the work for one page of results, measured in reads of a small record. A page that reaches the limit may
+   * be empty, but the scan always advances by at least one key.
    */
   readonly workMax?: number | undefined
 }
@@ -231,8 +234,8 @@ export function runToCompletion<T>(steps: Steps<T>): T {
 type TurnScheduler = Pick<Runtime, 'nowMs' | 'nextTurn'>
 
 /**
- * Runs `steps`, yielding to the event loop between slices of work. The first slice runs synchronously, so the result is
- * a promise only if more are needed.
+ * Runs the generator `steps` to its end, regularly yielding to the event loop. It starts synchronously, and returns a
+ * promise only if the work needs more than one event loop turn.
  */
 export function inTurns<T>(runtime: TurnScheduler, steps: Steps<T>): T | Promise<T> {
   const first = runTurn(runtime, steps)

@@ -13,7 +13,8 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true }))
 
-// This test must run first: the others leave idle threads, which it would reuse without noticing.
+// This test must run first, because it counts new threads. It would not notice reusing the idle threads that other
+// tests leave behind.
 test.each(['lsm', 'bitcask'] as const)(
   '%s: few records are compacted without a thread, into few files',
   async (store) => {

@@ -1,6 +1,9 @@
 import { hashKey } from './bytes/key-hash.js'
 
-/** `PutMarks` tracks a key until at least this many other keys have been tracked after it. */
+/**
+ * `PutMarks` remembers the number (mark) by which it detects puts of a key until at least this many other keys have
+ * been added after it.
+ */
 const keysMin = 1 << 18
 
 /**
@@ -19,8 +22,7 @@ export class PutMarks {
   #count = 0
 
   /**
-   * Returns the current mark of the key with this `markedHash`: a positive integer that changes whenever the key is
-   * put.
+   * Returns a positive integer (the key's mark) that changes whenever the key is put. `hash` is the key's `markedHash`.
    */
   markOf(hash: number): number {
     const existing = this.#newer.get(hash)
@@ -44,7 +46,10 @@ export class PutMarks {
     this.#older.delete(hash)
   }
 
-  /** Makes `markOf` return a new number for every key. Call it when any key may have been put. */
+  /**
+   * Makes `markOf` return a new number for every key, as if all keys had been put. Call it after a write whose keys are
+   * not reported individually, such as an ingest.
+   */
   clear(): void {
     this.#newer.clear()
     this.#older.clear()

@@ -31,8 +31,8 @@ export interface PlainWrites extends Pick<Store, 'borrow' | 'deleteFrom'> {
   deleteRange(lower: Uint8Array, upper: Uint8Array | undefined): number
   atomic<T>(apply: () => T): T
   /**
-   * Like `atomic`, but for a single user write. Such a write needs no rollback: it either fails before it has written
-   * anything, or fails on a disk error.
+   * Like `atomic`, but for an `apply` that makes a single user write. The backend need not be able to roll that write
+   * back: it either fails before it has written anything, or fails on a disk error.
    */
   single<T>(apply: () => T): T
 }
@@ -55,8 +55,8 @@ export interface FeatureHost {
   readonly initialState: CatalogState | undefined
   readonly isReadOnly: boolean
   /**
-   * Shared memory cells for detecting lost writes. Absent for an in-memory store, which has no files to lose writes
-   * from.
+   * Shared memory cells that survive a process crash but not a reboot, through which the next open detects lost writes.
+   * Absent for an in-memory store, which has no files.
    */
   readonly witnesses?: Witnesses
   /** Throws if the store cannot accept a catalog change now. */
@@ -100,8 +100,8 @@ export interface StoreFeatures extends StoreCatalog {
    */
   beginReset(): () => void
   /**
-   * Removes the shared memory (`HistoryWitness`) through which the next open could rule out lost writes. That open then
-   * assumes a loss, unless the store closes with all writes on disk.
+   * Removes the shared memory (`HistoryWitness`) that would show, when the store is next opened, that no writes were
+   * lost. Without it, the store then assumes that some were, unless it was closed with all writes on disk.
    */
   discardWitness(): void
   /** Stops history readers and background tasks. */

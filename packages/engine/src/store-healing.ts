@@ -18,7 +18,7 @@ export interface LostKeys {
   readonly lte: Uint8Array
   /**
    * The affected key ranges, sorted and disjoint. If absent, all keys from `gte` to `lte` may be affected. If empty, no
-   * data block was corrupt and no record is lost, and `gte` and `lte` are one arbitrary key.
+   * data block was corrupt and no record is lost. `gte` and `lte` then both hold the same arbitrary key.
    */
   readonly ranges?: readonly { readonly gte: Uint8Array; readonly lte: Uint8Array }[]
 }

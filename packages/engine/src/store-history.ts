@@ -6,7 +6,7 @@ export interface HistoryPosition {
   readonly time: number
   /**
    * Tie-breaker among changes with the same `time`. It encodes the commit's hash slot, the write's index in the commit,
-   * and the period between restarts in which it was made.
+   * and which run of the database (between two restarts) made the write.
    */
   readonly order: number
 }
@@ -40,8 +40,8 @@ export interface HistoryRequest {
    */
   readonly since?: string | number | undefined
   /**
-   * Returns only changes to keys that begin with these bytes, including any Redis database prefix. Resets and
-   * overlapping range deletions are always returned.
+   * Returns only changes to keys that begin with these bytes, including any Redis database prefix. Changes of type
+   * `reset`, and range deletions that overlap the prefix, are always returned.
    * @default undefined (all keys)
    */
   readonly prefix?: Uint8Array | undefined

@@ -19,24 +19,24 @@ export interface IndexDefinition {
 }
 
 /**
- * Conditions and paging for `StoreIndexes.query`. `eq` fixes the index's leading paths, and the bounds apply to the
- * next path.
+ * Conditions and paging for `StoreIndexes.query`. `eq` gives exact values for the first indexed JSON fields, and the
+ * bounds apply to the next field.
  */
 export interface IndexQuery {
   /**
-   * Exact values for the index's leading paths, in order.
+   * Exact values for the first indexed JSON fields, in the order of `IndexDefinition.paths`.
    * @default []
    */
   readonly eq?: readonly IndexValue[] | undefined
-  /** Exclusive lower bound for the first path that `eq` does not cover. */
+  /** Exclusive lower bound for the first indexed JSON field that has no value in `eq`. */
   readonly gt?: IndexValue | undefined
-  /** Inclusive lower bound for the first path that `eq` does not cover. */
+  /** Inclusive lower bound for the first indexed JSON field that has no value in `eq`. */
   readonly gte?: IndexValue | undefined
-  /** Exclusive upper bound for the first path that `eq` does not cover. */
+  /** Exclusive upper bound for the first indexed JSON field that has no value in `eq`. */
   readonly lt?: IndexValue | undefined
-  /** Inclusive upper bound for the first path that `eq` does not cover. */
+  /** Inclusive upper bound for the first indexed JSON field that has no value in `eq`. */
   readonly lte?: IndexValue | undefined
-  /** Required string prefix for the first path that `eq` does not cover. */
+  /** Required string prefix for the first indexed JSON field that has no value in `eq`. */
   readonly startsWith?: string | undefined
   /**
    * Whether to return results in descending order.
@@ -81,14 +81,18 @@ export interface IndexStatus {
    * the index is ready.
    */
   readonly skipped: {
-    /** Records whose array is only partly indexed, because it exceeds 1,000 distinct elements or 256 KiB of entries. */
+    /**
+     * Number of records in which an indexed JSON field holds an array that is only partly indexed, because it exceeds
+     * 1,000 distinct elements or 256 KiB of index entries.
+     */
     readonly longArrays: number
-    /** Records that are not indexed because two of the paths hold arrays. */
+    /** Number of records that are not indexed because two of the indexed JSON fields hold arrays. */
     readonly twoArrays: number
     /** Records that are not indexed because their keys exceed 4,096 bytes. */
     readonly longKeys: number
     /**
-     * Number of records sampled for `hint`, at most 100, none of which has an index entry. Present only with `hint`.
+     * Number of records, at most 100, that were sampled to explain why the index is empty. None of them has an index
+     * entry. Present only together with that explanation, `hint`.
      */
     readonly unmatched?: number
   }

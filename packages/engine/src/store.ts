@@ -290,7 +290,8 @@ export interface StoreClock {
   /** How far the system clock (the `clock` option) is behind `latestMs`, in milliseconds. */
   readonly behindMs?: number
   /**
-   * Lets the store's time fall back to that of the `clock` option. Use it only on a store that has never held a record.
+   * Lets the store's time, which normally never decreases, fall back to the time of the `clock` option. Use it only on
+   * a store that has never held a record.
    */
   forgetTime?(): void
   /**
@@ -336,8 +337,8 @@ export interface Store extends AsyncDisposable {
   /** Absolute path of the store's directory, or `':memory:'` for a `MemoryStore`. */
   readonly directory: string
   /**
-   * Numbers the atomic batches, so that the cache of collection pages can detect rolled-back writes. Absent in a
-   * `MemoryStore`.
+   * Numbers the atomic batches, so that the B-tree page cache of collections (Redis hashes, lists and so on) can detect
+   * rolled-back writes. Absent in a `MemoryStore`.
    */
   readonly batches?: Batches | undefined
   /** Online repair of corrupt data. Present only in an LSM store. */
@@ -347,12 +348,12 @@ export interface Store extends AsyncDisposable {
    */
   readonly warmupBytesLeft?: number
   /**
-   * Reserves a disk space margin, for an application that acknowledges writes before applying them, as a replica does.
-   * The returned function returns the disk-full error once free space falls below twice the store's own threshold, and
-   * otherwise `undefined`. The store itself still accepts puts down to its usual threshold.
+   * Gives early warning of a full disk to an application that acknowledges writes before applying them, as a replica
+   * does. It returns a function to poll. That function returns the disk-full error once free space is below twice the
+   * threshold at which the store rejects puts, and otherwise `undefined`. The store's own threshold is unchanged.
    *
-   * With `checksNow`, the function measures the free space immediately. Otherwise the store measures it about once per
-   * 256 KiB written.
+   * With `checksNow`, the function measures the free space immediately. Otherwise it uses the store's last measurement,
+   * which is made about once per 256 KiB written.
    */
   keepMargin?(): (checksNow?: boolean) => Error | undefined
   /**
@@ -375,8 +376,8 @@ export interface Store extends AsyncDisposable {
   /** Loads blocks from disk ahead of synchronous reads. Present only in an LSM store. */
   readonly loader?: RecordLoader | undefined
   /**
-   * The newest sequence number, and the bytes written since the store was opened. It is much cheaper than `stats`, and
-   * is used for eviction.
+   * The newest sequence number, and the bytes written since the store was opened. Reading this property is much cheaper
+   * than calling `stats`. Key eviction uses it.
    */
   readonly logged?: { readonly sequence: number; readonly bytesWritten: number }
   /**
@@ -721,7 +722,10 @@ export interface Store extends AsyncDisposable {
    * the store has no files.
    */
   raiseFormatSync?(): void
-  /** Whether the directory's format is 2 or higher. Absent if the store has no files. */
+  /**
+   * Whether the directory's on-disk format version is 2 or higher (see `raiseFormat`). Absent if the store has no
+   * files.
+   */
   readonly isFormatRaised?: boolean
   /** Returns the store's current statistics, such as its size on disk and estimated key count. */
   stats(): StoreStats

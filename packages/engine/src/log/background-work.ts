@@ -24,19 +24,22 @@ const wakeMsMax = 60_000
 /** Controls background work right after a store is opened. See docs/engine/lsm.md#short-lived-processes. */
 export interface StartOptions {
   /**
-   * Period after the open in which only overdue compactions start, because a short-lived process would exit before the
+   * For this long after the store opens, only overdue compactions may start. A short-lived process would exit before
    * other compactions finish.
    */
   startDelayMs: number
   /**
-   * Whether the process is long-lived. All background work then starts immediately, and the open waits for overdue work
-   * only if `hasManySmallFiles` is true.
+   * Whether the process is long-lived. If so, all background work starts immediately, and opening the store waits for
+   * overdue compactions only if many small files have accumulated (`hasManySmallFiles`).
    */
   isServer?: boolean
 }
 
 export interface BackgroundWorkOptions extends StartOptions {
-  /** Whether to skip the rest of `startDelayMs`, because the process has written a lot or is short of disk space. */
+  /**
+   * Whether to allow all compactions before `startDelayMs` has passed, because the process has written a lot or is
+   * short of disk space.
+   */
   isUnderLoad: () => boolean
   clock: () => number
   wakeLater: WakeLater
@@ -102,9 +105,9 @@ export abstract class BackgroundWork implements Background {
   protected abstract finishOwed(): Promise<void>
 
   /**
-   * Starts background work. Call it once, at the end of the open. It first waits for the overdue work that earlier
-   * processes left, and then for `finishOthers`, which does the same for the store's other components. It never
-   * rejects: failed work is retried in the background.
+   * Starts background work. Call it once, as the last step of opening the store. It first waits for the overdue flushes
+   * and compactions that earlier processes left, and then for `finishOthers`, which finishes the overdue work of the
+   * store's other components. It never rejects: failed work is retried in the background.
    */
   async start(finishOthers?: () => Promise<void>): Promise<void> {
     const { isServer, startDelayMs, wakeLater } = this.#options
@@ -139,14 +142,14 @@ export abstract class BackgroundWork implements Background {
     return phase === 'closing' || this.#hasOwedFailed ? 'none' : 'owed'
   }
 
-  /** Whether the open is still waiting for overdue work. */
+  /** Whether the store is still opening, and is waiting for overdue background work that earlier processes left. */
   protected get awaitsOwed(): boolean {
     return this.#phase === 'opening' && !this.#hasOwedFailed && !this.isHalted
   }
 
   /**
-   * Like `onError`, for a job that had no effect and can be retried. If the open is waiting for that job, the error is
-   * only reported, and the job is retried later as ordinary background work.
+   * Handles the failure of a job that had no effect and can be retried. If opening the store is waiting for that job,
+   * the error is only logged, and the job is retried later in the background. Otherwise it calls `onError`.
    */
   protected onJobError(error: unknown): void {
     if (this.awaitsOwed) this.#postpone(error)

@@ -43,8 +43,8 @@ export class ClockFile implements ClockPersistence {
   }
 
   persist(timeMs: number): void {
-    // After a failed write, leave retries to the periodic `flush`. Reads of the store also lead here, and should not
-    // each retry the write.
+    // After a failed write, leave retries to the periodic `flush`. Reading an expired record also calls this method,
+    // and not every such read should retry the write.
     if (this.#unwrittenMs === 0) this.#write(timeMs)
     else this.#unwrittenMs = timeMs
   }

@@ -23,8 +23,8 @@ export interface SpaceConsumer {
   /** Temporary disk space that background work may need before it frees any. */
   neededBytes(): number
   /**
-   * Additional space that due compactions would use. It counts towards throttling writers, but not towards rejecting
-   * puts.
+   * Additional disk space that pending compactions would use. It is counted when deciding to throttle writers, but not
+   * when deciding to reject puts.
    */
   debtBytes(): number
   writtenBytes(): number
@@ -41,11 +41,11 @@ const withoutJobs: SpaceConsumer = {
 
 /**
  * Admission control that lets a store on a full disk free space again. Each `LogStore` owns one, and calls `check` as
- * it writes. A record log uses only its reserve file.
+ * it writes. A `RecordLog` (a standalone write-ahead log) uses this class only for the RESERVE file.
  *
  * Puts are rejected while free space is below what background work needs temporarily. The remaining space is left for
- * deletes, `clear`, closing and the next open. If another program has taken that space too, those operations get the
- * space of the RESERVE file, which this class maintains.
+ * deletes, `clear`, closing and the next open. If another program has taken that space too, this class frees some for
+ * those operations by deleting RESERVE, a placeholder file that it maintains.
  */
 export class DiskSpace {
   /** The error with which puts are currently rejected, or `undefined` if there is enough space. */
@@ -56,8 +56,8 @@ export class DiskSpace {
    */
   hasMargin = false
   /**
-   * Whether the store still accepts puts although `refusal` is set early (`hasMargin`), because the free space still
-   * covers what background work needs.
+   * Whether the store accepts puts even if `refusal` is set. This is the case if `hasMargin` has doubled the threshold
+   * for `refusal`, and the free space still covers what background work needs.
    */
   isInMargin = false
   /**
@@ -71,8 +71,8 @@ export class DiskSpace {
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
   /**
-   * The value of `writtenBytes` when free space fell below the needed amount, if that happened while a background job
-   * was running.
+   * The store's `writtenBytes` at the moment when free space fell below the threshold for rejecting puts. Set only if a
+   * background job that will free space was running, in which case puts are still accepted for a while.
    */
   #toleratedFrom: number | undefined
 
@@ -93,8 +93,8 @@ export class DiskSpace {
     const disk = this.#storage.space(this.#directory)
     const { free } = disk
     const wasRefused = this.refusal !== undefined
-    // Hysteresis: resuming puts requires extra space, or the state would flip every few writes. A new reserve file must
-    // also fit before puts can fill the disk again.
+    // Hysteresis: once puts are rejected, accepting them again requires extra space, or the decision would flip every
+    // few writes. There must also be room to recreate the reserve (placeholder) file before puts fill the disk again.
     const neededMin = this.#consumer.neededBytes()
     const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
     const needed = Math.ceil(neededMin * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
@@ -118,8 +118,8 @@ export class DiskSpace {
   }
 
   /**
-   * Creates or enlarges the reserve file (a placeholder that is deleted on a full disk) if there is space. `written`
-   * selects the full size, for a store that has written a significant amount.
+   * Creates or enlarges the reserve file (a placeholder that is deleted on a full disk) if there is space. Pass
+   * `written` once the store has written a significant amount: the file then gets its full size instead of the minimum.
    */
   reserve(written: boolean): void {
     if (this.#reserveBytes >= (written ? reserveBytesMax : reserveBytesMin) || this.refusal !== undefined) return
@@ -128,7 +128,7 @@ export class DiskSpace {
     // Keep a smaller reserve file until there is space for the larger one.
     if (this.#reserveBytes >= bytes || disk.free < bytes) return
     const path = join(this.#directory, reserveName)
-    // Record the size even if creation fails below, so that not every write retries it.
+    // Set the size before creating the file, so that a failed creation is not retried on every write.
     this.#reserveBytes = bytes
     try {
       if ((this.#storage.size(path) ?? 0) >= bytes) return
@@ -154,8 +154,8 @@ const reserveBytesOn = ({ total }: DiskBytes) =>
   Math.min(reserveBytesMax, Math.max(Math.floor(total * reserveRatio), reserveBytesMin))
 
 /**
- * Limits `wantedBytes` to 1/32 of a small disk, because compactions and merges must write new files before they can
- * delete old ones.
+ * Returns the target size for a store's files: `wantedBytes`, capped at 1/32 of the disk. Files must be small on a
+ * small disk, because compactions and merges write new files before they can delete old ones.
  */
 export const fileBytesFor = ({ total }: DiskBytes, wantedBytes: number) =>
   Math.min(wantedBytes, Math.max(Math.floor(total / 32), reserveBytesMin))

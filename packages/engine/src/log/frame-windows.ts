@@ -11,7 +11,7 @@ const windowBytes = 128 << 10
  * at a time into the WebAssembly memory.
  */
 export class FrameWindows {
-  /** End offset and frame count of the most recently checked window. */
+  /** End offset and number of the log frames (write batches) that the last `isValid` or `records` call examined. */
   end = 0
   frames = 0
   readonly #kernel: Kernel
@@ -40,8 +40,8 @@ export class FrameWindows {
   }
 
   /**
-   * Verifies the window at `start`, and returns each record's offset and key hash, or `undefined` if `isValid` would be
-   * false. The array is valid until the next call.
+   * Verifies the log frames (write batches) in the `windowBytes` bytes from `start`. Returns each record's offset and
+   * key hash, or `undefined` if `isValid` would be false. The array is valid until the next call.
    */
   records(start: number): Uint32Array | undefined {
     const count = this.#check(start, this.#results)

@@ -78,8 +78,8 @@ export async function syncSegments<S extends SegmentWriter>(
   const unsynced = segments.filter(({ syncedEnd, committedEnd }) => syncedEnd < committedEnd)
   const releases = unsynced.map(retain)
   try {
-    // Sync the manifest first: records that have moved out of the log are not durable until the edit that lists their
-    // new file is.
+    // Fsync the manifest first. Records that have moved from the log to a new file are durable only once the manifest
+    // edit that lists that file is.
     await live.sync()
     for (const segment of unsynced) {
       const { committedEnd } = segment

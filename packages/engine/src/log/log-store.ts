@@ -43,7 +43,7 @@ export interface LogStoreOptions extends StartOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
-  /** The error for writes, if the store is `readOnly` although the caller did not request that. */
+  /** The error that writes throw if the store was forced to open read-only, as a cluster member's directory is. */
   refusal?: CaskadeError
   uniqueVersions?: boolean
   segmentGrowth?: number
@@ -89,7 +89,8 @@ export interface Background {
 }
 
 /**
- * On a full disk, a delete waits for each busy job runner in steps of this length, for at most two seconds per runner.
+ * On a full disk, a delete waits for background jobs to free space, and is retried. Each wait for a running job lasts
+ * up to this long, for a total of at most two seconds per job runner.
  */
 const deletionWaitMs = 100
 const deletionWaitsMax = 20
@@ -319,8 +320,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Blocks briefly on each job that may free space. Returns `false` if none is running, or inside an atomic batch,
-   * where job callbacks must not run.
+   * Blocks briefly on each running job that may free disk space. Returns `false` without waiting if no such job is
+   * running, or if an atomic batch is open, during which job callbacks must not run.
    */
   #waitForBackground(): boolean {
     const { flusher, compactor, remover } = this.runners
@@ -371,7 +372,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
   }
 
-  /** Rechecks free space. It also schedules background work that may free some, because deletes do not schedule it. */
+  /**
+   * Measures free disk space again, and returns whether it is still too low for puts. It also schedules background work
+   * that may free space, because deletes alone do not trigger such work.
+   */
   #isSpaceStillShort(): boolean {
     this.background.schedule()
     this.#space.check()
@@ -717,7 +721,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Drops the empty active segment at close. After a transient error the segment stays, and the next open deletes it.
+   * Drops the empty active segment when the store closes. If that fails with a transient error, such as a full disk,
+   * the segment stays and is deleted when the store is next opened.
    */
   async #dropActive(): Promise<void> {
     if (this.log.active.number === 0) return
@@ -771,9 +776,9 @@ export async function openLocked<T>(
 }
 
 /**
- * Returns the time and random number that decide how many sequence numbers an open skips to keep versions unique, or
- * `undefined` if the store skips none. It ignores the `clock` option, with which a test could give two opens the same
- * time.
+ * Returns the time and random number that decide how many sequence numbers the store skips when it opens, to keep
+ * versions unique. Returns `undefined` if the store skips none. The time comes from the system clock, because a test's
+ * `clock` option could return the same time at two opens.
  */
 export const sequenceJumpInputs = (
   options: LogStoreOptions,

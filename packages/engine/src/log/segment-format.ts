@@ -92,7 +92,10 @@ export function readSegmentHeader(
   return { fileNumber, salt: view.getUint32(12, true) }
 }
 
-/** Overwrites the older watermark copy, and returns the byte range that the caller must commit. */
+/**
+ * Stores the segment's fsynced offset (`watermark`) in the older of its two copies in the segment header. Returns the
+ * changed byte range, which the caller must pass to the file's `commit`.
+ */
 export function writeWatermark(
   view: DataView,
   bytes: Uint8Array,
@@ -106,7 +109,10 @@ export function writeWatermark(
   return { start, end: start + 12 }
 }
 
-/** Returns the newest intact watermark. If neither copy is valid, no frame counts as synced. */
+/**
+ * Returns the segment's fsynced offset (watermark) from the newer intact one of its two copies in the segment header.
+ * If neither copy is valid, no records count as fsynced.
+ */
 export function readWatermark(view: DataView, bytes: Uint8Array, salt: number): Watermark {
   let newest: Watermark = { generation: 0, syncedEnd: framesStart }
   for (const start of watermarkCopies) {

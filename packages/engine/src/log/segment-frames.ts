@@ -68,9 +68,9 @@ export function walkFrames(
 }
 
 /**
- * Returns the offset of the first frame with a write after `sequenceMax`, or `limit` if there is none. Only that frame
- * is verified. The result may be a stale frame beyond the end of the log, which is harmless because replay stops
- * earlier.
+ * Returns the offset of the first frame (write batch) with a write after `sequenceMax`, or `limit` if there is none.
+ * The frames before it are not verified, so the result may lie in stale data beyond the log's valid end. That is
+ * harmless, because replay stops at the valid end.
  */
 export function endOfSequence({ bytes, view }: SegmentBytes, salt: number, limit: number, sequenceMax: number): number {
   for (let position = framesStart; position + frameHeaderBytes + recordHeaderBytes <= limit; ) {

@@ -38,9 +38,9 @@ export function runCreate(storage: Storage, { manifest, path, capacity, allocate
 }
 
 /**
- * Extends a segment's disk space without touching its contents, because another thread may be writing to it. It skips
- * the writer's existing allocation: if fallocate fails on a full tmpfs, all unwritten pages in the requested range are
- * released.
+ * Extends a segment's disk space without touching its contents, because another thread may be writing to it. Only the
+ * range after `from` is requested: a failed fallocate on a full tmpfs releases all unwritten pages in the requested
+ * range, which must not include those that the writer has already allocated.
  */
 export function runAllocate(storage: Storage, { path, from, allocated }: AllocateJob): void {
   storage.resumeSegment(path, allocated, from).close()

@@ -123,12 +123,12 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.rollBack(0)
     old.abortFrame()
     try {
-      // Sealing writes an end marker over only the aborted batch's frame header, so the batch's records can still be
-      // read below.
+      // The segment's end marker overwrites only the header of the batch that was just aborted, so the batch's records
+      // can still be copied below.
       old.seal()
     } catch (error) {
       this.#frameFailure = error
-      // Start a new frame (write batch), because `atomic` aborts the open frame when it catches this error.
+      // Reopen a batch in the old segment, because `atomic` will catch this error and expects an open batch to abort.
       old.openFrame()
       this.host.discard(next)
       throw error
@@ -141,8 +141,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
       this.#frameFailure = error
       throw error
     } finally {
-      // Call `onSealed` only after the copy, because the store may then truncate the old file after its end marker,
-      // where the copied records were.
+      // Call `onSealed` only after the batch has been copied. The callback may truncate the old file after its end
+      // marker, which would destroy the records to be copied.
       this.host.onSealed()
     }
   }

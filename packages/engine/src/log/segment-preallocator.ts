@@ -24,10 +24,7 @@ export interface PreallocatorHost {
  */
 const waitMs = 100
 const waitsMax = 20
-/**
- * A segment that is randomly shortened, to keep replicas from flushing at the same time, is shortened by a multiple of
- * this size.
- */
+/** To keep replicas from flushing at the same time, one segment is shortened by a random multiple of this size. */
 const staggerBytes = 1 << 20
 
 interface NextSegment {
@@ -59,8 +56,8 @@ export class SegmentPreallocator {
   /** Number of segments that were created ahead of time in the background and then used. */
   #usedCount = 0
   /**
-   * The last `capacityMax` for which a segment was randomly shortened to stagger the replicas' flushes. This happens
-   * once per value.
+   * The value of `capacityMax` when a segment was last shortened by a random amount, to keep replicas from flushing at
+   * the same time. Only one segment is shortened for each value of `capacityMax`.
    */
   #staggered = 0
   /** The most recent background allocation request: the segment's path, and the requested end offset. */
@@ -85,15 +82,15 @@ export class SegmentPreallocator {
     if (ahead < capacity && end > ahead - (next - ahead) / 2) this.#allocateAhead(path, allocated, next)
     else if (this.#next === undefined && end > capacity / 4) {
       const nextCapacity = this.#capacityAfter(capacity)
-      // A writer that fills a segment is likely to continue. Allocate 1/8 of the first prepared segment, and half of
-      // later ones.
+      // A writer that has filled a segment is likely to keep writing. So preallocate 1/8 of the next segment's capacity
+      // the first time, and half of it from then on.
       this.#createNext(nextCapacity, nextCapacity >>> (this.#usedCount === 0 ? 3 : 1))
     }
   }
 
   /**
-   * Replaces the prepared segment with a minimally allocated one. Call it before a rotation that is meant to free disk
-   * space. Once it has resolved, the rotation does not wait for an fsync.
+   * Replaces the pre-created next segment with one that has minimal disk space allocated. Call it before a log rotation
+   * that is meant to free disk space. Once the promise has resolved, the rotation need not wait for an fsync.
    */
   prepareSmall(usedBytes: number): Promise<void> {
     this.discardPrepared()
@@ -118,7 +115,10 @@ export class SegmentPreallocator {
     return capacity - staggerBytes * Math.floor((0.75 * capacity * stagger()) / staggerBytes)
   }
 
-  /** Allocates space in a background job. The writer later allocates the same range, which is then almost free. */
+  /**
+   * Allocates disk space for a segment in a background job. The writer later repeats the allocation for the same range,
+   * which then takes almost no time.
+   */
   #allocateAhead(path: string, from: number, allocated: number): void {
     this.#ahead = { path, allocated }
     const job: AllocateJob = { type: 'allocate', path, from, allocated }

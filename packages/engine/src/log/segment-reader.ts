@@ -14,7 +14,7 @@ const windowBytesMin = 4096
  */
 const retainedWindowBytesMax = 1 << 20
 
-/** Bytes of a mapping released per call, which takes about 0.5 ms. */
+/** Number of mapped bytes whose pages one `releasePages` call releases, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
 
 /**
@@ -76,7 +76,10 @@ export class SegmentReader implements SegmentBytes {
     { number, salt }: { number: number; salt: number },
     source: SegmentFile | ReadFile,
     window: ReadWindow,
-    /** Provides the end offset of the records. For the active file this is its writer, whose end advances. */
+    /**
+     * Object whose `end` is the end offset of the file's records. For a file that is still being written, this is the
+     * file's writer, whose `end` advances.
+     */
     extent: { readonly end: number },
   ) {
     this.number = number
@@ -125,8 +128,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Makes `load` verify checksums in a file that this process is writing, of up to `capacity` bytes. Records of an
-   * uncommitted batch, which has no checksum yet, must then not be passed to `load`.
+   * Makes `load` verify checksums even though this process is still writing the file. `capacity` is the file's maximum
+   * size. Afterwards, `load` must not be called for records of an uncommitted batch, which has no checksum yet.
    */
   enableVerification(capacity: number): void {
     this.#verified = new Uint8Array((capacity >>> 8) + 1)
@@ -175,8 +178,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Returns the offset of the frame (write batch) that contains a record of an in-memory file. Throws unless the entire
-   * frame is readable.
+   * Returns the offset of the frame (write batch) that contains the record at `offset`. The file must be mapped or
+   * otherwise in memory. Throws unless the entire frame is readable.
    */
   #frameOf(offset: number): number {
     this.#checkReadable(offset, recordHeaderBytes, offset)
@@ -242,8 +245,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Unmaps a batch of pages of the writable segment that `finalize` replaced. Returns `false` once the rest can be left
-   * to the close.
+   * Unmaps some pages of the file's old writable mapping, which reads have stopped using since `finalize`. Returns
+   * `false` if no further call is needed before `closeRetired`.
    */
   releaseRetiredPages(): boolean {
     const retired = this.#retired
@@ -252,7 +255,10 @@ export class SegmentReader implements SegmentBytes {
     )
   }
 
-  /** Closes the writable segment that `finalize` replaced. If other references remain, a later `release` closes it. */
+  /**
+   * Closes the file's old writable handle, which reads have stopped using since `finalize`. If this reader still has
+   * other references, a later `release` closes the handle instead.
+   */
   closeRetired(): void {
     if (this.#references > 1) return
     this.#retired?.close()

@@ -104,8 +104,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Whether a record of `bytes` (see `frameBytes`) still fits. It allocates the disk space for that record, and throws
-   * if the disk is full.
+   * Whether a record that needs `bytes` (see `frameBytes`) still fits into the segment. If so, this also allocates the
+   * disk space for the record, and throws if the disk is full.
    */
   hasRoom(bytes: number): boolean {
     const end = this.#end + bytes + sealBytes
@@ -185,8 +185,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Appends bytes to the value of the record at `offset`. That record must be the last in the open frame, and its value
-   * must end at a multiple of 4. The caller must have checked `hasRoom`.
+   * Appends bytes to the value of the record at `offset`. That record must be the last of the uncommitted batch, and
+   * its value must end at an offset that is a multiple of 4. The caller must have checked `hasRoom`.
    */
   protected extendValue(offset: number, source: Uint8Array, start: number, end: number): void {
     const { view, bytes } = this
@@ -287,9 +287,9 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Records in the segment's header watermark that it is fsynced up to `syncedEnd`. The watermark needs no fsync of its
-   * own, because a stale one is still a valid lower bound. A recovered segment, which is flushed soon, keeps it only in
-   * memory.
+   * Stores in the segment's header that the segment is fsynced up to `syncedEnd`. This header field needs no fsync of
+   * its own, because a stale value is still a valid lower bound. A segment that was replayed during recovery will be
+   * flushed soon, and keeps the value only in memory.
    */
   markSynced(syncedEnd: number): void {
     this.#watermark = { generation: this.#watermark.generation + 1, syncedEnd }

@@ -4,21 +4,21 @@ import type { DiskBytes } from '../io/storage.js'
 
 const delayMsMax = 1000
 /**
- * Pause per MiB written when the free space left before puts are rejected has fallen to half of
- * `throttledHeadroomBytes`.
+ * Write delay per MiB when the headroom is half of `throttledHeadroomBytes`. The headroom is the disk space that can
+ * still be used before puts are rejected.
  */
 const delayMsAtHalf = 12
 
 /**
- * Returns the headroom (free space left before puts are rejected) below which writers are throttled: a third of the
- * disk, and at most 512 MiB.
+ * Returns the headroom below which writers are throttled: a third of the disk, and at most 512 MiB. The headroom is the
+ * disk space that can still be used before puts are rejected.
  */
 const throttledHeadroomBytes = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
 
 /**
- * Returns a writer's pause in milliseconds per MiB. `headroomBytes` is the free space left before puts are rejected.
- * The write rate falls with the headroom, and so settles at the rate at which eviction, expiry and compaction free
- * space.
+ * Returns the write delay in milliseconds per MiB. `headroomBytes` is the disk space that can still be used before puts
+ * are rejected. The delay grows as that space shrinks, so writers settle at the rate at which eviction, expiry and
+ * compaction free space.
  */
 export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number {
   if (headroomBytes <= 0) return delayMsMax
@@ -26,8 +26,8 @@ export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number
 }
 
 /**
- * Whether to keep accepting puts after a flush or compaction, which temporarily stores its data twice, has pushed free
- * space below `neededBytes`. `writtenBytes` is the amount written since that shortage began.
+ * Whether to keep accepting puts although free space is below `neededBytes`, because a running flush or compaction
+ * temporarily stores its data twice. `writtenBytes` is the amount written since that shortage began.
  */
 export const toleratesShortage = ({ free }: DiskBytes, neededBytes: number, writtenBytes: number): boolean =>
   free >= neededBytes / 2 && writtenBytes < neededBytes / 8

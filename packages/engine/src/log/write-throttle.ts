@@ -41,8 +41,8 @@ export class WriteThrottle {
   #countedTo = 0
   #owedMs = 0
   /**
-   * Accumulated delay for low disk space, used only with `sharesPauses`. It never blocks the thread, which must keep
-   * evicting and serving reads.
+   * Write delay that has accumulated because disk space is low. Used only with `sharesPauses`. Writers await this delay
+   * asynchronously. It never blocks the thread, which must keep evicting keys and serving reads.
    */
   #spaceOwedMs = 0
   #sharedPause: Promise<void> | undefined
@@ -59,8 +59,9 @@ export class WriteThrottle {
   }
 
   /**
-   * Adds the delay for the bytes written since the last call, and blocks if too much has accumulated. Call it before a
-   * write if `isDue`. `spaceDelay` comes from `spaceDelayPerMiB`.
+   * Accumulates the write delay for the bytes written since the last call, and blocks the thread if the total is too
+   * high. Call it before a write if `isDue`. `spaceDelay` is the delay per MiB for low disk space, from
+   * `spaceDelayPerMiB`.
    */
   throttle(bytesWritten: number, spaceDelay = 0): void {
     const { everyBytes, owedPauseMsMax, delayPerMiB, wait, sharesPauses } = this.#options

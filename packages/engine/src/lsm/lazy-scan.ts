@@ -32,8 +32,8 @@ function registerOpenScans(): void {
 }
 
 /**
- * A scan that retains memtables and tables only from its first step. Until then it holds just a snapshot sequence,
- * which keeps no file open. If the caller abandons the scan, its resources are released when it is garbage-collected.
+ * A scan that pins memtables and tables only once iteration begins. Until then it holds just a snapshot sequence, which
+ * keeps no file open. If the caller abandons the scan, its resources are released when it is garbage-collected.
  */
 export class LazyScan<T> implements Iterator<T, undefined> {
   readonly #open: () => OpenScan<T>

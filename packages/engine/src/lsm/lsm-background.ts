@@ -72,7 +72,9 @@ export class LsmBackground extends BackgroundWork {
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
   #installing: PendingInstall | undefined
-  /** Number of manual compaction steps that are waiting for the compactor. */
+  /**
+   * Number of compactions, requested as part of a manual compaction, that are waiting for the compaction job runner.
+   */
   #manualStepsWaiting = 0
   /**
    * Tables in which a compaction has found corruption. They are excluded from compactions until they are repaired, or
@@ -171,8 +173,8 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Whether regular compactions must wait for a manual compaction step. The two kinds alternate unless level 0 is far
-   * behind.
+   * Whether regular compactions must let a waiting job of a manual compaction go first. Regular and manual jobs
+   * alternate, unless level 0 has far too many tables.
    */
   get #yieldsToManual(): boolean {
     return this.#manualStepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
@@ -186,7 +188,10 @@ export class LsmBackground extends BackgroundWork {
     return sequence <= this.#flushableSequence
   }
 
-  /** Resolves when the writes up to `sequence` may be flushed, calling `beforeFlush` if needed. */
+  /**
+   * Resolves once the writes up to `sequence` may be flushed. That requires a completed call of the application's
+   * `beforeFlush` hook after those writes, so it calls the hook if needed.
+   */
   async whenFlushable(sequence: number): Promise<void> {
     while (!this.mayFlush(sequence)) {
       this.#beforeFlushCall ??= this.#runBeforeFlush()
@@ -226,9 +231,9 @@ export class LsmBackground extends BackgroundWork {
    * The compaction policy, adjusted for free disk space.
    *
    * While space is short, level 0 is compacted one table at a time, which needs the least space. If even that fills the
-   * disk, all of level 0 is tried, because its newer tables may delete the older tables' records and leave a small
-   * output. The two strategies alternate, since neither always succeeds. The sorted runs are also merged into the last
-   * level sooner, which frees overwritten records.
+   * disk, the next compaction takes all of level 0, because its newer tables may delete the older tables' records and
+   * leave a small output. Each disk-full failure switches between these two strategies, since neither always succeeds.
+   * The sorted runs are also merged into the last level sooner, which frees the space of overwritten records.
    */
   get #policy(): PolicyOptions {
     const policy = {
@@ -463,8 +468,8 @@ export class LsmBackground extends BackgroundWork {
           this.reportDamage(error, true)
         )
           this.#isFlushBlocked = memtable.number > this.#salvagedThrough
-        // `onJobError` may retry the job. A job with `retainsSegment` is excluded, because it fsyncs the segment and a
-        // failed fsync must not be retried.
+        // `onJobError` may retry the flush. A flush with `retainsSegment` also fsyncs the log segment, and a failed
+        // fsync must not be retried, so its error is thrown instead.
         else if (error !== undefined && !job.retainsSegment) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
@@ -493,7 +498,8 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Releases the memtable's mapped pages in steps during its flush. Unmapping them all in one call would block writers.
+   * Releases the memtable's mapped pages during its flush, a few per event loop turn. Unmapping them all in one call
+   * would block writers.
    */
   #releasePages(memtable: Memtable): void {
     setImmediate(() => {
@@ -612,8 +618,8 @@ export class LsmBackground extends BackgroundWork {
       if (isDiskFull(error)) {
         this.#diskFullCount++
         this.#diskFullInputBytes = Math.max(this.#diskFullInputBytes, bytes)
-        // A short-lived process exits before a timed retry. So during the open, retry immediately, once for each of the
-        // two strategies that `#policy` has for a full disk.
+        // A short-lived process would exit before the retry timer fires. So while the store is opening, retry
+        // immediately: once for each of the two ways in which `#policy` compacts level 0 on a full disk.
         if (this.awaitsOwed && this.#diskFullCount <= 2 && bytes > this.#outputBytesMax) {
           this.#options.checkSpace()
           return end(error)
@@ -682,13 +688,13 @@ export class LsmBackground extends BackgroundWork {
   }
 
   #quarantine({ inputs }: CompactionChoice, error: CaskadeError): void {
-    // Quarantine only the corrupt input if it is known. Quarantining intact inputs too could leave level 0 with no
-    // level to compact into.
+    // If the error names the corrupt input table, quarantine only that one. Quarantined tables cannot be compacted, so
+    // including the intact inputs could leave level 0 with no level to compact into.
     const file = error instanceof CorruptionError ? error.file : undefined
     const damagedInputs = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of damagedInputs.length > 0 ? damagedInputs : inputs) this.#quarantined.add(number)
-    // Force reverification. Lookups for clients (plain reads) would otherwise keep trusting mapped blocks that were
-    // verified earlier.
+    // Make reads verify the quarantined tables' blocks again. Lookups whose result goes only to a client would
+    // otherwise keep trusting mapped blocks that were verified before the corruption.
     for (const { meta, reader } of this.#versionSet.version.tables())
       if (this.#quarantined.has(meta.number)) reader.distrust()
     this.#quarantinedAtSequence = this.#versionSet.version.rangeTombstones.largestSequence

@@ -69,8 +69,8 @@ export interface VerifyJob extends Job<VerifyReport> {
   type: 'verify'
   tables: OutputFile[]
   /**
-   * Segments to verify. Their records are not counted in the report, because the records of a retained segment are also
-   * in tables.
+   * Log segments to verify. Their records are not counted in the report, because a flushed segment that is retained for
+   * `Store.changes` holds records that are also in tables.
    */
   segments: SegmentExtent[]
 }

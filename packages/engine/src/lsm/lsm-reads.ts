@@ -37,14 +37,14 @@ import type { VersionSet } from './version-set.js'
 /** Maximum number of blocks that one `getLater` call loads concurrently. */
 const fetchesMax = 256
 /**
- * Amount that each read from the tables adds to `#prefetchCredit`. Each prefetched key costs 1, so table prefetching
- * continues while at least one in three prefetched keys is then read from the tables.
+ * Amount that each read from the tables adds to `#prefetchCredit`, the budget for prefetching keys from tables. Each
+ * prefetched key costs 1, so prefetching continues while at least a third of those keys are then actually read.
  */
 const creditPerRead = 3
 const creditMax = 256
 /**
- * Amount by which a table lookup that misses its key lowers `#hitScore`, which decides whether to skip a Bloom filter.
- * A hit adds 1, so the score rises while over three quarters of table lookups find their key.
+ * Amount by which `#hitScore` falls when a table lookup does not find its key. Finding the key adds 1, so the score
+ * rises while over three quarters of lookups succeed. With a high score, lookups skip the oldest table's Bloom filter.
  */
 const missPenalty = 3
 const hitScoreMax = 32
@@ -76,8 +76,9 @@ export class LsmReads {
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
   /**
-   * Tables are prefetched only while this credit is positive. Table reads raise it and prefetched keys lower it, so
-   * prefetching stops if the caller serves those keys from its own cache.
+   * Budget for prefetching keys from tables, which happens only while the budget is positive. Each read from the tables
+   * raises it and each prefetched key lowers it. So prefetching stops if the caller serves the keys from its own cache
+   * instead of reading them.
    */
   #prefetchCredit = creditMax
   #hitScore = 0
@@ -101,8 +102,9 @@ export class LsmReads {
   }
 
   /**
-   * Registers a snapshot at `sequence`, and returns a function that releases it. Releasing calls `onRelease` only if
-   * some table has newer records, because otherwise the snapshot held back no compaction.
+   * Registers a snapshot at `sequence`, and returns a function that releases it. That function calls `onRelease`, to
+   * schedule compactions, only if some table has records newer than the snapshot. Otherwise the snapshot cannot have
+   * prevented a compaction.
    */
   #pinSequence(sequence: number): () => void {
     const remove = this.#sequences.add(sequence)
@@ -198,8 +200,8 @@ export class LsmReads {
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> | undefined {
     const { version } = this.#versionSet
-    // Load a single key asynchronously only if some table is unmapped. For a mapped table, prefetching one block takes
-    // as long as the page fault that it would avoid.
+    // Read a single key asynchronously only if some table is not memory-mapped. For a mapped table, loading one block
+    // in advance takes as long as the page fault that it would avoid.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
     if (!isDue || this.#log.inAtomic) return undefined
     for (const key of keys) checkKey(key)

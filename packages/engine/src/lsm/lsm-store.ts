@@ -171,8 +171,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   readonly healing: LsmHealing
   override readonly catalog: StoreFeatures
   /**
-   * Intercepts writes to maintain the change history and the secondary indexes. Set only while the store keeps its own
-   * database metadata (`catalog`).
+   * Intercepts writes to maintain the change history and the secondary indexes. Set only while the store itself, rather
+   * than a cluster, manages the database metadata (`catalog`).
    */
   #commitHook: CommitHook | undefined
   readonly loader: LsmLoader
@@ -214,8 +214,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       manifest.close()
       throw error
     }
-    // As in a server, the open waits for no flush if `beforeFlush` is set. That hook may itself wait for the open to
-    // finish, which would deadlock.
+    // With a `beforeFlush` hook, open the store as a server does, without waiting for any flush. The hook may itself
+    // wait for the store to open, which would deadlock.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
     this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
       ...options,
@@ -392,7 +392,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     })
   }
 
-  /** Finishes the overdue work, other than flushes and regular compactions, for which the open waits. */
+  /**
+   * Finishes the remaining overdue work before `open` returns: that of the history and indexes, reclaiming garbage, and
+   * deleting obsolete files. Flushes and regular compactions are awaited elsewhere.
+   */
   async #finishOwed(): Promise<void> {
     const { counters } = this.background
     await this.catalog.finishOwed((range) => this.#versionSet.version.approximateSize(range))
@@ -592,7 +595,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         done = true
       } catch (error) {
         if (!isPassing(error)) throw error
-        // Fsync the log to make the deletion durable, as the failed flush or manifest edit would have done.
+        // A successful flush or manifest edit would have made the deletion durable. If it cannot be retried, fsync the
+        // log instead.
         if (!this.canRetry(error)) return this.sync()
       }
     }
@@ -633,8 +637,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Returns the extra disk space that a due level 0 compaction needs. Its inputs stay on disk until the last
-   * subcompaction has finished.
+   * Returns the extra disk space that compacting level 0 needs, or 0 if that is not due. This is the size of level 0,
+   * whose tables stay on disk until the compaction's last subcompaction has finished.
    */
   protected override debtBytes(): number {
     const { tables, bytes } = this.#versionSet.version.levels[0]!
@@ -642,8 +646,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Fsyncs a checkpoint's files, after the application's `beforeFlush` hook has been called for all writes so far. The
-   * hook must come first, because a later open with `sequenceMax` cannot discard the writes in a checkpoint.
+   * Fsyncs a checkpoint's files, but first waits for the application's `beforeFlush` hook to cover all writes so far.
+   * As with a flush, opening with `sequenceMax` cannot discard those writes once they are in a checkpoint.
    */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
     await this.background.whenFlushable(this.log.sequence)
@@ -716,8 +720,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       }
       endReset = this.catalog.beginReset()
       await this.#flushBeforeIngest(signal)
-      // Call `beforeFlush` at least once, because the application's journal may record the ingest itself. Repeat until
-      // no write arrives during a call. No write may happen between the end of this loop and installing the tables.
+      // Call the application's `beforeFlush` hook at least once, because the application's journal may record the
+      // ingest itself. Repeat the call until no write arrives during it, since the hook must cover all writes. No write
+      // may happen between the end of this loop and installing the tables.
       do {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
@@ -735,7 +740,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return sequence
   }
 
-  /** Flushes and fsyncs as many older records as possible ahead of `#installIngested`, which blocks writers. */
+  /**
+   * Flushes and fsyncs as many of the writes before an ingest as possible. This leaves less to do for
+   * `#installIngested`, which blocks writers.
+   */
   async #flushBeforeIngest(signal: AbortSignal): Promise<void> {
     for (let rounds = 0; rounds < 3 && !this.log.active.isEmpty; rounds++) {
       this.log.rotate()
@@ -747,11 +755,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Installs the ingested tables, and returns their sequence. It does not yield, because no write may interleave.
+   * Installs the ingested tables, and returns their sequence number. It is synchronous, because no write may
+   * interleave.
    *
-   * Reads search the memtables first, so any memtable that overlaps the ingested keys is flushed beforehand. Older
-   * writes are fsynced first too, because a power loss may drop the latest writes but must never leave a gap before the
-   * ingest.
+   * Reads search the memtables first, so any memtable that overlaps the ingested keys is flushed beforehand. Earlier
+   * writes are also fsynced first, because a power loss must never keep the ingest and lose writes that preceded it.
    */
   #installIngested(written: readonly WrittenTable[], prepared: PreparedEdit): number {
     this.admitWrite()
@@ -759,8 +767,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     const { smallestKey } = written[0]!
     const { largestKey } = written.at(-1)!
     const overlaps = (memtable: Memtable) => memtable.overlaps(smallestKey, largestKey)
-    // Rotate the log even if nothing overlaps. The ingest's sequence is not in the log, and `changes` detects such a
-    // gap only between two segments.
+    // Start a new log segment even if no memtable overlaps. The ingest takes a sequence number without writing to the
+    // log, and `Store.changes` can detect such a gap only between two segments.
     this.log.rotate()
     if (this.log.sealed.some(overlaps)) this.background.flushNow()
     try {

@@ -34,8 +34,9 @@ export class MappingBudget {
   }
 
   /**
-   * Returns this store's share of a group-wide limit: the limit minus what the other stores need, each capped at an
-   * equal share. `need` selects the size that measures a store's need.
+   * Returns this store's share of a limit that applies to a group of stores. Each other store's need is subtracted from
+   * the limit, but at most `limitBytes` divided by the number of stores. `need` selects whether a store needs the size
+   * of all its tables, or only of its unmapped ones.
    */
   shareOf(limitBytes: number, need: 'tableBytes' | 'unmappedBytes' = 'tableBytes'): number {
     let share = limitBytes
@@ -67,7 +68,10 @@ export class MappingBudget {
     return this.#mapped.has(number)
   }
 
-  /** The size of the largest table that `tryReserve` would accept. */
+  /**
+   * Returns the size of the largest table that the budget still allows to be mapped. For `keepsHeadroom`, see
+   * `tryReserve`.
+   */
   availableBytes(keepsHeadroom: boolean): number {
     let free = this.#bytesMax
     for (const each of this.#group) free -= each.#bytes
@@ -75,8 +79,8 @@ export class MappingBudget {
   }
 
   /**
-   * Reserves budget for mapping a table, and returns whether the table fits. The reservation is unaffected by later
-   * moves to another level. With `keepsHeadroom`, the table must not use the last eighth of the store's share.
+   * Reserves budget for memory-mapping a table, and returns whether the table fits. The reservation stays if the table
+   * later moves to another level. With `keepsHeadroom`, an eighth of this store's share of the budget must remain free.
    */
   tryReserve(number: number, fileBytes: number, keepsHeadroom: boolean): boolean {
     if (fileBytes > this.availableBytes(keepsHeadroom)) return false
@@ -86,8 +90,8 @@ export class MappingBudget {
   }
 
   /**
-   * Releases a dropped table's reservation, and returns a function that undoes the release. Older versions may still
-   * use the mapping, but it stops counting against the budget.
+   * Frees a dropped table's part of the mapping budget, and returns a function that undoes this. Reads of an older
+   * `Version` may still use the table's mapping, but it stops counting against the budget.
    */
   release(number: number): () => void {
     const fileBytes = this.#mapped.get(number)

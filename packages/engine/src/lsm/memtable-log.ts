@@ -18,8 +18,8 @@ import type { PrefetchedKeys } from './table-prefetch.js'
 /** If two scans are at most this many writes apart, later writes sort the memtables in advance for the next scan. */
 const scanGapMax = 1 << 17
 /**
- * Number of writes between two steps of sorting the memtables in advance of scans. Each step sorts twice that many
- * records, so sorting catches up with the writes.
+ * While writers sort the memtables in advance of scans, they do some sorting once per this many writes. Each time they
+ * sort twice that many records, so that sorting catches up with the writes.
  */
 const writesPerSort = recordsPerSort / 2
 /** While the memtable has unsorted secondary index entries, one in this many puts attempts to sort some of them. */
@@ -37,8 +37,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #rangeTombstones: RangeTombstones
   /**
-   * Corruption callback. If it is set, every read verifies the checksums of memtable records, including the client
-   * lookups (plain reads) that normally skip them.
+   * Corruption callback. If it is set, every read verifies the checksums of memtable records. That includes lookups
+   * whose result goes only to a client, which normally skip verification.
    */
   #onDamage: ((error: Error) => void) | undefined
   /** Key ranges known to hold only deleted or expired keys, in both the memtables and the tables. */
@@ -133,8 +133,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
 
   /**
    * Records that a scan has started. While scans are frequent, writes sort the memtables in small steps, so that the
-   * next scan has little to sort. They continue for twice the number of writes between the last two scans, which wastes
-   * little work when the scans stop.
+   * next scan has little to sort. If the last two scans were n writes apart, only the next 2n writes do such sorting,
+   * so little work is wasted when the scans stop.
    */
   recordScan(): void {
     const { sequence } = this
@@ -162,7 +162,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Sorts secondary index entries, but only on every `putsPerAttempt`th call. Entries cannot be sorted while their
+   * Sorts new secondary index entries, but only once per `putsPerAttempt` calls. Entries cannot be sorted while their
    * batch is uncommitted or one of them is corrupt, so without this limit every put would retry in vain.
    */
   #sortIndexEntries(): void {

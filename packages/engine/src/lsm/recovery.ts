@@ -51,8 +51,8 @@ export interface RecoveryOptions {
  */
 export function recover(storage: Storage, directory: string, options: RecoveryOptions): RecoveredStore {
   const { readOnly, onEvent, sequenceMax = Infinity } = options
-  // Discarding the writes after `sequenceMax` requires an fsync. Only the manifest records where the log was cut, and
-  // it may list a segment's end offset only once the segment is synced.
+  // Discarding the writes after `sequenceMax` requires fsyncing the log. The cut is recorded only as a segment's end
+  // offset in the manifest, and the manifest may list that offset only for an fsynced segment.
   const durable = options.durable || sequenceMax < Infinity
   const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
   const flushedSequence = Math.max(

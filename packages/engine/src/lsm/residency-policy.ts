@@ -1,14 +1,14 @@
 const loadsPerSample = 32
 /**
- * Once a block is found to be evicted from the page cache, every load checks residency, until this many consecutive
- * loads find no evicted block.
+ * After a block is found to have been evicted from the page cache, every `LsmLoader.load` call checks whether its block
+ * is cached. That ends once this many consecutive calls have found no evicted block.
  */
 const checkedLoads = 1 << 18
 
 /**
- * Decides when `LsmLoader` asks the operating system whether a block of a mapped, already read table is still in the
- * page cache. Reads of unmapped tables can evict such blocks, but a system call per read pays off only while pages are
- * actually being evicted. At other times, only a sample of the loads is checked.
+ * Decides when `LsmLoader` asks the operating system whether a mapped block that was read before is still in the page
+ * cache. Reads of unmapped tables can evict such blocks. Each check is a system call, so every read is checked only
+ * while evictions are being observed. At other times, only a sample of the reads is checked.
  */
 export class ResidencyPolicy {
   #untilSample = 0

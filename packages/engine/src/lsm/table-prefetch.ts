@@ -19,7 +19,7 @@ const filterLinesMax = 16 * keysMax
 export class PrefetchedKeys {
   count = 0
   readonly hashes = new Uint32Array(keysMax)
-  /** The index of each remaining key in the original batch. */
+  /** For each key that is still to be looked up, its index in the caller's original batch of keys. */
   readonly numbers = new Uint8Array(keysMax)
   /** Scratch space, valid only within one call. */
   readonly offsets = new Uint32Array(keysMax)
@@ -34,24 +34,27 @@ class Lookup {
   end = 0
   candidates: readonly TableReader[] = []
   /**
-   * The first candidate table whose Bloom filter does not exclude the key, or `undefined` if the read must do its own
-   * search.
+   * The newest table that may contain the key according to its key range and Bloom filter. `undefined` if the key is
+   * not prefetched, so that the later read must search the tables itself.
    */
   table: TableReader | undefined
   readonly search = new GroupSearch()
   block = 0
   readonly blockRef = newBlockRef()
   readonly record = new RecordView()
-  /** The result of `TableReader.findInBlock`, or -1 if there is no record to take. */
+  /**
+   * The prefetched value's uncompressed size, or 0 if the value is not compressed. -1 if no record was found or `take`
+   * has already returned it.
+   */
   size = -1
 }
 
 /**
- * Looks up a batch of keys in the tables, and keeps their records for the client lookups (plain reads) that `LsmReads`
- * makes next. Each stage runs for all keys before the next begins: filters, indexes, block headers, records.
+ * Looks up a batch of keys in the tables, and keeps their records for the reads that `LsmReads` is about to make for
+ * clients. Each stage runs for all keys before the next begins: filters, indexes, block headers, records.
  *
- * As in `Memtable.prefetch`, the loops that miss the CPU cache do nothing else, so their misses overlap. Only mapped,
- * already verified blocks are read, so a prefetch never fails.
+ * As in `Memtable.prefetch`, the loads that cause CPU cache misses are in loops of their own, so that the misses
+ * overlap. Only mapped, already verified blocks are read, so a prefetch never fails.
  */
 export class TablePrefetch {
   readonly #lookups: Lookup[] = []
@@ -93,8 +96,8 @@ export class TablePrefetch {
   }
 
   /**
-   * Chooses each key's table by its Bloom filter. The oldest `skipped` candidates are accepted without consulting their
-   * filters.
+   * Chooses, for each key, the newest table whose Bloom filter may contain it. The filters of each key's `skipped`
+   * oldest candidate tables are not consulted, and count as a match.
    */
   #chooseTables(skipped: number): void {
     const lookups = this.#lookups
@@ -180,8 +183,9 @@ export class TablePrefetch {
   }
 
   /**
-   * Returns the record that `version.find` would find, if the last batch has prefetched it. Its checksum is not
-   * verified again. Each record can be taken once, and stays valid as long as a result of `Version.find` does.
+   * Returns the key's record if the last prefetch has found it, which saves calling `version.find`. The record's
+   * checksum is not verified again. Each record is returned only once, and stays valid as long as a result of
+   * `Version.find` does.
    */
   take(
     version: Version,

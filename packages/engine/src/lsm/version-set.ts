@@ -64,8 +64,8 @@ export class VersionSet {
   readonly #closing: LiveTable[] = []
   #isCloseScheduled = false
   /**
-   * Resumes file deletions, which are paused until the `#closing` tables are closed. If their files were deleted first,
-   * this thread would pay for freeing the files' cached pages when it closes them.
+   * Function that resumes file deletions, which are paused until the dropped tables in `#closing` are closed. If a
+   * table's file were deleted first, closing it would free its cached pages on this thread, which is slow.
    */
   #unpin: (() => void) | undefined
   #version: Version
@@ -115,8 +115,8 @@ export class VersionSet {
   }
 
   /**
-   * Whether the tables fit into this store's share of a limit that all stores in its `OpenOptions.memoryGroup` have in
-   * common.
+   * Whether the tables fit into this store's share of `limitBytes`. That limit is divided among all stores in the same
+   * `OpenOptions.memoryGroup`.
    */
   fitsInto(limitBytes: number): boolean {
     return this.bytes <= this.#mapping.shareOf(limitBytes)
@@ -153,8 +153,8 @@ export class VersionSet {
 
   /**
    * Starts an incremental `apply`, for edits that add many tables whose filters and indexes may have to be read from
-   * disk. Call `openTables` until all tables are open and then `install`, or call `abandon`. If either of the first two
-   * throws, the edit is abandoned.
+   * disk. Next, call `openTables` until all tables are open and then `install`, or cancel with `abandon`. If
+   * `openTables` or `install` throws, the edit is abandoned.
    */
   prepare(edit: VersionEdit): PreparedEdit {
     const moved = new Set(edit.addTables?.map(({ number }) => number))
@@ -288,8 +288,8 @@ export class VersionSet {
   }
 
   /**
-   * Reopens a table to map or unmap it. On failure, the table keeps its old reader, but the budget still records the
-   * change, which prevents endless retries.
+   * Reopens a table to memory-map or unmap it. On failure, the table keeps its old reader. The mapping budget still
+   * counts the table as changed, so that the reopening is not retried endlessly.
    */
   #reopen(meta: TableMeta): void {
     const before = this.#tables.get(meta.number)!

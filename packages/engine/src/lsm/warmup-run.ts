@@ -29,8 +29,8 @@ function load(
   unverified: TableContents | undefined,
   stopping: Int32Array | undefined,
 ): boolean {
-  // The page loader may evict small pages to replace them with huge pages. Allow that only before the Bloom filter,
-  // because reads access the filter without checking that it is resident.
+  // Loading the mapping may evict small pages to replace them with huge pages. Allow that only in the part of the file
+  // that precedes the Bloom filter, because reads access the filter without checking that it is resident.
   const loader = pages && storage.pageLoader?.(path, pages, unverified?.sections.filterOffset ?? 0)
   let loadedTo = 0
   const loadTo = (end: number): void => {

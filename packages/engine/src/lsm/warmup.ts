@@ -91,7 +91,8 @@ export class Warmup {
     while (!this.#isRunning && !this.#isStopped && this.#queue.length > 0) {
       const table = this.#queue.shift()!
       const live = this.#versionSet.table(table.job.number)
-      // Skip a table that was dropped or unmapped while it was queued. Unmapping replaces its reader.
+      // Skip a table that was dropped or unmapped while it was queued. An unmapped table has a new reader, so its
+      // `blocks` object differs.
       if (live?.reader.contents.blocks === table.blocks) this.#run(table, live)
       else this.#end(table, false)
     }

@@ -21,8 +21,8 @@ export function runRemove(storage: Storage, { manifest, files }: RemoveJob): voi
 /** Maximum number of files that one deletion job may have and still run without a worker thread. */
 const filesOfSmallJob = 4
 /**
- * Up to this many obsolete files are deleted in small jobs, which need no worker thread. A larger backlog goes to a
- * worker as one job.
+ * A backlog of up to this many obsolete files is deleted a few files at a time, without a worker thread. A larger
+ * backlog goes to a worker thread as one job.
  */
 const filesInSmallJobs = 32
 
@@ -116,7 +116,8 @@ export class LiveFiles {
         return
       }
       if (error.code === 'CASKADE_ABORTED' || error.code === 'CASKADE_EXHAUSTED') {
-        // The job had no thread or descriptor. Requeue the files for the next edit, or leave them to the next open.
+        // The job was aborted, or found no free thread or file descriptor. Requeue the files, to be deleted after the
+        // next manifest edit or when the store is next opened.
         this.#obsolete.unshift(...files)
       } else this.#onFailure(error)
       this.#endDrain()

@@ -122,8 +122,8 @@ export class ManifestLog {
   }
 
   /**
-   * Checks the manifest, the log and a batch of other files. A lost file is reported to the `watchFiles` callback
-   * instead of being thrown.
+   * Checks that the manifest, the log and a batch of the store's other files are still in the directory. A lost file is
+   * reported to the `watchFiles` callback instead of being thrown.
    */
   checkFiles(): void {
     if (this.#failure !== undefined) return
@@ -287,7 +287,8 @@ export class ManifestLog {
     if (this.#synced >= appended) return
     try {
       await file?.syncLater()
-      // Check again, because the kernel may have reported a lost write only to a concurrent `sync`.
+      // Check again for a failure. The kernel reports a lost write only once, and may have reported it to a concurrent
+      // `sync` call instead of this one.
       this.#throwIfFailed()
       this.#synced = Math.max(this.#synced, appended)
     } catch (error) {

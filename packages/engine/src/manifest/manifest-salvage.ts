@@ -25,8 +25,8 @@ export interface RepairReport {
 export interface SalvagedManifest {
   state: ManifestState
   /**
-   * Whether `state` is the latest state, although files that it lists may be missing. Otherwise `state` may be stale or
-   * empty.
+   * Whether the manifest could be read up to its latest edit, so that `state` is current. Files that it lists may still
+   * be missing. If false, `state` may be stale or empty.
    */
   isComplete: boolean
   /** Numbers of the files that the readable manifest edits declare obsolete. */

@@ -30,8 +30,8 @@ export interface RangeSpan {
 }
 
 /**
- * A table's expiry statistics, for compaction. They are stored only in the manifest, so they are absent after
- * `repairStore` has recovered the table without one.
+ * A table's expiry statistics, for compaction. They are stored only in the manifest, so they are absent for a table
+ * that `repairStore` has recovered without a manifest.
  */
 export interface TableExpiry {
   /** Time by which about half of the records are expired or tombstones. Absent if more than half never expire. */
@@ -136,14 +136,18 @@ export interface SequenceJump {
  */
 export interface CatalogState {
   readonly value: Catalog
-  /** Upper bound on the hybrid timestamps of all commits and cursors. */
+  /** Upper bound on the hybrid timestamps of all commits and of all history (change log) cursors. */
   readonly reserved: number
   /**
-   * Id of the shared memory (`HistoryWitness`) that records how far the history has been read. It is set while the
-   * store is open with history enabled. If that memory is gone at the next open, writes may have been lost.
+   * Id of the shared memory (`HistoryWitness`) that records how far the history (change log) has been read. It is set
+   * while the store is open with history enabled. That memory survives a process crash but not a reboot, so if it is
+   * gone when the store is next opened, writes may have been lost.
    */
   readonly openIn?: string | undefined
-  /** Set if a checkpoint or repair wrote this manifest, until the history records that event. */
+  /**
+   * Set if a checkpoint (`copied`) or a repair (`repaired`) wrote this manifest. It is cleared once the history (change
+   * log) has recorded that event.
+   */
   readonly past?: 'copied' | 'repaired'
   /**
    * Whether a repair or a cluster may have changed records without updating their indexes. The next open then rebuilds
@@ -179,12 +183,15 @@ export interface ManifestEdit {
   /** The gap in sequence numbers that the latest open created to keep versions unique. */
   leap?: SequenceJump
   /**
-   * Whether a checkpoint or repair wrote this state, and no open has skipped sequence numbers since. The original store
-   * may then already have used numbers above this state's.
+   * Whether the store may lag behind the original from which a checkpoint or repair produced it, so that the original
+   * may already have used higher sequence numbers. It is cleared once an open has skipped sequence numbers.
    */
   mayBeBehind?: boolean
   catalog?: CatalogState
-  /** The keydir snapshot. It appears only in a closed store's last edit, because the next manifest omits it. */
+  /**
+   * Snapshot of Bitcask's in-memory index (keydir). It appears only in the last edit of a closed store, because the
+   * manifest that is written after reopening omits it.
+   */
   keydir?: KeydirEntry
 }
 

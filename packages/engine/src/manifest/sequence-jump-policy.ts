@@ -12,8 +12,8 @@ import type { ManifestState, SequenceJump } from './manifest-state.js'
  */
 const epochMs = Date.UTC(2026, 0)
 /**
- * After an open, sequence numbers resume from a value derived from the clock, which grows at this rate. The rate must
- * exceed a store's average write rate between two opens.
+ * When a store is opened, its sequence numbers resume from a value derived from the clock. That value grows by this
+ * amount per millisecond, which must exceed the store's average write rate between two opens.
  */
 const sequencesPerMs = 512
 /**
@@ -53,8 +53,8 @@ export function chooseSequenceJump(
   let to = Math.max(highest, byTime)
   if (hasCrashed || isClockBack || mayBeBehind === true) {
     to += lostWritesMax
-    // Two copies of the store could reach the same number here, because the clock has gone back or does not determine
-    // `to`. A random offset separates them.
+    // Normally the clock gives two copies of a store different values of `to`. If the clock has gone back or does not
+    // determine `to`, they could get the same value, so add a random offset.
     if (isClockBack || byTime <= highest || byTime === timeSequenceMax) to += random % lostWritesMax
   }
   return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
@@ -71,8 +71,8 @@ export function skippedSequences(jump: SequenceJump | undefined, sequence: numbe
  * state is fsynced before any write.
  */
 export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInputs): SequenceJump {
-  // Remember as many earlier sequence gaps as there are log segments, since each gap starts a new segment. Keep one
-  // more, because the previous process may have left segments that the manifest does not list.
+  // Remember one earlier gap in the sequence numbers per log segment, since each gap lies at the start of a segment.
+  // Keep one more, because the previous process may have left segments that the manifest does not list.
   const earlier = jumpsOf(state.leap)
     .filter(([from, to]) => from < to && to < inputs.sequence)
     .slice(-(state.segments.size + state.kept.size + 1))

@@ -57,9 +57,9 @@ function wrongKind(directory: string, actual: DirectoryKind, expected: Directory
 }
 
 /**
- * Throws if a listed file is missing or has the wrong size. Files are deleted only after the edit that drops them is
- * fsynced. So if a file is missing and the last edit is invalid, that edit was once durable, and is corrupt rather than
- * torn.
+ * Throws if a file that the manifest lists is missing or has the wrong size. If a file is missing and the manifest's
+ * last edit is invalid, that edit is reported as corrupt rather than torn by a crash. It must once have been durable,
+ * because files are deleted only after the edit that drops them is fsynced.
  */
 function requireFiles(storage: Storage, directory: string, { state, path, tail }: LoadedManifest): void {
   const missing: string[] = []
@@ -95,9 +95,9 @@ export function segmentsWithoutEnd(storage: Storage, directory: string, state: M
 /**
  * Writes a manifest with the recovered state, and then deletes orphaned files.
  *
- * `unchanged` is the path of an existing manifest that already has this state. If there are no orphans either, the
- * store was closed cleanly: its last segment is deleted only after its last edit is fsynced. Nothing is then written
- * until the first edit.
+ * `unchanged` is the path of an existing manifest that already has this state. If that is given and there are no
+ * orphans, nothing is written until the first edit. The existing manifest is then known to be durable: the store was
+ * closed cleanly, and closing deletes the last log segment only after the last edit is fsynced.
  */
 export function beginManifest(
   storage: Storage,
@@ -108,7 +108,7 @@ export function beginManifest(
   const numbers = storage.list(directory).map((name) => parseFileName(name)?.number ?? 0)
   state.nextFile = Math.max(state.nextFile, ...numbers.map((number) => number + 1))
   const isClean = unchanged !== undefined && strayFiles(storage, directory, state, unchanged).length === 0
-  // Omit the keydir snapshot from the next manifest, because new writes make the snapshot stale.
+  // Omit the snapshot of Bitcask's in-memory index (keydir) from the next manifest, because new writes make it stale.
   delete state.keydir
   if (isClean) return ManifestLog.resume(storage, directory, state, unchanged)
   const manifest = ManifestLog.begin(storage, directory, state)

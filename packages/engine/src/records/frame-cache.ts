@@ -17,9 +17,9 @@ interface CachedFile extends SegmentBytes {
 const filesMax = 4
 
 /**
- * Caches verified frames (checksummed commits) of unmapped segment files while they are being read. A frame holds
- * records of many partitions, but a node that is catching up receives one partition at a time. Without the cache, a
- * frame would be read and decrypted once for each of its records.
+ * Caches verified frames (checksummed commits) of unmapped segment files while they are being read. In a cluster's
+ * replicated log, one frame holds records of many partitions, but a lagging node is sent one partition at a time.
+ * Without the cache, a frame would be read and decrypted once for each of its records.
  */
 export class FrameCache {
   readonly #storage: Storage

@@ -10,11 +10,12 @@ export const firstPosition = (segment: number) => segment * positionsPerSegment
 export const segmentNumberEnd = 2 ** 24
 
 /**
- * A record log segment that is open for reading. It maps between file offsets and log positions (the public "places").
+ * A record log segment that is open for reading. It maps between file offsets and log positions, which the public API
+ * calls "places".
  *
- * Positions normally derive from the segment number. The exception is a segment that begins with a commit that did not
- * fit into the previous segment. Its positions continue from that commit's original position, and so still exceed all
- * positions left in the previous segment.
+ * Positions normally derive from the segment number. The exception is a segment whose first commit was moved here
+ * because it outgrew the previous segment. That commit keeps its original position and later records follow on from it,
+ * so positions still increase across the two segments.
  */
 export class RecordFile extends SegmentReader {
   /** Offsets of the records that have just been verified. A microtask clears the set. */
@@ -36,16 +37,16 @@ export class RecordFile extends SegmentReader {
   }
 
   /**
-   * Renumbers the segment so that its first commit, moved here because it outgrew the previous segment, keeps its log
-   * `position`.
+   * Shifts the segment's log positions so that its first commit starts at `position`. A commit that is moved here
+   * because it outgrew the previous segment thus keeps its position.
    */
   startAt(position: number): void {
     this.#base = position - framesStart / 4
   }
 
   /**
-   * Recovers the segment's base position from the record at `offset`. Every record stores its own position in its
-   * sequence field.
+   * Determines the log position of file offset 0 (`#base`) from the record at `offset`. Every record stores its own log
+   * position in its sequence field.
    */
   locate(offset: number): void {
     const at = this.load(offset)

@@ -80,12 +80,12 @@ export async function recover(
     const end = last?.positionOf(last.end) ?? 0
     const lostUnsynced = unsyncedIn !== undefined && end < (storage.witnesses.read(unsyncedIn) ?? Infinity)
     const isLossStateStored = lostUnsynced || unsyncedIn === undefined
-    // If commits may have been lost, keep `unsyncedIn` in the manifest, so that later opens report the loss until the
-    // next commit. Otherwise clear it, since all records have just been fsynced.
+    // If commits may have been lost, keep the manifest's marker for unsynced commits (`unsyncedIn`), so that later
+    // opens also report the loss, until the next commit. Otherwise clear it, since all records have just been fsynced.
     if (!lostUnsynced) state.recordLog = {}
     const manifest = beginManifest(storage, directory, state, isLossStateStored && isUnchanged ? read : undefined)
-    // Remove the previous process's end position from shared memory, because it does not cover the records appended
-    // from now on.
+    // Delete the shared memory cell in which the previous process stored the log's end position, because that position
+    // does not cover the records appended from now on.
     if (unsyncedIn !== undefined) storage.witnesses.remove(unsyncedIn)
     const details = { segments: files.length, lostUnsynced: lostUnsynced ? 1 : 0 }
     if (!isNew) onEvent({ level: 'info', name: 'recovered', details })

@@ -35,8 +35,8 @@ import { RecordSegment } from './record-segment.js'
 import { type RecoveredLog, recover } from './recovery.js'
 
 /**
- * A record within this distance of the log's end is checksummed once for several partial reads, instead of once per
- * part.
+ * If several byte ranges of a record are read in quick succession, and the record lies within this many bytes of the
+ * log's end, its checksum is verified only once.
  */
 const recentBytes = 1 << 20
 
@@ -58,7 +58,7 @@ export interface RecordLogRunners {
   remover: JobRunner
 }
 
-/** Minimum number of bytes written between two commits that trigger preallocation. */
+/** A commit checks whether to preallocate disk space only if this many bytes were written since the last check. */
 const prepareEveryBytes = 64 << 10
 
 /**
@@ -86,7 +86,7 @@ export class StoredRecordLog implements RecordLog {
   readonly #chain: RecordChain
   /** The readable segments, oldest first. */
   readonly #files: RecordFile[]
-  /** Value of `end` until this process appends its first record. */
+  /** The log's end position (`end`) from when it is opened until this process appends its first record. */
   readonly #openedEnd: number
   readonly #borrowed: BorrowedBytes = { bytes: noBytes, start: 0, end: 0 }
   /** The error that writes throw once the log has failed or been closed. */
@@ -235,8 +235,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Makes later opens stop reporting `lostUnsynced`, at the first commit after an open that reported it. If the disk is
-   * full, the next commit retries.
+   * Clears the manifest's evidence of lost commits, so that later opens stop reporting `lostUnsynced`. It runs at the
+   * first commit after an open that reported such a loss. If the disk is full, the next commit retries.
    */
   #clearLoss(): void {
     try {
@@ -276,14 +276,15 @@ export class StoredRecordLog implements RecordLog {
   }
 
   verifyPart(position: number, from: number, to: number): void {
-    // Only a file that is read in place from memory needs the check. For any other file, `read` has already copied and
-    // verified the entire commit.
+    // Only a file that is read in place from memory needs this range verified. For any other file, `read` has already
+    // copied and verified the entire commit.
     if (this.#fileWith(position)?.isResident === true) this.read(position, from, to)
   }
 
   /**
-   * Verifies part of a record. The parts of a recently written record are all read at about the same time, so such a
-   * record is verified entirely, and not again until pending microtasks have run.
+   * Loads a record and verifies its bytes from `from` to `to`. The byte ranges of a recently written record are usually
+   * all read at about the same time. So such a record is verified in full, and not again until pending microtasks have
+   * run.
    */
   #loadPart(file: RecordFile, offset: number, from: number, to: number | undefined): number {
     if (file !== this.#chain.active.reader || file.end - offset > recentBytes)
@@ -308,7 +309,8 @@ export class StoredRecordLog implements RecordLog {
       // Search again by number, because segments may have been added or dropped while the generator was suspended.
       file = this.#files.find((each) => each.number > number)
     }
-    // Closing empties `#files`, which must not look like the end of the records.
+    // `close` empties `#files`, which ends the loop above early. Throw, or the caller would think that it has read all
+    // records.
     if (this.#closing !== undefined) throw closedError()
   }
 
@@ -416,7 +418,8 @@ export class StoredRecordLog implements RecordLog {
     try {
       this.#recordSyncedSegments()
     } catch (error) {
-      // The segments stay in `#chain`, so the next sync retries the manifest update, or the next open replays them.
+      // The segments stay in the list of unsynced segments (`#chain`), so the next sync retries the manifest update.
+      // Failing that, the next open replays them.
       this.#warn('segments-not-listed', error)
     }
     return end
@@ -444,8 +447,9 @@ export class StoredRecordLog implements RecordLog {
    */
   #fail(error: unknown): void {
     this.#live.halt()
-    // Remove the end position from shared memory, so that the next open assumes lost commits. Comparing it with the
-    // files would prove nothing: the page cache may keep showing records that never reached the disk.
+    // Delete the shared memory cell with the log's end position, so that the next open assumes that commits were lost.
+    // That open could not detect a loss by comparing the position with the files, because the page cache may keep
+    // showing records that never reached the disk.
     this.#removeWitness()
     if (this.#refusal !== undefined) return
     const reason = error instanceof Error ? error.message : String(error)
@@ -504,8 +508,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Returns the position at which the records after a segment begin, given the segment that follows it. For the active
-   * segment, which has no successor, it returns infinity.
+   * Returns the log position at which a segment's records must end, given the segment that follows it (`next`). For the
+   * last segment, that is the log's end if this process has not written yet, and otherwise infinity.
    */
   #startAfter(next: RecordFile | undefined): number {
     return next?.start ?? (this.#chain.active.number === 0 ? this.#openedEnd : Infinity)
@@ -523,8 +527,8 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Unmaps dropped segments one at a time, in small steps, and only then allows their deletion. For a large mapped
-   * file, both operations take the kernel milliseconds.
+   * Unmaps dropped segments one at a time, in small steps, and only then allows their deletion. Unmapping or deleting a
+   * large mapped file in one call takes the kernel milliseconds.
    */
   #closeDropped(): void {
     const [next] = this.#dropped

@@ -8,8 +8,8 @@ export interface CensusLimits {
   /** Total size of the blocks to sample, across all tables. */
   readonly sampledBytes: number
   /**
-   * Maximum total size of the tables that may be read in full, which happens when a table's sampled blocks contain too
-   * few of the keys being counted.
+   * Maximum total size of the tables that one key count estimate may read in full. A table is read in full if its
+   * sampled blocks contain too few of the keys being counted.
    */
   readonly fullReadBytes: number
 }
@@ -28,9 +28,8 @@ export interface PlannedTable<Table> {
 const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombstones
 
 /**
- * Chooses the tables from which a census (a key count estimate) reads, by priority sampling, which favours tables with
- * many records. A table's priority does not depend on other tables, so each compaction changes the choice only
- * slightly.
+ * Chooses the tables to sample for a key count estimate. It uses priority sampling, which favours tables with many
+ * records. A table's priority does not depend on other tables, so each compaction changes the choice only slightly.
  */
 export function planCensus<Table extends { readonly meta: TableMeta }>(
   tables: Iterable<Table>,

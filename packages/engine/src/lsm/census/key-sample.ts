@@ -40,7 +40,7 @@ export function sampleFor(samples: KeySamples, record: RecordFields, scope: Cens
  */
 export class KeySample {
   count = 0
-  /** The sampled keys by ascending hash, so any prefix of the array is a uniform sample too. */
+  /** The sampled keys, sorted by ascending hash. The first n keys are therefore a uniform sample too, for any n. */
   readonly keys: (SampledKey & { readonly hash: number })[] = []
   /** The key that expires last. It may still be live after all sampled keys have expired. */
   longestLived: SampledKey | undefined

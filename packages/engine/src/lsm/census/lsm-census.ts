@@ -17,7 +17,7 @@ import { sampleTable, type TableSamples } from './table-sampler.js'
  * among all key samples.
  */
 const lookupsMax = 512
-/** Minimum number of point lookups allotted to each key sample. */
+/** Minimum number of point lookups that each key sample may use to check whether its keys are still live. */
 const lookupsMin = 4
 /** Reading this many value bytes is charged to the lookup budget as one additional lookup. */
 const bytesPerLookup = 8192
@@ -125,8 +125,8 @@ export class LsmCensus {
   }
 
   /**
-   * Estimates the live fraction of a sample, and returns it in `keys`. Writes after `sequence` are ignored, because a
-   * frequently written key would otherwise appear dead.
+   * Estimates the fraction of the sampled keys that are still live, and returns it in the result's `keys` field. Writes
+   * after `sequence` are ignored, or a frequently written key would always count as overwritten.
    */
   *#liveFraction(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
     const { count, longestLived } = sample
@@ -144,8 +144,8 @@ export class LsmCensus {
       yield new Pause(undefined, 4)
     }
     if (live.keys > 0) return { keys: live.keys / checked, expirySum: live.expirySum / checked }
-    // No sampled key is live, but other keys may be: after many deletions in a memtable, the sample may miss all
-    // remaining keys.
+    // None of the checked keys is live, but unsampled keys may be: after many deletions in a memtable, the sample may
+    // miss all remaining keys. So also check the key that expires last.
     const fraction = checked === 0 ? 1 : Math.min(1, 1 / count)
     if (longestLived === undefined ? checked === 0 : isLive(longestLived))
       addKeys(live, fraction, longestLived?.expiresAt ?? this.#clock.now())
@@ -156,7 +156,8 @@ export class LsmCensus {
 function* finish(sampling: TableSampling): Steps<TableSamples> {
   while (sampling.result === undefined) {
     const step = sampling.steps.next()
-    // A generator that has thrown finishes without a value, so later key count estimates leave out a corrupt table.
+    // If sampling has thrown on a corrupt table, the generator ends without a value. Use an empty result then, so that
+    // later key count estimates leave that table out.
     if (step.done) sampling.result = step.value ?? { samples: new Map() }
     else yield step.value
   }

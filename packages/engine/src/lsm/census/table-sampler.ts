@@ -12,22 +12,23 @@ import type { PlannedTable } from './census-plan.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 
 /**
- * The keys being counted are considered rare in a table if they make up less than this fraction of its sampled records.
+ * If less than this fraction of a table's sampled records are keys that the key count estimate is looking for, the
+ * sample is too sparse, and the table may be read in full.
  */
 const rareDensity = 1 / 16
 
 export interface TableSamples {
   readonly samples: KeySamples
   /**
-   * Set if the table's properties prove that some key has an expiry, but sampling found no such key. It is the table's
-   * earliest expiry time. `samples` then holds other keys of the table, whose liveness is used as an estimate for the
-   * missed key.
+   * The table's earliest expiry time. Set only if the table's properties prove that some key expires, but sampling
+   * found no expiring key. `samples` then holds keys without an expiry, and the expiring key is assumed to be as likely
+   * to be live as they are.
    */
   readonly unseenExpiry?: number
 }
 
 interface BlockSamples extends TableSamples {
-  /** Fraction of the sampled records that are among the keys being counted. */
+  /** Fraction of the sampled records that are keys of the kind being counted: all user keys, or only expiring ones. */
   readonly density: number
   readonly hasSeenExpiry: boolean
 }

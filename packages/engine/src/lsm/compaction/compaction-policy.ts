@@ -39,7 +39,10 @@ const overlapping = (tables: readonly PolicyTable[], inputs: readonly PolicyTabl
   return tables.filter((table) => overlap(spanOf(table), span))
 }
 
-/** Returns the maximum total size of the sorted runs, as a fraction of the last level's size. */
+/**
+ * Returns the size limit for the sorted runs between level 0 and the last level, as a fraction of the last level's
+ * size. It is 0 for a small store, which keeps no such runs.
+ */
 const runShareFor = (lastBytes: number, { baseBytes, growth }: PolicyOptions): number =>
   lastBytes > baseBytes ? 1 / growth : 0
 
@@ -112,8 +115,8 @@ export function chooseCompaction(
 }
 
 /**
- * Chooses a merge of small tables below level 0. Each independently compacted key range (slice) normally has one small
- * table per sorted run, so up to that number cause no merge.
+ * Chooses a merge of small tables below level 0. It is normal for each sorted run to have one small table in each
+ * independently compacted key range (slice), so only more small tables than that trigger a merge of the runs.
  */
 export function chooseSmallBelowLevel0(
   levels: Levels,
@@ -147,12 +150,13 @@ function chooseForDebt(
   const runs = () => (runsScore > 1 ? chooseFullestSlice(slices, quarantined, share) : undefined)
   if (options.isTableByTable) return level0()
   return (
-    // At twice its limit, level 0 goes first, because writers are about to be throttled. It must not wait for the table
-    // splits below, of which a store from an earlier release may need many.
+    // If level 0 has twice the number of tables that triggers a compaction, compact it first, because writers are about
+    // to be throttled. It must not wait for `chooseTableSplit`, which may have many tables to split in a store from an
+    // earlier release.
     (level0Score >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
     chooseTableSplit(slices, quarantined, sliceBytes) ??
-    // The key ranges (slices) are merged into the last level in rotation, so just before its merge, a slice's sorted
-    // runs reach about twice their average share.
+    // Use twice the store-wide size ratio of sorted runs to last level. Key ranges (slices) are merged into the last
+    // level in rotation, so a slice reaches about twice the average ratio just before its turn.
     chooseRunMerge(slices, quarantined, 2 * share) ??
     (level0Score >= runsScore ? (level0() ?? runs()) : (runs() ?? level0()))
   )
@@ -188,12 +192,12 @@ function chooseLevel0(
 }
 
 /**
- * Chooses a step that moves quarantined (corrupt) tables down, uppermost first, to free the upper levels for newer
- * records.
+ * Chooses the next compaction that helps to move quarantined (corrupt) tables to deeper levels, starting with the
+ * uppermost table. This frees the upper levels for newer records.
  */
 function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>): CompactionChoice | undefined {
   const stuck = new Set<PolicyTable>()
-  /** Returns the next step towards moving one of `tables` out of `level`. */
+  /** Returns a compaction that moves one of `tables` out of `level`, or that clears the way for such a move. */
   const pushDown = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
     if (level === levels.length - 1) return undefined
     for (const table of tables.filter((each) => !stuck.has(each))) {
@@ -258,11 +262,12 @@ function chooseOneTable(
 }
 
 /**
- * Chooses a table that has range tombstones or is more than half tombstones, even if nothing else is due, because the
- * deleted records take up space below it.
+ * Chooses a table that has range tombstones or is more than half tombstones, even if no other compaction is due,
+ * because the records that it deletes still take up space in deeper levels.
  *
- * A last-level table waits until all its tombstones can be dropped, or it would be rewritten endlessly. Unless the disk
- * is full, a table is skipped if its few tombstones would cause a rewrite of many records.
+ * A last-level table is chosen only once all its tombstones can be dropped, or it would be rewritten endlessly. Unless
+ * the disk is full, a table is skipped if it has few tombstones compared with the records that the compaction would
+ * rewrite in the next level.
  */
 function chooseTombstoneDense(
   levels: Levels,
@@ -286,11 +291,11 @@ function chooseTombstoneDense(
 }
 
 /**
- * Chooses a table in which half the records have expired, to be rewritten without them. Such compactions therefore
- * write less than they drop.
+ * Chooses a table in which at least half the records have expired, to be rewritten without them. With that threshold,
+ * the compaction writes less than it drops.
  *
- * If older records lie below the table, its expired records are still needed as tombstones, so the table waits until
- * its key range is merged into the last level.
+ * If deeper levels hold older records for the table's keys, the expired records are still needed to hide them. Such a
+ * table is left until its key range is merged into the last level.
  */
 function chooseHalfExpired(
   levels: Levels,

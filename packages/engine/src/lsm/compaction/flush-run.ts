@@ -17,7 +17,7 @@ import { RangeTombstones } from '../range/range-tombstones.js'
 import { TableOutput } from './table-output.js'
 import { VisibleVersions } from './visible-versions.js'
 
-/** The state of a running flush job, with the log segment that holds the memtable open. */
+/** The state of a running flush job. `segment` is the opened log segment that holds the memtable's records. */
 export interface Flush {
   readonly job: FlushJob
   readonly segment: SegmentBytes

@@ -68,7 +68,8 @@ export class ManualCompaction {
 
   /**
    * Chooses the next adjacent slices (independently compacted key ranges) to rewrite, up to `bytesMax` in total. Level
-   * 0 is left out, because its remaining records in the range are newer than the start of this manual compaction.
+   * 0 is left out: any records that it still has in the requested ranges were written after this manual compaction
+   * began.
    */
   #nextSlices(levels: Levels, bytesMax: number): CompactionChoice | undefined {
     const slices = slicesOf(levels).map((slice) => slice.levels.flat())

@@ -39,8 +39,8 @@ const countSmall = (level0: readonly PolicyTable[], options: PolicyOptions): num
   level0.filter((table) => isSmall(table, options)).length
 
 /**
- * Whether level 0 has so many small tables that `open` waits for a compaction even in a server. That happens when
- * several processes in a row exit before compacting level 0.
+ * Whether level 0 has accumulated enough small tables that even a server waits for their compaction when it opens the
+ * store. That happens when several processes in a row exit before compacting level 0.
  */
 export const hasManySmallTables = (levels: Levels, options: PolicyOptions): boolean =>
   countSmall(levels[0]!, options) >= smallLevel0Tables(options) + options.level0Tables
@@ -55,11 +55,11 @@ function isFarBehind(levels: Levels, options: PolicyOptions): boolean {
 }
 
 /**
- * Chooses a merge of small level 0 tables while level 0 cannot be compacted downwards, because level 1 is still
- * occupied or the disk was full.
+ * Chooses an intra-level-0 merge of small tables, for when level 0 cannot be compacted into a deeper level because
+ * level 1 is still occupied or a compaction has hit a full disk.
  *
- * Returns `undefined` while disk space is short (`level0Tables` is 1), because only compactions into lower levels free
- * space.
+ * Returns `undefined` while disk space is short, which the caller signals by setting `level0Tables` to 1. Only
+ * compactions into deeper levels free space.
  */
 function chooseInBlockedLevel0(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (options.level0Tables === 1 || (levels[1]!.length === 0 && !options.isTableByTable)) return undefined

@@ -44,8 +44,8 @@ export function slicesOf(levels: Levels): Slice[] {
 const lastBytesOf = ({ levels }: Slice): number => bytesOf(levels.at(-1)!)
 
 /**
- * Returns the size of the sorted runs in a key range (slice) relative to the range's last level. The higher this ratio,
- * the lower the write amplification of merging the slice.
+ * Returns, for one key range (slice), the size of its sorted runs divided by the size of its last level. The higher
+ * this ratio, the lower the write amplification of merging the runs into the last level.
  */
 const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastBytesOf(slice)
 
@@ -55,7 +55,10 @@ const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastByte
  */
 const isTooLarge = (slice: Slice, sliceBytes: number): boolean => lastBytesOf(slice) > 2 * sliceBytes
 
-/** Groups adjacent extents up to `bytesMax` per group, and returns the start key of every group except the first. */
+/**
+ * Combines adjacent key ranges (`extents`) into groups of up to `bytesMax`. Returns the start key of every group except
+ * the first.
+ */
 function groupStarts(extents: readonly { start: Uint8Array; bytes: number }[], bytesMax: number): Uint8Array[] {
   const starts: Uint8Array[] = []
   let sum = 0
@@ -135,8 +138,9 @@ function deepestCompactableLevel({ levels }: Slice, quarantined: ReadonlySet<num
 
 /**
  * Chooses a merge that empties level 1 in one slice (an independently compacted key range), to make room for the next
- * sorted run. It takes the slice's two newest runs, plus each further run that is no larger than all newer runs
- * together. If the runs have reached `share` of the slice's last level, the entire slice is merged instead.
+ * sorted run. It merges the slice's two newest runs, plus each older run that is no larger than the newer ones
+ * together. If the runs total at least `share` times the size of the slice's last level, all levels of the slice are
+ * merged instead.
  */
 export function chooseRunMerge(
   slices: readonly Slice[],

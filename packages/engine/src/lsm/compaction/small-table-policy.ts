@@ -30,8 +30,8 @@ function tiered(tables: readonly PolicyTable[], tablesMax: number): readonly Pol
 export const smallLevel0Tables = ({ level0Tables }: PolicyOptions): number => Math.ceil(1.5 * level0Tables)
 
 /**
- * Whether level 0 is too small to justify a merge with the lower levels, whose size is `bytesBelow`. Record counts
- * matter as well as bytes, because each record may delete or replace a much larger one.
+ * Whether level 0 is too small to justify a merge with the deeper levels, whose size is `bytesBelow`. It must be small
+ * in both bytes and record count, because each small record may delete or replace a much larger one.
  */
 export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: PolicyOptions): boolean {
   const level0 = levels[0]!
@@ -49,9 +49,9 @@ export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: Po
 /**
  * Chooses an intra-level-0 compaction, as in RocksDB, which merges the newest tables into one.
  *
- * Level 0 is ordered by each table's largest sequence, so no unflushed memtable may be older than an input, as can
- * happen after an ingest. Once flushed, such a memtable would be ordered behind the output, although it is newer than
- * the other inputs.
+ * It chooses none while an unflushed memtable is older than an input table, as can happen after an ingest. Level 0 is
+ * ordered by each table's largest sequence, so that memtable's table would count as older than the merged table,
+ * although it is newer than some of the merged records.
  */
 export function chooseIntraLevel0(
   level0: readonly PolicyTable[],

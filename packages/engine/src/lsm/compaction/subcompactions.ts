@@ -28,7 +28,8 @@ export function splitCompaction(inputs: readonly TableMeta[], outputLevel: numbe
   const above = inputs.filter(({ level }) => level !== outputLevel)
   if (bytes <= bytesMax || above.length === 0 || below.length < 2)
     return [{ inputs: [...inputs], obsolete: [...inputs], from: undefined, to: undefined }]
-  // Assume that the upper levels have the same key distribution as the output level.
+  // Estimate each subcompaction's total input from its output-level tables, assuming that the upper levels have the
+  // same key distribution.
   const growth = bytes / bytesOf(below)
   const groups: TableMeta[][] = []
   for (const table of below) {

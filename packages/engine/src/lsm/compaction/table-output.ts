@@ -174,8 +174,8 @@ export class TableOutput {
   }
 
   /**
-   * Returns the key before which the next table must end, given its first key. The last reserved output file has no
-   * such limit, because it must take all remaining records.
+   * Returns the key before which the next output table must end, given that table's first key. Returns `undefined` for
+   * the last of the output files reserved for the job, because that file must take all remaining records.
    */
   #nextSplitKey(key: Uint8Array): Uint8Array | undefined {
     return this.#started + 1 < this.#files.length

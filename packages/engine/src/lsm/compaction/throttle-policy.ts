@@ -17,12 +17,12 @@ const delayMsMax = 5000
  * backlog, so writers slow down gradually instead of stalling for seconds.
  */
 export function delayPerMiB({ memtables, level0Tables, isCompacting }: WriteDebt): number {
-  // Many sealed memtables almost stop the writers, because memtables use memory, and small ones fill faster than a slow
-  // disk can flush them.
+  // With many unflushed memtables, the delay almost stops the writers. This bounds memory use, since small memtables
+  // can fill faster than a slow disk flushes them.
   const flushDelay = memtables <= 1 ? 0 : Math.min(delayMsMax, 3 ** (memtables - 1))
   const compactionDelay = level0Tables <= 8 ? 0 : Math.min(50, (level0Tables - 8) * 2)
-  // When other programs keep the CPU busy, compactions get a tenth of a core, and may fall behind even at the 20 MiB/s
-  // that `compactionDelay` allows.
+  // Delay writers further if level 0 keeps growing. When other programs keep the CPU busy, the low-priority compaction
+  // thread gets a tenth of a core, and may not sustain even the 20 MiB/s that `compactionDelay` allows.
   const starvationDelay =
     isCompacting && level0Tables > 32 ? Math.min(delayMsMax, 50 * 2 ** ((level0Tables - 32) / 4)) : 0
   return Math.max(flushDelay, compactionDelay, starvationDelay)

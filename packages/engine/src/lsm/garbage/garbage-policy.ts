@@ -22,8 +22,9 @@ export interface SizedRange extends KeyInterval {
 const garbageShareMin = 1 / 3
 
 /**
- * Each deleted or expired key that a scan skips counts as this many bytes of garbage. A range is compacted at one third
- * garbage, and compacting three times this many bytes takes about as much CPU time as one skip.
+ * Each deleted or expired key that a scan skips counts as this many bytes of garbage. A range is compacted once a third
+ * of it is garbage, so one skip accounts for compacting three times this many bytes. The value is chosen so that both
+ * take about the same CPU time.
  */
 export const bytesPerSkippedKey = 8
 
@@ -61,8 +62,8 @@ export function chooseGarbageRanges(
 }
 
 /**
- * Returns the leading ranges of `due`, which `open` compacts before it returns. Ranges are added until their total size
- * reaches `owedBytesMax`.
+ * Returns the first ranges of `due`, up to the one with which their total size reaches `owedBytesMax`. These ranges are
+ * compacted before `open` returns.
  */
 export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
   let count = 0

@@ -61,8 +61,8 @@ export class Reclaimer {
   }
 
   /**
-   * Reclaims overdue garbage during the open, because a short-lived process exits before the first periodic check.
-   * Never runs concurrently with a `tick`.
+   * Compacts overdue garbage while the store opens, because a short-lived process would exit before the first periodic
+   * garbage check. Does nothing if such a check (`tick`) is already running.
    */
   async finishOwed(hasCompacted: boolean): Promise<void> {
     if (this.running !== undefined) return
@@ -74,8 +74,9 @@ export class Reclaimer {
   }
 
   /**
-   * Estimates garbage from table metadata, which needs no reads but misses a few large values among many small ones. If
-   * the open has compacted anyway (`hasCompacted`) and there are few tables, the tables are sampled too.
+   * Finds and compacts garbage while the store opens. It first estimates garbage from table metadata, which needs no
+   * reads but misses a few large values among many small ones. If there are few tables, and that estimate finds garbage
+   * or opening has already run a compaction (`hasCompacted`), it also samples the tables.
    */
   async #reclaimOwed(hasCompacted: boolean): Promise<void> {
     const { versionSet, clock, garbageBytesMin } = this.#deps
@@ -87,8 +88,8 @@ export class Reclaimer {
     let due = this.#dueRanges(estimateGarbage(metasByLevel, rangeTombstones.fragments, bytesIn, clock()))
     const hasFewTables = metasByLevel.flat().length <= sampledTablesMax
     if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tableGarbage.isCheckDue) {
-      // Sampling also corrects the estimate from metadata, which is too high if tombstones delete keys that never
-      // reached a table.
+      // Sampling also corrects the metadata-based garbage estimate, which is too high if tombstones delete keys that
+      // were never written to a table.
       await this.#tableGarbage.check(signal, true)
       due = this.#dueRanges(this.#tableGarbage.samples)
     }

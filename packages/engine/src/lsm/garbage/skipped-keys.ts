@@ -35,7 +35,9 @@ export class SkippedKeys {
     if (this.#samples.length > samplesMax) this.#samples.shift()
   }
 
-  /** Returns the samples whose tombstones a compaction can drop, because no older snapshot is open. */
+  /**
+   * Returns the sampled keys whose tombstones a compaction can drop, because no open snapshot is older than the sample.
+   */
   droppable(oldestSnapshot: number): GarbageSample[] {
     return this.#samples.filter(({ sequence }) => sequence <= oldestSnapshot)
   }

@@ -32,9 +32,11 @@ export interface TableGarbageDeps {
 }
 
 /**
- * Returns the factor by which an overwrite must shrink a record to count as a deletion. Like deletions, such writes are
- * too small to trigger regular compactions. With `softDeletes`, the application overwrites records with its own
- * tombstones, which hardly shrinks small values. On a nearly full disk, any shrinking then counts.
+ * Returns how many times smaller a new record must be than the one it overwrites for the write to count as a deletion.
+ * Like deletions, such writes add too few bytes to trigger regular compactions.
+ *
+ * The factor is lower with `softDeletes`, because the application's own tombstones are hardly smaller than small
+ * values. With that option on a nearly full disk, any smaller record counts.
  */
 function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
   if (softDeletes !== true) return 16
@@ -68,7 +70,10 @@ export class TableGarbage {
     return [...this.#tables.values()].reduce((sum, { live }) => sum + live.length, 0)
   }
 
-  /** The garbage samples found so far in tables that are still live. */
+  /**
+   * The sampled records that have turned out to be garbage so far, excluding those of tables that have since been
+   * dropped.
+   */
   get samples(): GarbageSample[] {
     for (const number of this.#tables.keys()) if (!this.#deps.versionSet.has(number)) this.#tables.delete(number)
     return [...this.#tables.values()].flatMap(({ garbage }) => garbage)
@@ -99,8 +104,8 @@ export class TableGarbage {
   }
 
   /**
-   * Checks which sampled records have become garbage, one table per event loop turn. The open passes `isAwaited`, which
-   * makes sampling start no worker thread.
+   * Checks which sampled records have become garbage, one table per event loop turn. `isAwaited` is set while the store
+   * opens, and keeps the sampling from starting a worker thread.
    */
   async check(signal: AbortSignal, isAwaited = false): Promise<void> {
     const { versionSet } = this.#deps
@@ -173,7 +178,8 @@ export class TableGarbage {
     const hasExpired = ({ expiresAt }: { expiresAt: number }): boolean => expiresAt !== 0 && expiresAt <= now
     if (sample.kind !== kindPut) return sequence <= snapshots.oldest
     if (hasExpired(sample)) return !expiresSoon(table, now)
-    // If the record is hidden from the first snapshot taken after it, it is hidden from all reads.
+    // A record that the oldest snapshot taken after its write cannot see is invisible to all later reads too, so
+    // checking that snapshot is enough.
     const sequenceMax = snapshots.distinct.find((snapshot) => snapshot >= sequence) ?? Infinity
     const { version } = versionSet
     if (

@@ -8,8 +8,8 @@ import { largeValueBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
 /**
- * An ingest batch is copied into WebAssembly memory in windows. Each holds the next record plus this many bytes of the
- * following records.
+ * An ingest batch is copied into WebAssembly memory piece by piece. Each piece (window) holds the next record plus this
+ * many further bytes.
  */
 const windowBytes = 64 << 10
 /**
@@ -18,7 +18,9 @@ const windowBytes = 64 << 10
  */
 const recordBytesMax = largeValueBytesMin + (128 << 10)
 
-/** Writes an ingest batch as a table in the WebAssembly kernel, copying the batch in one window at a time. */
+/**
+ * Writes an ingest batch as a table, using the WebAssembly kernel. The batch is copied into its memory piece by piece.
+ */
 export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {
   const { code } = kernel
   const host = new KernelOutput(kernel, output, tables, {
@@ -29,7 +31,7 @@ export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, out
   })
   const window = code.allocate(sharedAlignment + recordBytesMax + windowBytes)
   const view = viewOf(records)
-  /** The batch offset of the window's first byte. */
+  /** Offset in the batch of the piece that is currently in WebAssembly memory, at address `window`. */
   let start = 0
   host.inputs.push({
     readBlocks: () => false,

@@ -27,8 +27,8 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
     const host = new KernelOutput(kernel, output, job.tables, rules)
     const records = new SegmentRun(kernel, flush)
     host.inputs.push(records)
-    // The WebAssembly sort reads past the end of each key. The log segment's end marker (seal) normally provides those
-    // bytes after the last key, so only a truncated segment must be sorted in JavaScript.
+    // The WebAssembly sort reads a few bytes past the end of each key. After the last record, the log segment's end
+    // marker normally supplies those bytes. A truncated segment may lack them, and is then sorted in JavaScript.
     if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
       sortRecords(segment, offsets)
     else sortInKernel(kernel, segment, offsets)
@@ -52,7 +52,7 @@ class SegmentRun implements KernelInput {
   constructor(kernel: Kernel, flush: Flush) {
     this.#kernel = kernel
     this.#flush = flush
-    // The window's last record starts within `windowBytes`, but may extend beyond it.
+    // Leave extra space in the copy buffer: its last record starts within `windowBytes`, but may extend beyond that.
     this.#window = kernel.code.allocate(windowBytes + 2 * largeValueBytesMin)
   }
 

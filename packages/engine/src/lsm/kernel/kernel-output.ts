@@ -10,8 +10,8 @@ import { chooseDictionary } from '../table/value-dictionary.js'
 import { checkInKernel } from './table-run.js'
 
 /**
- * A source of records for the WebAssembly kernel. Its methods implement the `KernelHost` callbacks `readBlocks`,
- * `noteLongValue` and `refuse`, in that order. `KernelHost` documents the arguments.
+ * A source of records for the WebAssembly kernel. Its three methods implement the `KernelHost` callbacks `readBlocks`,
+ * `noteLongValue` and `refuse` respectively. `KernelHost` documents the arguments.
  */
 export interface KernelInput {
   readBlocks(): boolean

@@ -33,7 +33,7 @@ function loadOffsets(offsets: Uint32Array, memory: DataView, items: number): voi
   for (let i = 0; i < offsets.length; i++) offsets[i] = memory.getUint32(items + itemBytes * i + offsetAt, true)
 }
 
-/** Size of the group of sort items whose records are prefetched together. */
+/** Records are prefetched 64 at a time. This is the size of their 64 items in the array being sorted. */
 const stepBytes = 64 * itemBytes
 
 function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataView, start: number, end: number): void {

@@ -5,8 +5,8 @@ import { RunSet } from './run-set.js'
 import type { SortedRun } from './sorted-run.js'
 
 /**
- * Keeps a memtable's secondary index entries sorted. They are only ever read in order, so puts sort them as they
- * arrive. They have their own sorted runs, so that an index query need not sort the other records.
+ * Keeps a memtable's secondary index entries sorted. Index entries are only ever read in order, so they are sorted as
+ * they are written. They are kept apart from the memtable's other records, so that an index query need not sort those.
  */
 export class IndexEntryOrder {
   readonly sorted: RunSet
@@ -27,15 +27,15 @@ export class IndexEntryOrder {
     this.unsorted++
   }
 
-  /** Removes the newest entry, which must belong to the uncommitted atomic batch. */
+  /** Removes the most recently added index entry, which must belong to the uncommitted atomic batch. */
   rollBack(): void {
     this.#offsets.pop()
     this.unsorted--
   }
 
   /**
-   * Adds up to `count` more index entries to the sorted runs, and returns whether it has caught up. See
-   * `MemtableOrder.sort`.
+   * Adds up to `count` more index entries to the sorted runs. Returns whether all entries before offset `end` and up to
+   * `sequenceMax` are now sorted. See `MemtableOrder.sort`.
    */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const { view, verifier } = this.#segment

@@ -11,15 +11,17 @@ export class MemtableIndex {
   #mask: number
   #used = 0
   #growAt: number
-  /** Key count at which `insert` must next grow the index or prepare its growth. */
+  /**
+   * Key count at which `insert` must next do extra work: growing the hash table, or preparing the larger array for it.
+   */
   #stepAt: number
   #next: PreallocatedCells | undefined
 
   readonly #segmentBytes: number
 
   /**
-   * Creates an index that holds `keysExpected` keys before it grows. All offsets must be below `segmentBytes`.
-   * Untouched cells use no physical memory, unless they come from `pooled`.
+   * Creates a hash index that holds `keysExpected` keys before it grows. All record offsets must be below
+   * `segmentBytes`. Unused parts of a new array take no physical memory, unlike those of an array reused from `pooled`.
    */
   constructor(segmentBytes: number, keysExpected = 0, pooled?: PooledCells) {
     this.#segmentBytes = segmentBytes
@@ -201,8 +203,8 @@ export function newestOffsets(cells: Uint32Array): Uint32Array {
 
 const capacityMin = 4096
 /**
- * A hash index whose array has at most this many words grows at most eightfold, because the memtable's final key count
- * cannot be estimated well from so few keys.
+ * While the hash index's array has at most this many 32-bit words, it grows at most eightfold at a time. It then holds
+ * too few keys for a good estimate of the memtable's final key count.
  */
 const roughEstimateLengthMax = 2 * 4096
 /** Returns how many keys an index with `capacity` cells holds before it grows. */

@@ -12,8 +12,8 @@ export class MemtableOrder {
   readonly sorted: RunSet
   readonly #segment: MemtableBytes
   /**
-   * Offset of the first record that is not yet in a sorted run. If the offset has reached `#frameEnd`, that record is
-   * in the log's next frame (checksummed write or batch).
+   * Offset of the first record that is not yet sorted. Once the offset reaches `#frameEnd`, the end of the current log
+   * frame (checksummed write or batch), sorting continues with the next frame's first record.
    */
   #next = framesStart
   #frameEnd = framesStart
@@ -24,8 +24,8 @@ export class MemtableOrder {
   }
 
   /**
-   * Adds up to `count` more records to the sorted runs. It stops at the frame boundary `end`, or at the first record
-   * newer than `sequenceMax`. Returns whether it has caught up.
+   * Adds up to `count` more records to the sorted runs. It stops at offset `end`, which must lie between two write
+   * batches, or at the first record newer than `sequenceMax`. Returns whether it has reached that point.
    */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const segment = this.#segment
@@ -43,7 +43,8 @@ export class MemtableOrder {
         frameEnd = record + view.getUint32(frame + 4, true)
         continue
       }
-      // This frame was verified by an earlier call and may have been corrupted since, so verify the record again.
+      // If an earlier call verified this record's frame (write batch), the bytes may have been corrupted since, so
+      // verify the record again.
       if (frameEnd === this.#frameEnd) verifier?.verifyRecord(record)
       if (recordSequence(view, record) > sequenceMax) break
       if (!isRangeRecord(view, record) && recordSpace(segment, record) !== hiddenSpace.index) fresh.push(record)

@@ -10,7 +10,10 @@ const shortRange = 16
  * length are exactly representable in a double.
  */
 const wordBytes = 6
-/** The value of the three length bits in a sort word (six packed key bytes) that means the key has further bytes. */
+/**
+ * The sort compares numbers that pack six key bytes and a three-bit length. This length value means that the key
+ * continues after those six bytes.
+ */
 const moreBytes = 7
 
 /**
@@ -24,7 +27,7 @@ export function sortRecords(segment: SegmentBytes, offsets: Uint32Array): void {
   if (offsets.length > 1) new RecordSort(segment, offsets).sort()
 }
 
-/** Compares two records as `sortRecords` does. */
+/** Compares the records at offsets `a` and `b` by ascending key, and for equal keys puts the newer one first. */
 export function compareRecords({ bytes, view }: SegmentBytes, a: number, b: number): number {
   let aAt = recordKeyStart(view, a)
   let bAt = recordKeyStart(view, b)
@@ -42,9 +45,9 @@ class RecordSort {
   readonly #segment: SegmentBytes
   readonly #offsets: Uint32Array
   /**
-   * The sort word of each record: six key bytes at the current depth as a zero-padded big-endian number, times eight,
-   * plus a length code. The code is the number of key bytes in the word, or `moreBytes`. A key that ends in this word
-   * thus sorts before a longer one, and two keys that end in equal words are identical.
+   * For each record, the number by which it is currently compared: the next six key bytes as a zero-padded big-endian
+   * integer, times eight, plus a length code. The code is the number of key bytes included, or `moreBytes` if the key
+   * continues. So a key sorts before its longer extensions, and two keys that end with equal numbers are identical.
    */
   readonly #words: Float64Array
 

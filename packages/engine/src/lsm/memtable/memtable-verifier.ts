@@ -25,8 +25,9 @@ export class MemtableVerifier {
   readonly checksums: RecordChecksums
 
   /**
-   * `batches` lists the offsets of the multi-record frames in ascending order, and the memtable keeps appending to it.
-   * If it is `undefined`, the verifier finds those frames by scanning the segment.
+   * `batches` lists, in ascending order, the offsets of the log frames that hold an atomic batch of several records.
+   * The memtable keeps appending to that array. If it is `undefined`, the verifier finds the batches by scanning the
+   * segment.
    */
   constructor(segment: SegmentWriter, batches: readonly number[] | undefined) {
     this.#segment = segment
@@ -72,8 +73,8 @@ export class MemtableVerifier {
   }
 
   /**
-   * Scans a replayed segment for multi-record frames. If a corrupt frame header derails the scan, later records fail
-   * verification.
+   * Scans a replayed log segment for the offsets of its multi-record batches. A corrupt batch header makes the scan
+   * miss the later batches, whose records then fail verification.
    */
   #findBatches(): number[] {
     const { view, committedEnd } = this.#segment

@@ -55,11 +55,11 @@ export class Memtable extends SegmentWriter {
   /** The smallest and largest sequence before the uncommitted atomic batch, which a rollback restores. */
   #sequencesBefore: readonly [smallest: number, largest: number] = [0, 0]
   /**
-   * Rollback state for each range deletion in the uncommitted atomic batch: its record index within the batch, and the
-   * range tombstones before it.
+   * Undo log for the range deletions in the uncommitted atomic batch. Each entry holds a deletion's record index within
+   * the batch, and the memtable's range tombstones as they were before that deletion.
    */
   #rangeTombstonesBefore: { record: number; rangeTombstones: RangeTombstones }[] = []
-  /** The running estimate behind `liveKeys`, which ignores range tombstones. */
+  /** Running estimate of how much this memtable changes the store's live key count. It ignores range tombstones. */
   #liveKeys = 0
   /**
    * Offsets of the log frames that hold a batch of several records. It stays empty for a segment that was replayed
@@ -109,8 +109,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Makes every read verify checksums, including the client lookups (plain reads) that normally skip them. Any
-   * corruption is reported to `onDamage`.
+   * Makes every read verify checksums. That includes lookups whose result goes only to a client, which normally skip
+   * verification. Any corruption is reported to `onDamage`.
    */
   verifyReads(onDamage: (error: Error) => void): void {
     this.verifier.onDamage = onDamage
@@ -123,9 +123,9 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Estimates this memtable's contribution to the store's live key count. The result is negative if it deletes more
-   * older keys than it adds. The estimate ignores range tombstones, so a small memtable that has any counts its live
-   * keys exactly instead.
+   * Estimates this memtable's contribution to the store's live key count. The result is negative if the memtable
+   * deletes more older keys than it adds. The estimate ignores range tombstones, so if a small memtable has range
+   * tombstones, its live keys are counted exactly instead.
    */
   get liveKeys(): number {
     const { size } = this.#index
@@ -198,11 +198,11 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Prefetches the index cells and records of a batch of keys into the CPU cache. Keys whose hash is found here are
-   * removed from `keys`.
+   * Prefetches the hash index entries and records of a batch of keys into the CPU cache. Keys whose hash is found in
+   * this memtable are removed from `keys`.
    *
-   * The loops that miss the cache do nothing else, so that their misses overlap. A mispredicted branch that waits for
-   * memory would delay the loads after it.
+   * The loads that cause cache misses are in loops of their own, so that the misses overlap. A mispredicted branch that
+   * depends on such a load would delay the following loads.
    */
   prefetch(keys: PrefetchedKeys): void {
     const { count, hashes, numbers, offsets } = keys
@@ -296,8 +296,9 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Whether the memtable may have records in a key space, such as the key range of secondary index entries. If not,
-   * scans within that space can skip sorting the memtable. Space 0 stands for any other scan, and always gives true.
+   * Whether the memtable may have records in a key space (a Redis database or a kind of internal record). If not, scans
+   * within that key space need not sort the memtable. Pass 0 for a scan that is not confined to one key space: the
+   * result is then always true.
    */
   mayHaveSpace(space: number): boolean {
     return space === 0 || this.#spaces[space] === 1

@@ -10,8 +10,8 @@ const cellShift = 4
 const chunkCells = 1 << (chunkShift - cellShift)
 
 /**
- * Free checksum arrays. A server process reuses them, because V8 starts a full garbage collection for every 64 MiB of
- * new buffers.
+ * Pool of unused checksum arrays. A server process reuses them, because V8 starts a full garbage collection for every
+ * 64 MiB of new buffers.
  */
 const pooledChunks: Uint16Array[] = []
 

@@ -60,8 +60,8 @@ export class RunCursor extends RecordView implements RecordCursor {
   }
 
   /**
-   * Returns the position of the current key's furthest version in `direction` with a sequence up to `sequenceMax`. It
-   * uses galloping search, so n versions take 2 log n comparisons.
+   * Searches the current key's versions in `direction`, and returns the position of the last one whose sequence is at
+   * most `sequenceMax`. It uses galloping search, so n versions take 2 log n comparisons.
    */
   #lastVersion(direction: 1 | -1, sequenceMax: number): number {
     let last = this.#position

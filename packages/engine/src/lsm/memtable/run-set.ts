@@ -3,8 +3,8 @@ import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
 /**
- * How many records one `add` call may move while merging sorted runs: a fixed amount, plus an amount per new record. A
- * record takes part in fewer than `mergedPerRecord` merges, so merging keeps up with new records.
+ * Merge budget of one `add` call, in records: `mergedPerCall`, plus `mergedPerRecord` for each new record. A record
+ * takes part in fewer than `mergedPerRecord` merges of sorted runs, so merging keeps up with new records.
  */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
 /** Cost of searching one extra run, expressed as the number of records that could be merged in the same time. */
@@ -23,7 +23,10 @@ export class RunSet {
   readonly #segment: MemtableBytes
   readonly #items: (SortedRun | RunMerge)[] = []
   #runs: readonly SortedRun[] | undefined
-  /** Accumulated cost of searching several runs since the last new record, in units of merged records. */
+  /**
+   * Extra cost that searches have paid, since a record was last added, because there are several sorted runs instead of
+   * one. It is measured as the number of records that could have been merged in that time.
+   */
   #searchCost = 0
 
   constructor(segment: MemtableBytes) {
@@ -59,8 +62,8 @@ export class RunSet {
   }
 
   /**
-   * Adds up the cost of searching several sorted runs instead of one. Once that cost, since the last new record, equals
-   * the cost of merging the last two runs, they are merged regardless of their sizes.
+   * Records that the sorted runs were searched, which costs more than searching a single run. Once the extra cost since
+   * the last added record reaches the cost of merging the last two runs, they are merged regardless of their sizes.
    */
   recordSearch(): void {
     const items = this.#items
@@ -88,7 +91,7 @@ export class RunSet {
         if (item.remaining > 0) return
         items[at] = new SortedRun(this.#segment, item.merged)
         this.#runs = undefined
-        // Restart from the end, because later runs may have grown while this merge was in progress.
+        // Check again from the last (newest) run, because newer runs may have grown while this merge was in progress.
         at = items.length - 1
       } else if (before instanceof SortedRun && before.offsets.length < 2 * item.offsets.length)
         items.splice(--at, 2, new RunMerge(before, item))

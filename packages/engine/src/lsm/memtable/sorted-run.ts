@@ -10,8 +10,9 @@ import type { MemtableBytes } from './memtable-verifier.js'
 const strideMin = 4
 const samplesMax = 8192
 /**
- * A sorted run builds its search index (`KeyLayers`) after about one search per this many sampled keys. By then,
- * searching without the index has cost about as much as building it. Most runs are merged before that.
+ * A sorted run builds its search index (`KeyLayers`), which holds a sample of its keys, after about n /
+ * `samplesPerSearch` searches for a sample of n keys. By then, searching without the index has cost about as much as
+ * building it. Most runs are merged before that.
  */
 const samplesPerSearch = 8
 const searchesMin = 32
@@ -39,8 +40,8 @@ export class SortedRun {
   }
 
   /**
-   * Returns the position of the first record whose key is >= `source[start, end)`. The search always compares both that
-   * record and its predecessor, so verifying those two detects a misleading corrupt key.
+   * Returns the position of the first record whose key is >= `source[start, end)`. If a corrupt key has misled the
+   * binary search, that key is at the result or just before it, so the caller need verify only those two records.
    */
   lowerBound(source: Uint8Array, start: number, end: number): number {
     const { length } = this.offsets
@@ -51,8 +52,8 @@ export class SortedRun {
       const low = Math.max(0, (less - 1) * this.#stride)
       const high = Math.min(length, (less + layers.tied) * this.#stride + 1)
       const position = this.#search(low, high, source, start, end)
-      // A result on the edge of the narrowed range means that the search index (`KeyLayers`) was built from a corrupt
-      // key. Fall back to a full search in that case.
+      // The result lies strictly inside the range that the search index (`KeyLayers`) gave, unless that index was built
+      // from a corrupt key. In that case, search the entire run.
       if ((position > low || low === 0) && (position < high || high === length)) return position
     }
     return this.#search(0, length, source, start, end)

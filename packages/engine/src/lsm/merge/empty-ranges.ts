@@ -42,8 +42,8 @@ export function nextEmptyRange(
 }
 
 /**
- * Tracks how much of a scan's key range, from its start, has received no put since the scan first paused to let other
- * work run. Only in that part can the scan still report ranges as empty.
+ * The first part of a paused scan's key range, in scan direction, that has received no put since the scan first yielded
+ * to the event loop. Only within this part may the scan still report that a range has no live keys.
  */
 export class UnwrittenKeys {
   #lower: Uint8Array | undefined
@@ -85,18 +85,21 @@ export class EmptyRanges {
    * started with.
    */
   #ranges = none
-  /** The latest sequence at which a range was found empty. Reads at an older sequence cannot use the ranges. */
+  /**
+   * The highest sequence as of which one of the cached ranges was found to have no live keys. Reads at an older
+   * sequence cannot use the cache.
+   */
   #sequence = 0
   /**
-   * The latest time at which a range was found empty. An earlier scan cannot use the ranges, because it may see records
-   * that have expired since.
+   * The latest time at which one of the cached ranges was found to have no live keys. A scan that started earlier
+   * cannot use the cache, because it may see records that have expired since.
    */
   #now = 0
   /** Minimum number of deleted or expired keys in a cached range. Stepping over fewer keys is cheap. */
   readonly keysMin: number
   /**
-   * Tracks the puts that happen while one scan has paused in the middle of skipping deleted or expired keys. That scan
-   * may add an empty range only where nothing was put meanwhile.
+   * Tracks the puts that happen while one scan has yielded to the event loop in the middle of skipping deleted or
+   * expired keys. That scan may cache a range as empty only if nothing was put into the range meanwhile.
    */
   unwritten: UnwrittenKeys | undefined
 
@@ -104,7 +107,9 @@ export class EmptyRanges {
     this.keysMin = keysMin
   }
 
-  /** Returns the ranges, in key order, that are empty for a read at the given sequence and time. */
+  /**
+   * Returns the cached ranges without live keys, in key order, if they are valid for a read at this sequence and time.
+   */
   at(sequenceMax: number, now: number): readonly EmptyRange[] {
     return sequenceMax >= this.#sequence && now >= this.#now ? this.#ranges : none
   }
@@ -147,9 +152,9 @@ export class EmptyRanges {
   }
 
   /**
-   * Replaces the cached ranges. Above `rangesMax` ranges, it evicts the quarter with the fewest deleted keys. It also
-   * lowers the key counts of the other ranges, since compactions gradually remove those keys. Otherwise old ranges
-   * would keep new ones out permanently.
+   * Replaces the cached ranges. If there are more than `rangesMax`, it evicts the quarter with the fewest deleted keys.
+   * It then also lowers the remaining ranges' counts of deleted keys, since compactions gradually remove those keys.
+   * Otherwise old ranges with high counts would never be evicted in favour of new ones.
    */
   #replace(ranges: readonly EmptyRange[]): void {
     this.#ranges = ranges

@@ -24,7 +24,7 @@ export class RangeMerge {
   /** The cursors that are within the range, sorted so that the last one holds the current record. */
   readonly #cursors: RecordCursor[] = []
 
-  /** `lower` must be less than `upper`. */
+  /** Creates a merging iterator for the keys in `[lower, upper)`. `lower` must be less than `upper`. */
   constructor(lower: Uint8Array, upper: Uint8Array, reverse: boolean) {
     this.#lower = lower
     this.#upper = upper

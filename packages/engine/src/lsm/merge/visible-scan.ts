@@ -34,7 +34,7 @@ export interface VisibleScanOptions<T extends object> {
   empty: readonly EmptyRange[]
   /**
    * Called for each key range in which the scan found no visible key, so that later scans can seek past it. A range is
-   * reported only if the scan skipped at least `emptyKeysMin` keys in it, or two of the known ranges in `empty`.
+   * reported only if the scan skipped at least `emptyKeysMin` keys in it, or if it joins two of the ranges in `empty`.
    */
   onEmpty: (range: EmptyRange) => void
   emptyKeysMin: number
@@ -49,7 +49,7 @@ export interface VisibleScanOptions<T extends object> {
   hidesDerived?: boolean
 }
 
-/** Maximum number of invisible records that one `prepareStep` call skips. */
+/** Maximum number of deleted, expired or otherwise invisible records that one `prepareStep` call skips. */
 export const skippedPerStep = 2048
 /** A skip limit that means unlimited: counting down from -1 never reaches 0. */
 const unlimited = -1
@@ -78,7 +78,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   readonly #options: VisibleScanOptions<T>
   #remaining: number
   #result: IteratorResult<T, undefined> = { done: true, value: undefined }
-  /** The next result if `prepareStep` has already found it, and otherwise `paused`. */
+  /** The scan's next result if `prepareStep` has already found it. Otherwise it is the placeholder symbol `paused`. */
   #pending: T | undefined | typeof paused = paused
   /**
    * Number of records that `prepareStep` may still skip before it pauses. Finding a visible record does not reset this
@@ -90,8 +90,9 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   /** In a forward scan, whether the merge is still at the last yielded record, which the caller may be borrowing. */
   #needsAdvance = false
   /**
-   * In a forward scan, whether the previous and current records both come from the only remaining run. That run then
-   * reports whether a key repeats, which is cheaper than copying each key.
+   * In a forward scan, whether the previous and current records both come from the only sorted run that is not
+   * exhausted. If so, that run's cursor can report whether the two have the same key, which is cheaper than copying
+   * each key to compare it.
    */
   #sameRun = false
   /**
@@ -100,8 +101,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
    */
   #isKeyResolved = false
   /**
-   * A copy of the last processed key. In a forward scan with `#sameRun`, visible keys are usually not copied, so this
-   * may be an earlier key.
+   * A copy of the last processed key. It may be an earlier key while a forward scan reads from a single sorted run
+   * (`#sameRun`), because visible keys are then usually not copied.
    */
   #key = new Uint8Array(256)
   #keyLength = -1
@@ -137,8 +138,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   }
 
   /**
-   * Skips a bounded number of invisible records, and returns true once the next result is ready. See
-   * `Scan.prepareStep`.
+   * Skips a bounded number of deleted, expired or otherwise invisible records, and returns true once the next result is
+   * ready. See `Scan.prepareStep`.
    */
   prepareStep(): boolean {
     if (this.#released || this.#pending !== paused) return true
@@ -238,8 +239,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   #skip(): void {
     const { reverse, hidesDerived } = this.#options
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
-      // Seek past the internal history and index records, which this scan hides. Reset the counts so that their range
-      // is not cached as empty, which would make scans that need those records skip them too.
+      // Seek past the internal history and index records, which this scan hides. Reset the counters of skipped keys, so
+      // that this key range is not cached as empty. Otherwise scans that need those records would skip them too.
       this.#skipped = 0
       this.#jumps = 0
       this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
@@ -282,8 +283,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#skipped = 0
     this.#jumps = 0
     const { reverse, onEmpty, emptyKeysMin } = this.#options
-    // Report even a short range if it spans two known empty ranges. A put splits a cached empty range in two, and this
-    // rejoins the halves once that key is deleted again.
+    // Report a range with few skipped keys too if it joins two ranges that are already cached as empty. A put splits a
+    // cached range in two, and this rejoins the halves once the put's key has been deleted.
     if (keys < emptyKeysMin && jumps < 2) return
     const from = keptCopy(this.#skippedFrom, 0, this.#skippedFrom.length)
     const to = keptCopy(this.#key, 0, this.#keyLength)

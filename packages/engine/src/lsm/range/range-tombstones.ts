@@ -4,7 +4,7 @@ import type { KeyInterval } from '../../scan-range.js'
 /** An unreadable block, described by the bounds of the keys and sequences that it may contain. */
 export interface DamagedBlock {
   readonly span: KeyInterval & { readonly lower: Uint8Array }
-  /** The table's smallest sequence. `newest` is its largest. */
+  /** The smallest sequence in the block's table. `newest` is the largest. */
   readonly oldest: number
   readonly newest: number
 }

@@ -46,9 +46,11 @@ export class LsmHealing implements StoreHealing {
   readonly #deps: LsmHealingDeps
   /** Tables that were reported to `onDamage` and whose corruption has not been discarded yet. */
   readonly #damagedTables = new Set<number>()
-  /** Whether corruption was reported outside the tables, where it may affect any key. */
+  /**
+   * Whether corruption was reported in a file other than a table, such as a log segment. It may then affect any key.
+   */
   #hasUnboundedDamage = false
-  /** Key ranges of the discarded blocks, kept until they are returned to a caller. */
+  /** Key ranges of the corrupt blocks that have been discarded, kept until `discardDamagedBlocks` returns them. */
   #lost: LostRange[] = []
   readonly #report = (error: Error, isInLog = false): boolean => {
     if (this.onDamage === undefined) return false
@@ -89,10 +91,11 @@ export class LsmHealing implements StoreHealing {
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
       const damage = await this.#damageOf(file, this.#deps.runners.onDemand)
-      // Do not report a table that has been replaced meanwhile, as happens when a read hits the same corruption.
+      // Do not report a corrupt table that was replaced during the check, as happens if a read found the same
+      // corruption first.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
-        // Force reverification. Lookups for clients (plain reads) would otherwise keep trusting mapped blocks that were
-        // verified earlier.
+        // Make reads verify the table's blocks again. Lookups whose result goes only to a client would otherwise keep
+        // trusting mapped blocks that were verified before the corruption.
         this.#deps.versionSet.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }

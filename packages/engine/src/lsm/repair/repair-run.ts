@@ -257,8 +257,9 @@ class Repair {
   }
 
   /**
-   * Filters out the segment copies made by an interrupted repair, which are found when there is no manifest. Such
-   * copies would hide newer records, because reads expect a key's newest record in the newest segment.
+   * Filters out log segments that are copies made by an interrupted repair. Without a manifest, such copies look like
+   * the newest segments. They would hide newer records, because reads expect a key's newest record in the newest
+   * segment.
    */
   #withoutDuplicateSegments<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
     segments: readonly S[],

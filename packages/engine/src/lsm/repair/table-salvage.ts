@@ -85,8 +85,8 @@ function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }:
 }
 
 /**
- * Decodes the records of the intact blocks. Write times and versions are stored as deltas from `baseStamp`, so the
- * records lose them if it is unknown.
+ * Decodes the records of the intact blocks. A record's write time or version is stored as a delta from the table's
+ * `baseStamp`, so that field is lost if `baseStamp` is unknown.
  */
 function* recordsOf(
   blocks: Iterable<Uint8Array | undefined>,

@@ -6,8 +6,8 @@ import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
 /**
- * Number of table readers whose memory use each `memoryBytes` call measures again. A reader's memory grows slightly as
- * it serves reads.
+ * Each `memoryBytes` call refreshes the cached memory use of this many table readers. Refreshing is needed because a
+ * reader's memory grows slightly as it serves reads.
  */
 const recountedMax = 16
 
@@ -41,7 +41,8 @@ export class Level {
   #memoryBytes = 0
   #recounted = 0
   /**
-   * `anyCold` has found all tables from this index onwards to be mapped and mostly read, and does not check them again.
+   * All tables from this index onwards are known to be memory-mapped and mostly read already, so `anyCold` does not
+   * check them again.
    */
   #warmFrom: number
   #references = 0

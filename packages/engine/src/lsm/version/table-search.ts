@@ -16,11 +16,12 @@ interface Table<Reader = unknown> {
 }
 
 /**
- * Finds the tables of all levels that may hold a key, with one search. The largest keys of the tables below level 0 divide
- * the key space into intervals, and all keys of an interval have the same candidates.
+ * Finds the tables of all levels that may hold a key, with one search. The largest keys of the tables below level 0
+ * divide the key space into intervals, and all keys of an interval have the same candidate tables.
  *
- * Every flush and compaction creates a new version, which may have thousands of tables. So its first lookups build the
- * structure in small steps, and search level by level until it is complete.
+ * Every flush and compaction creates a new `Version`, which may have thousands of tables, and needs a new instance of
+ * this class. So the first lookups each build a small part of the intervals, and search level by level until all are
+ * built.
  */
 export class TableSearch<Reader> {
   readonly #level0: readonly Reader[]
@@ -31,7 +32,8 @@ export class TableSearch<Reader> {
    */
   readonly #bounds: Table[] = []
   /**
-   * The candidate tables of each interval: one list per entry of `#bounds`, plus one for keys beyond the last bound.
+   * The tables that may hold the keys of each key interval: one list per upper bound in `#bounds`, plus one for keys
+   * beyond the last bound.
    */
   readonly #candidates: (readonly Reader[])[] = []
   readonly #building: Generator<undefined, KeyLayers>
@@ -60,8 +62,8 @@ export class TableSearch<Reader> {
   }
 
   /**
-   * Returns the readers of all level 0 tables, plus one per deeper level: the table at that level's index in
-   * `positions`, unless it starts after `key`.
+   * Returns the readers of all level 0 tables, plus at most one per deeper level. `positions` holds a table index for
+   * each non-empty deeper level, and that table is included unless it starts after `key`.
    */
   #readersAt(positions: readonly number[], key: Uint8Array): readonly Reader[] {
     const readers = this.#level0.slice()
@@ -73,7 +75,10 @@ export class TableSearch<Reader> {
     return readers.slice()
   }
 
-  /** Returns the sorted run (a level below level 0) whose table at `positions` has the smallest upper bound. */
+  /**
+   * `positions` holds a table index for each non-empty level below level 0. Returns the index of the level whose table
+   * has the smallest `largestKey`.
+   */
   #nextRun(positions: readonly number[]): number {
     let next = 0
     let smallest: Uint8Array | undefined

@@ -18,7 +18,8 @@ export const levelCount = 7
 let areCursorsSettled = false
 
 /**
- * Fixes V8's object layout of the cursor classes, once per thread, when the first table is opened. See `primeObjectLayout`.
+ * Makes V8 choose a fast object layout for the cursor classes. It runs once per thread, when the first table is opened.
+ * See `primeObjectLayout`.
  */
 function settleCursorLayout(table: LiveTable): void {
   if (areCursorsSettled) return
@@ -46,7 +47,10 @@ export class Version {
   readonly anyUnmapped: boolean
   readonly bytes: number
   readonly largestSequence: number
-  /** The levels that may still have a cold (unmapped or not yet read) table. `anyCold` removes the others. */
+  /**
+   * The levels that may still have a cold (unmapped or not yet read) table. `anyCold` removes a level from this list
+   * once it has none.
+   */
   readonly #cold: Level[]
   #cachedCursors: readonly RecordCursor[] | undefined
   #references = 1
@@ -110,7 +114,8 @@ export class Version {
   /**
    * Finds a key's newest record up to `sequenceMax`, including point tombstones. Searches level 0 from newest to
    * oldest, then one table per deeper level. The caller must check range tombstones. `skipsOldestFilter` bypasses the
-   * oldest candidate table's Bloom filter, and is only for client lookups (plain reads).
+   * Bloom filter of the oldest table that may hold the key, and is allowed only if the result goes to a client and is
+   * not stored again.
    */
   find(
     hash: number,
