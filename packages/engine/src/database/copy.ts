@@ -32,8 +32,9 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
 }
 
 /**
- * How each copy method treats each part of the metadata. The first three methods keep the store's files, including the
- * catalog. A checkpoint gets its new id and empty history when it is first opened.
+ * For each way of copying a database, what happens to each part of its metadata. `inPlace`, `checkpoint` and
+ * `stoppedMember` keep the store's files, including the stored metadata. A checkpoint gets its new database id and
+ * empty history (change log) when it is first opened.
  */
 // biome-ignore format: a table
 export const copyRules = {
@@ -57,8 +58,8 @@ const fieldsOf = (
   Object.fromEntries(Object.entries(catalog ?? {}).filter(([field]) => isIncluded(partOfField[field as keyof Catalog])))
 
 /**
- * Strips the users from a catalog that is written to a backup target. A restore from a target never restores users, so
- * their password hashes need not be stored there.
+ * Removes the user accounts from the database metadata before it is written to a backup destination (target). A restore
+ * from such a backup never restores users, so their password hashes need not be stored there.
  */
 export const withoutUsers = (catalog: Catalog | undefined): Catalog | undefined =>
   catalog && { id: catalog.id, ...fieldsOf(catalog, (part) => part !== 'users') }
@@ -84,8 +85,8 @@ export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {
 export async function copyCatalog(method: CopyMethod, from: Catalog | undefined, to: CopyTarget): Promise<void> {
   const rules: Record<CopiedPart, CopyTreatment> = copyRules[method]
   const kept = fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept')
-  // Write the metadata only if it holds real settings. Writing it upgrades the directory's on-disk format, which a
-  // leftover counter such as `userChanges` does not justify.
+  // Skip the write if the copied metadata has only counters, such as `userChanges`, and no settings. Writing metadata
+  // would needlessly upgrade the destination's on-disk format.
   if (Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
     await to.bareCatalog!.change((own) => ({ ...own, ...kept }))
   if (rules.indexes === 'renewed')

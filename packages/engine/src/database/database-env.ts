@@ -58,10 +58,14 @@ export type IndexWork =
 export interface GarbageStep {
   readonly ownerKey: Uint8Array
   /**
-   * Version of the record at `ownerKey`, as returned by the first step for this collection. 0 in the first step itself.
+   * An orphaned collection is deleted through several requests. The first passes 0, and returns the version of the
+   * record at `ownerKey`. Later requests pass that version, and delete nothing if the record has changed since.
    */
   readonly version: number
-  /** Keys to delete: those of the collection's B-tree pages or, in the last step, `ownerKey`. */
+  /**
+   * Keys to delete: some of the orphaned collection's B-tree pages. Once all pages are gone, a final request deletes
+   * `ownerKey`.
+   */
   readonly deleted: readonly Uint8Array[]
 }
 
@@ -94,9 +98,9 @@ export interface DatabaseEnv {
    */
   readonly catalog: Catalog | undefined
   /**
-   * Applies `edit` to the catalog (the database's metadata), and resolves when the result is on disk. `edit` is called
-   * again if a concurrent change wins. Set `isBare` if the change needs no history records or index entries, so that a
-   * standalone store keeps its faster write path.
+   * Applies `edit` to the catalog (the database's metadata), and resolves when the result is on disk. If a concurrent
+   * change commits first, `edit` is called again. Set `isBare` for a change that involves neither history nor indexes,
+   * such as editing users. A standalone store then does not switch to the slower write path that those features need.
    */
   change(edit: CatalogEdit, isBare?: boolean): Promise<void>
   /**
@@ -108,8 +112,8 @@ export interface DatabaseEnv {
   // `announce`, `spread` and `catchUp` either establish their guarantee or throw. They never time out silently.
 
   /**
-   * Resolves once all later writes use the current catalog (the database's metadata), and `list` includes all earlier
-   * writes.
+   * A barrier for metadata changes. Once it resolves, every new write uses the current catalog (the database's
+   * metadata), and every earlier write is visible to range scans through `list`.
    */
   announce(): Promise<void>
   /** Resolves once all live nodes have the current catalog (the database's metadata). */
@@ -128,23 +132,28 @@ export interface DatabaseEnv {
   /** Returns whether the key exists, reflecting all writes acknowledged before the call. */
   has(key: Uint8Array): Promise<boolean>
 
-  // The following methods read and write atomically, on the node that leads the partition of the affected keys.
+  // Each of the following methods runs on the partition leader for the keys that it affects, where its reads and writes
+  // are atomic.
 
-  /** Runs `workOnIndex` until all keys are processed, and resolves to the record keys that it reported. */
+  /**
+   * Adds, removes or checks the index entries for all of `work.keys`, by calling `workOnIndex` repeatedly. For a check,
+   * it resolves to the keys of the records whose index entries are missing or should not exist.
+   */
   work(work: IndexWork): Promise<Uint8Array[]>
   /**
-   * Indexes all records in the range, on all leaders concurrently. If absent, `IndexBuilder` uses `list` and `work`
-   * instead.
+   * Backfills an index from the records in the range, on all partition leaders concurrently. If this method is absent,
+   * `IndexBuilder` lists the keys itself and indexes them batch by batch.
    */
   build?(index: CatalogIndex, range: PageRange): AsyncIterable<BuildProgress>
   /**
-   * Runs one step of deleting an orphaned collection (`runGarbageStep`) at the leader of its partition, and resolves to
-   * the step's result.
+   * Deletes a batch of an orphaned collection's internal records, by calling `runGarbageStep` at the partition's
+   * leader. Resolves to the version of the record at `step.ownerKey`, or to 0 if the collection must not be deleted or
+   * is already gone.
    */
   collect(step: GarbageStep): Promise<number>
-  /** Deletes a range of entries that belong to dropped indexes. */
+  /** Deletes a key range that holds the entries of dropped secondary indexes. */
   remove(range: { readonly gte: Uint8Array; readonly lt: Uint8Array }, round?: TaskRound): Promise<void>
-  /** Resolves when the work done so far is durable. */
+  /** Resolves when the writes made so far, such as those of an index build, are durable. */
   sync(): Promise<void>
 }
 

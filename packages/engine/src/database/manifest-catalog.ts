@@ -32,9 +32,9 @@ const readOnlyProblem = {
  * timestamps, history, indexes and background tasks. Opening a store creates one, and the backend calls it through
  * `StoreFeatures`.
  *
- * It is *active*, and routes all writes through `Commits`, once the catalog holds more than users and eviction
- * settings. It is inactive after `handOver` has passed the catalog to a cluster. See
- * docs/engine/history.md#the-catalog.
+ * Once history or an index has been enabled, it routes all writes through `Commits`, and is called *active*. Storing
+ * only users and eviction settings does not activate it. It becomes inactive when `handOver` passes the catalog to a
+ * cluster. See docs/engine/history.md#the-catalog.
  */
 export class ManifestCatalog implements StoreFeatures {
   readonly env: StoreEnv
@@ -47,7 +47,10 @@ export class ManifestCatalog implements StoreFeatures {
   #active: { readonly commits: Commits; readonly times: CommitTimes } | undefined
   #isHandedOver = false
   #isStopped = false
-  /** Recovery results from `open` that have not been persisted yet. See `#finishStart`. */
+  /**
+   * What `open` found out about this restart, until `#finishStart` has persisted it: the latest recovered timestamp
+   * (`from`), the start time (`began`), and whether writes may have been lost.
+   */
   #pendingStart: { readonly from: number; readonly began: number; readonly mayHaveLost: boolean } | undefined
   readonly #jumps = new ClockJumps()
   #witness: HistoryWitness | undefined
@@ -109,8 +112,8 @@ export class ManifestCatalog implements StoreFeatures {
     const { latest, lastCommit, mayHaveLost } = recoveredTimes(this.#host, this.#state)
     this.#activate(latest, lastCommit)
     const { isReadOnly, store } = this.#host
-    // Record the store's start time as two hybrid clock ticks before now. A cursor issued immediately can be up to two
-    // ticks old, and would otherwise be rejected as dating from when the store was down.
+    // A history cursor that is issued right now can have a hybrid timestamp up to two ticks in the past. Backdate the
+    // store's start time by that much. Otherwise such a cursor would seem to date from the downtime, and be rejected.
     const began = hybridTimeOf(store.clock.now()) - 2
     if (!isReadOnly) this.#pendingStart = { from: this.latest, began, mayHaveLost }
     this.#bestEffort(() => this.#finishStart())
@@ -148,9 +151,10 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Persists the outcome of recovery: the restart (a new `Timeline`), a history `reset` if writes may have been lost, a
-   * new database id for a copied store, and the rebuild of stale indexes. On a full disk the store opens without this
-   * step, but history readers get no changes until it has succeeded.
+   * Persists what recovery found. It records the restart as a new `Timeline`, gives a copied store a new database id,
+   * and schedules stale indexes for a rebuild. If writes may have been lost, it logs a `reset`, which makes history
+   * readers reread all records. On a full disk the store opens anyway, but those readers get no changes until this has
+   * succeeded.
    */
   #finishStart(): void {
     if (this.#pendingStart === undefined) return
@@ -171,8 +175,9 @@ export class ManifestCatalog implements StoreFeatures {
     }
     this.#persist({ ...state, value })
     this.#pendingStart = undefined
-    // The previous process left in shared memory how far its history readers had read (`HistoryWitness`). The next open
-    // needs that to detect lost writes, so remove it only once the manifest durably refers to this process's memory.
+    // Remove the shared memory in which the previous process recorded its history readers' progress. Wait until the
+    // manifest durably names this process's shared memory instead: until then, recovery needs the old one to detect
+    // lost writes.
     this.#persisted.then(() => HistoryWitness.remove(this.#host.witnesses, openIn)).catch(() => {})
   }
 
@@ -189,8 +194,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * If commit timestamps are ahead of the clock, records the affected period in `history.ahead`, so that backups offer
-   * no restore point in that period.
+   * If commit timestamps are ahead of the wall clock, adds the affected period to the list `history.ahead`. A restore
+   * to a time in that period would miss writes, so backups offer no restore point there.
    */
   #recordClockLead(): void {
     const history = this.value?.history
@@ -220,8 +225,8 @@ export class ManifestCatalog implements StoreFeatures {
     if (active !== undefined) (witness ?? this.#witness)?.recordClosed(this.latest)
     const next = { ...state, reserved, ...(witness && { openIn: witness.id }) }
     try {
-      // Fsync immediately if an index is dropped. Otherwise a power loss could restore the index, yet keep later writes
-      // that did not maintain it.
+      // Fsync immediately if this change drops an index. Otherwise a power loss could undo the drop but keep later
+      // writes, and the index would reappear without entries for them.
       this.#persisted = persist(next, dropsIndex(this.value, next.value))
     } catch (error) {
       witness?.close()
@@ -232,7 +237,8 @@ export class ManifestCatalog implements StoreFeatures {
       this.#witness?.close()
       this.#witness = witness
     }
-    // Suppress the unhandled rejection. The store has already recorded the failure, and readers receive it.
+    // Suppress the unhandled rejection if the manifest write fails. The store records that failure itself, and history
+    // readers receive the error when they await this promise.
     this.#persisted.catch(() => {})
     const isChanged = next.value !== this.value
     this.#state = next
@@ -270,7 +276,7 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Returns the initial state for when history or indexes are first enabled, keeping any stored users and eviction
+   * Returns the metadata to store when history or an index is first enabled. It keeps any existing users and eviction
    * settings. A copied store gets a new database id, because it must not share the original's.
    */
   #firstState(): CatalogState {
@@ -328,8 +334,8 @@ export class ManifestCatalog implements StoreFeatures {
     const state = this.#state
     if (state !== undefined && state.isBare !== true && !this.#isHandedOver) {
       this.#beginReading()
-      // Lower the persisted upper bound on timestamps to the present. It is normally seconds ahead, and the cluster's
-      // timestamps would start from it.
+      // The cluster's timestamps will start from the upper bound stored in the manifest. That bound is normally seconds
+      // ahead of the clock, so lower it to the present.
       const reserved = this.#active!.times.close()
       this.#persist({ ...this.#state!, reserved, handedOverAt: this.#host.store.stats().sequence })
       this.#stopTimer?.()
@@ -370,8 +376,9 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   /**
-   * Returns a timestamp for a history reader that all future commits will exceed, even after a crash. If the manifest's
-   * upper bound on timestamps cannot be raised, as on a full disk, the result advances only with commits.
+   * Returns a closed timestamp for a history reader: all future commits will be later, even after a crash. To advance
+   * it to the present, the manifest's upper bound on timestamps may have to be raised. If that fails, as on a full
+   * disk, the latest timestamp already used is returned instead.
    */
   #closeForReaders(): number {
     const { store, isReadOnly } = this.#host

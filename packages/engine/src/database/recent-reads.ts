@@ -2,7 +2,10 @@ import { hashKey } from '../bytes/key-hash.js'
 import { isHiddenKey } from '../hidden-key-format.js'
 import type { Store } from '../store.js'
 
-/** Numbers per set of the hash table: four pairs of a key hash and a time, which is the size of one cache line. */
+/**
+ * Array elements in each set (bucket) of the set-associative table. A set holds four pairs of a key hash and a last
+ * read time, and fills one CPU cache line.
+ */
 const numbersPerSet = 8
 const setsMin = 1 << 12
 const setsMax = 1 << 20
@@ -17,7 +20,10 @@ export class RecentReads {
   #table = new Float64Array()
   #mask = 0
 
-  /** `now` returns the current logical time, on the same scale as `WalkScope.timeOf`. */
+  /**
+   * `now` returns the current logical time. It must be comparable with the records' sequence numbers or versions
+   * (`WalkScope.timeOf`), because eviction compares read times with write times.
+   */
   constructor(store: Store, now: () => number) {
     this.#store = store
     this.#now = now

@@ -33,22 +33,22 @@ export interface DerivingHost {
 }
 
 /**
- * Default number of keys that one `list` call returns, chosen so that a step of background work takes a millisecond or
- * two.
+ * Default number of keys that one `list` call returns. A background task processes this many keys in a millisecond or
+ * two, before it yields to the event loop.
  */
 const keysPerStep = 256
 
 /**
- * Returns a store's `DatabaseEnv`. A store with catalog support owns one, which closes with the store. Any other store
- * gets a new one, whose `tasks` the caller must close.
+ * Returns a store's `DatabaseEnv`. A store that supports history and indexes has its own, which is closed with the
+ * store. For any other store, each call creates a new `DatabaseEnv`, and the caller must close its `tasks`.
  */
 export const envOf = (store: Store, runtime: Runtime = realRuntime): DatabaseEnv =>
   (store.catalog as { env?: DatabaseEnv } | undefined)?.env ?? new StoreEnv(store, runtime)
 
 /**
- * The `DatabaseEnv` of a standalone store. The store is the leader for all keys, so metadata changes take effect
- * immediately, and background work runs directly on it. `ManifestCatalog` owns one, and `envOf` creates one for a store
- * without `Store.catalog`.
+ * The `DatabaseEnv` of a standalone store. There are no other nodes, so metadata changes take effect immediately, and
+ * background tasks access the store directly. `ManifestCatalog` creates it for a store that has `Store.catalog`, and
+ * `envOf` for any other store.
  */
 export class StoreEnv implements DatabaseEnv {
   readonly runtime: Runtime
@@ -89,14 +89,14 @@ export class StoreEnv implements DatabaseEnv {
     this.#listeners.push(listener)
   }
 
-  /** Notifies the `onChange` listeners. The host calls it when a new catalog has taken effect. */
+  /** Notifies the `onChange` listeners. `ManifestCatalog` calls it when changed database metadata has taken effect. */
   changed(): void {
     for (const listener of this.#listeners) listener(this.catalog)
   }
 
   /**
-   * A standalone store's writes see metadata changes immediately, so there is nothing to wait for. This only checks
-   * that the store accepts writes.
+   * In a cluster, this method waits until all writes use the current metadata. A standalone store's writes always do,
+   * so here it only checks that the store accepts writes.
    */
   async announce(): Promise<void> {
     this.#host?.admitWrite()

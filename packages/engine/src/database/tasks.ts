@@ -23,7 +23,10 @@ export interface TaskRound {
    * is no longer wanted. `workedMs` defaults to all the time since the last pause.
    */
   pause(workedMs?: number): Promise<void>
-  /** Runs the generator `steps` to completion, calling `pause` after every few milliseconds of work. */
+  /**
+   * Runs a long computation that is written as a generator, and returns its result. After every few milliseconds of
+   * work, it calls `pause` to yield to the event loop.
+   */
   through<T>(steps: Steps<T>): T | Promise<T>
 }
 
@@ -31,8 +34,8 @@ export interface Task {
   /** Tasks with the same name share their status. */
   readonly name: string
   /**
-   * Returns whether the task should run. It is checked before each round and at each pause. If absent, the task is
-   * always wanted.
+   * Returns whether the task should run. It is checked before each run, and whenever a run pauses. If absent, the task
+   * is always wanted.
    */
   isWanted?(): boolean
   /**
@@ -44,18 +47,18 @@ export interface Task {
   readonly endsWithProcess?: boolean
   run(round: TaskRound): Promise<void>
   /**
-   * Returns the delay from the end of one round to the start of the next, in milliseconds. If absent, the task runs
-   * only when woken, and a second after a failure.
+   * Returns the delay from the end of one run of the task to the start of the next, in milliseconds. If absent, the
+   * task runs only when woken, and a second after a failure.
    */
   everyMs?(): number
-  /** Called when a round fails, unless the previous round failed with the same message. */
+  /** Called when a run of the task fails, unless the previous run failed with the same message. */
   onError?(error: Error): void
 }
 
 export interface TaskHandle {
   /**
-   * Schedules a round `afterMs` milliseconds from now or, if a round is running, from that round's end. The round never
-   * starts synchronously.
+   * Schedules a run of the task in `afterMs` milliseconds. If the task is running, the delay counts from the end of
+   * that run. The task never starts synchronously.
    */
   wake(afterMs?: number): void
   stop(): void
@@ -65,10 +68,10 @@ export interface TaskStatus {
   readonly name: string
   /** The task's state. `failing` means that it has made no progress since its last error. */
   readonly state: 'idle' | 'running' | 'failing'
-  /** Progress of the current round, or of the last round if none is running. */
+  /** Progress of the task's current run, or of its last run if it is not running. */
   readonly done: number
   readonly total: number
-  /** Time at which a round last ended without an error, in milliseconds since the epoch. 0 if none has. */
+  /** Time at which a run of the task last ended without an error, in milliseconds since the epoch. 0 if none has. */
   readonly succeededAt: number
   readonly failures: number
   readonly lastError?: { readonly at: number; readonly code?: string | undefined; readonly message: string }
@@ -93,24 +96,27 @@ const burstMs = 500
 
 /**
  * Cooperative scheduler for the background tasks of one database in one process, available as `DatabaseEnv.tasks`.
- * Tasks work in short steps on the event loop, and call `TaskRound.pause` between steps, where the scheduler throttles
- * them according to their `Pace`.
+ * Tasks work on the event loop in short slices, and call `TaskRound.pause` between slices. The scheduler throttles them
+ * there, according to their `Pace`.
  *
- * The rounds of a task registered with `add` never overlap, and a failed round is retried. The scheduler also keeps
+ * Runs (rounds) of a task registered with `add` never overlap, and a failed run is retried. The scheduler also keeps
  * each task's status. See docs/engine/tasks.md.
  */
 export class Tasks {
   /**
-   * Returns the fraction of the time that throttled tasks may currently use, up to 1. `undefined` means that the client
-   * load is unknown, and gives them half.
+   * Returns the fraction of the time that throttled background tasks may currently use, up to 1. It returns `undefined`
+   * if the client load is unknown, and the scheduler then assumes 0.5.
    */
   share: () => number | undefined = () => undefined
   readonly runtime: Runtime
   readonly #stats = new Map<string, TaskStats>()
   readonly #controllers = new Set<AbortController>()
-  /** Callbacks that wake sleeping rounds early, each mapped to its task's name. */
+  /** Callbacks that end a paused task's sleep early, each mapped to the task's name. */
   readonly #sleepers = new Map<() => void, string>()
-  /** Throttled tasks pause until this time, in milliseconds, to make up for the work that they have already done. */
+  /**
+   * Time until which throttled tasks must pause, in milliseconds. Each slice of work moves it later, so that the tasks
+   * together stay within their allowed fraction of the time (`share`).
+   */
   #freeAtMs = 0
   #isClosed = false
 
@@ -170,7 +176,10 @@ export class Tasks {
     }
   }
 
-  /** Runs a single round, which starts synchronously. Its error goes to the caller, and it is not retried. */
+  /**
+   * Runs a task once, starting synchronously. If the task fails, the error goes to the caller, and the task is not
+   * retried.
+   */
   async runOnce(name: string, pace: Pace, run: Task['run'], signal?: AbortSignal): Promise<void> {
     const controller = this.#newController()
     const stop = () => this.#stop(controller)
@@ -183,7 +192,7 @@ export class Tasks {
     }
   }
 
-  /** Stops all tasks. Running rounds end at their next pause. */
+  /** Stops all tasks. A task that is running ends the next time it pauses. */
   close(): void {
     this.#isClosed = true
     for (const controller of this.#controllers) this.#stop(controller)

@@ -32,7 +32,10 @@ export function encryptableFileOf(path: string): EncryptableFile | undefined {
 export const encryptedManifestPrefix = encodeManifestHeader(encryptedManifestVersion)
 
 export interface FileStart {
-  /** The bytes at the offset where an encrypted file has its header. */
+  /**
+   * The raw bytes from the place in the file where the encryption header belongs. They are not validated, and are
+   * something else in an unencrypted file.
+   */
   readonly header: Uint8Array
   /**
    * Whether the file starts like an unencrypted file. The magic alone does not decide that, because an encrypted

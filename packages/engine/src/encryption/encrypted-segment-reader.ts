@@ -21,7 +21,7 @@ const zeros = new Uint8Array(windowBytes)
 
 /** A torn or corrupt range of an encrypted log segment, which contains no valid AES-GCM message. */
 interface Gap {
-  /** Plaintext offset at which the gap ends. The bytes in the gap read as `damagedByte`. */
+  /** Plaintext offset at which the torn or corrupt range ends. Reads of that range return the filler `damagedByte`. */
   readonly end: number
   /** Position of the first valid AES-GCM message after the corrupt range, or `undefined` if only zeros follow. */
   readonly next: PartPosition | undefined
@@ -107,8 +107,8 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Returns the position after all AES-GCM messages that start before plaintext offset `offset`, which is where a
-   * message for `offset` would be written.
+   * Converts a plaintext offset to the position in the encrypted file at which a write for that offset belongs. That
+   * position follows all AES-GCM messages that start before `offset`.
    */
   positionOf(offset: number): PartPosition {
     for (let position = this.#positionBefore(offset); ; ) {
@@ -124,9 +124,9 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Returns the position of an AES-GCM message at or before plaintext offset `offset`. It skips messages without
-   * decrypting them, as long as each next one starts where expected. Trusting their headers is safe, because the tag
-   * authenticates a message's offset when that message is decrypted.
+   * Returns the position of an AES-GCM message at or before plaintext offset `offset`. To get there, it follows the
+   * lengths in the message headers without decrypting, as long as each header has the expected offset. A forged header
+   * does no harm, because a message's offset is authenticated when the message is decrypted.
    */
   #positionBefore(offset: number): PartPosition {
     const seekPoints = this.#seekPoints
@@ -213,8 +213,9 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   /**
-   * Scans every aligned offset after `from` for the next valid AES-GCM message. Each message adds `partOverhead` bytes,
-   * so a candidate's distance from `from` in the file must exceed its distance in the plaintext by a multiple of that.
+   * Scans every aligned offset after `from` for the next valid AES-GCM message. A candidate is decrypted only if its
+   * header has a plausible plaintext offset. Each skipped message adds `partOverhead` bytes, so the distance from
+   * `from` in the file must exceed the distance in the plaintext by a multiple of `partOverhead`.
    */
   #search(from: PartPosition): Gap {
     const { size } = this.#file

@@ -38,7 +38,10 @@ export class EncryptedSegment implements SegmentFile {
   #position = firstPartPosition()
   #isClosed = false
 
-  /** If `resumed` is absent, `file` must be blank. */
+  /**
+   * `resumed` holds the cipher and write position of a segment that an earlier process began. Without it, `file` must
+   * be blank.
+   */
   constructor(file: SegmentFile, secrets: Secrets, name: string, allocated: number, resumed?: ResumedSegment) {
     this.#file = file
     this.#secrets = secrets
@@ -119,7 +122,8 @@ export class EncryptedSegment implements SegmentFile {
     const [header, cipher] = newHeader(this.#secrets, this.#name, this.capacity)
     this.#cipher?.close()
     this.#cipher = cipher
-    // Assemble the headers first and copy them in one step, so that a crash leaves all of them or none.
+    // Assemble the encryption header and the segment's own header in a buffer, and copy them to the file in one
+    // operation, so that a crash leaves both or neither.
     const page = new Uint8Array(watermarks.end + shift)
     page.set(header)
     cipher.seal(0, bytes, 0, plainHeaderBytes, page, plainHeaderAt)

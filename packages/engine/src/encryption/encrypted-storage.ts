@@ -141,11 +141,12 @@ class EncryptedFiles {
     const encryptable = encryptableFileOf(path)
     if (encryptable === undefined) return this.#disk.resumeSegment(path, allocated, alreadyAllocated)
     if (encryptable.kind !== 'segment') throw unsupported('open', path)
-    // A call with `alreadyAllocated` only allocates space, so it needs no cipher.
+    // A caller that passes `alreadyAllocated` only wants to allocate more disk space, and will not write. The segment's
+    // encryption header then need not be read.
     const resumed = alreadyAllocated === undefined ? this.#resumed(path, encryptable) : undefined
     try {
-      // The allocated range must cover all existing ciphertext, because later allocations may write zeros after that
-      // range.
+      // Ciphertext is longer than plaintext, so extend the allocated size to cover all existing ciphertext. Later
+      // allocations may write zeros beyond that size, which would destroy data.
       const stored = resumed === undefined ? allocated : resumed.positionOf(allocated).at + sealPartBytes
       const file = this.#disk.resumeSegment(path, Math.max(stored, allocated), alreadyAllocated)
       return new EncryptedSegment(file, this.#secrets, encryptable.name, allocated, resumed)

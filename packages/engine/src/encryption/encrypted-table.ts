@@ -11,16 +11,16 @@ import {
 } from './encrypted-file-format.js'
 
 /**
- * Plaintext size of every AES-GCM message ("part") of a table except the last. The fixed size lets a reader locate any
- * byte without an index.
+ * A table is encrypted in chunks ("parts") of this many plaintext bytes, each a separate AES-GCM message. Only the last
+ * may be shorter. The fixed size lets a reader locate any byte without an index.
  */
 const partBytes = 4096
 const storedPartBytes = partBytes + partOverhead
 /** Maximum number of 4 KiB AES-GCM messages per file read or write. */
 const partsMax = 256
 /**
- * Length of a table's magic. If a copy of the encryption header is corrupt, these bytes read as zeros, so that the
- * table counts as corrupt.
+ * Length of the magic number at the start of a table. If either copy of the encryption header is corrupt, the reader
+ * returns zeros for these bytes, so that the table's own format check reports corruption.
  */
 const magicBytes = 8
 
@@ -30,7 +30,10 @@ export function tableBytesIn(storedBytes: number): number {
   return Math.floor(body / storedPartBytes) * partBytes + Math.max((body % storedPartBytes) - partOverhead, 0)
 }
 
-/* Scratch buffers that all tables of a thread share. Each use is confined to one synchronous call. */
+/*
+ * Scratch buffers that all encrypted tables in a thread share. That is safe because no table keeps data in them after
+ * its synchronous call returns.
+ */
 let storedScratch: Uint8Array | undefined
 const plainScratch = new Uint8Array(partBytes)
 

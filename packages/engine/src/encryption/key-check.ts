@@ -48,8 +48,8 @@ export function checkKeys(disk: Storage, directory: string, keys: KeyRing | unde
       checkKeyIsGiven(keys, header, path)
     }
   } catch (error) {
-    // When checking only manifests, ignore read errors: opening the store reports them, and also rejects an encrypted
-    // manifest.
+    // If no keys were given and only manifests are checked, a read error can be ignored. The subsequent open reads the
+    // manifest itself, and fails if it is unreadable or encrypted.
     if (kind === undefined || error instanceof WrongKeyError) throw error
   }
 }

@@ -77,8 +77,8 @@ export async function rewriteFiles(
 }
 
 /**
- * Copies a log segment into an encrypted file, with one AES-GCM message per valid frame (write or atomic batch). Torn
- * and corrupt bytes keep their offsets, and are included in the next valid frame's message.
+ * Copies a log segment into an encrypted file. Each valid frame (a write or atomic batch) becomes one AES-GCM message.
+ * Torn or corrupt bytes are preserved at their offsets, by encrypting them together with the next valid frame.
  */
 function copySegment(source: Storage, from: string, target: Storage, to: string): void {
   const plain = readWhole(source, from)

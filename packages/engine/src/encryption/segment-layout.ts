@@ -2,17 +2,18 @@ import { framesStart, sealBytes } from '../log/segment-format.js'
 import { headerBytes, partOverhead } from './encrypted-file-format.js'
 
 /*
- * Layout of an encrypted segment:
+ * Layout of an encrypted log segment:
  *
- *   page 0: header | the plaintext header as a part | at 256: the watermarks, which are not encrypted
- *   4096:   one part per frame. Each part shifts the following ones by `partOverhead` bytes.
+ *   offset 0:    encryption header | the segment's own header, as one AES-GCM message
+ *   offset 256:  the watermarks, which record how far the segment has been fsynced, and are not encrypted
+ *   offset 4096: one AES-GCM message per frame (write or atomic batch), each `partOverhead` bytes longer than the frame
  */
 
 export const plainHeaderBytes = 32
 export const plainHeaderAt = headerBytes
 /**
- * Byte range of the fsync watermarks in the plaintext segment's header page, and the `shift` to add for their offset in
- * the encrypted file.
+ * Location of a log segment's watermarks, the header fields that record how far the segment has been fsynced. They
+ * occupy `[start, end)` in a plaintext segment, and `[start + shift, end + shift)` in an encrypted one.
  */
 export const watermarks = { start: 64, end: 140, shift: 192 } as const
 

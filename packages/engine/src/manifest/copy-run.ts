@@ -17,7 +17,8 @@ const chunkBytes = 1 << 20
 export function runCopy(storage: Storage, { from, to, bytes }: CopyJob): void {
   const disk = storage.encryptedOn
   if (disk === undefined) copyBytes(storage, from, storage, to, bytes)
-  // Copy the raw ciphertext, which is longer than `bytes`, so that any corruption is preserved exactly.
+  // Copy an encrypted file without decrypting it, so that any corruption is preserved exactly. `bytes` counts
+  // plaintext, so more than that must be copied.
   else
     copyBytes(disk, from, disk, to, Math.min(disk.size(from)!, Math.max(bytes, bytesInUse(disk, from, 0) + tagBytes)))
 }

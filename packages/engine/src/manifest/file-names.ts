@@ -16,7 +16,7 @@ export const lockPath = (directory: string) => join(directory, lockName)
 export const lostPath = (directory: string) => join(directory, 'lost')
 /** Name of the file that reserves disk space, and is deleted to free that space when the disk is full. */
 export const reserveName = 'RESERVE'
-/** Name of the file that persists the expiry clock. */
+/** Name of the file that persists the store's clock, by which records expire. */
 export const clockName = 'CLOCK'
 export const clockPath = (directory: string) => join(directory, clockName)
 /** Marks a checkpoint that is being written. */

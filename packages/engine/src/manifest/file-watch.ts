@@ -58,7 +58,10 @@ export class FileWatch {
       if (end === undefined) this.#check(segmentPath(this.#directory, number))
   }
 
-  /** Checks that the next batch of immutable files exists, resuming where the previous call stopped. */
+  /**
+   * Checks that up to `filesPerCheck` of the store's immutable files still exist. Each call continues with the files
+   * after those that the previous call checked.
+   */
   checkSomeFinished(state: ManifestState): void {
     this.#unchecked ??= this.#finishedPaths(state)
     for (let i = 0; i < filesPerCheck && this.#unchecked !== undefined; i++) {

@@ -155,7 +155,10 @@ export class LiveFiles {
     await this.removed()
   }
 
-  /** Like `drain`, but does not fsync the manifest unless there are files to delete. */
+  /**
+   * Resolves when the obsolete files have been deleted, except those that are pinned or cannot currently be deleted.
+   * Unlike `drain`, it fsyncs the manifest only if there are files to delete.
+   */
   async removed(): Promise<void> {
     this.#remover.pump()
     this.#removeObsolete()

@@ -166,11 +166,11 @@ export class ManifestLog {
   }
 
   /**
-   * Starts a new manifest if one is due. Call it before `allocateFile` for a log segment.
+   * Rotates the manifest if that is due. Call it before allocating a file number for a log segment.
    *
-   * Otherwise the edit that lists the segment could start the new manifest, whose snapshot would mark the segment's
-   * number as used without listing the segment. If a power loss then dropped the edit, the next open would delete the
-   * segment as an orphan.
+   * Otherwise the rotation could happen between allocating the number and appending the edit that lists the segment.
+   * The new manifest would then record the number as used, without listing the segment. If a power loss dropped that
+   * edit, the next open would delete the segment as an orphan.
    */
   beginIfDue(): void {
     this.#throwIfFailed()
@@ -220,8 +220,8 @@ export class ManifestLog {
   }
 
   /**
-   * Reads CURRENT and the manifest as the next open would. Returns the corruption that would keep that open from
-   * recovering the current state, if any.
+   * Reads CURRENT and the manifest back from disk. Returns an error if they are corrupt in a way that would keep a
+   * restart from recovering the current state, and otherwise `undefined`.
    */
   findDamage(): CorruptionError | undefined {
     // A read-only store has no manifest path to check.

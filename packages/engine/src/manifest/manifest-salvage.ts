@@ -51,8 +51,8 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
       ...[...state.segments.values()].map(({ number, merged }) => dataPath(directory, number, merged ?? false)),
     ].filter((path) => storage.size(path) === undefined)
     for (const file of missing) damage.push({ file, offset: 0, message: `${file} is missing` })
-    // An invalid last edit is normally a harmless torn write. If listed files are missing, however, the edit was
-    // durable before they were deleted, so it is corrupt.
+    // An invalid last edit is normally a harmless torn write. But files are deleted only after the edit that drops them
+    // is fsynced. If listed files are missing, the last edit must therefore have been durable, and was corrupted later.
     const torn = read !== undefined && read.tail.bytes > 0 && missing.length > 0
     if (torn) damage.push({ file: read.path, offset: read.tail.offset, message: 'an edit does not match its checksum' })
     return { state, isComplete: !torn, dropped: new Set(), damage }
@@ -79,7 +79,10 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
   return { state, isComplete: false, dropped, damage }
 }
 
-/** Returns the fields, other than the file lists, that a repaired manifest inherits from the salvaged one. */
+/**
+ * Returns the fields that `repairStore` carries over from the old manifest's readable state to the new manifest. The
+ * file lists are not included.
+ */
 export const repairedStateFields = ({
   format,
   leap,

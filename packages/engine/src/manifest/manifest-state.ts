@@ -83,11 +83,15 @@ export interface BitcaskMetadata {
   secret: readonly [number, number]
 }
 
-/** A record log's state in the manifest. Its presence marks the directory as a record log rather than a store. */
+/**
+ * Manifest state of a standalone write-ahead log (`RecordLog`). Its presence marks the directory as such a log rather
+ * than a key-value store.
+ */
 export interface RecordLogMetadata {
   /**
-   * Id of the shared memory cell that holds the log's end position. It is set while unsynced records may exist. If the
-   * cell is gone, as after a reboot, recovery cannot prove that the log is complete.
+   * Id of a value in shared memory that holds the log's end position, and survives a process crash. The id is set while
+   * the log may have records that are not fsynced. If the value is gone, as after a reboot, recovery cannot prove that
+   * the log is complete.
    */
   unsyncedIn?: string
 }
@@ -98,7 +102,7 @@ export interface RecordLogMetadata {
  */
 export interface KeydirEntry {
   number: number
-  /** The salt from the snapshot's header. */
+  /** The salt from the header of the keydir snapshot file. */
   salt: number
 }
 
@@ -114,18 +118,22 @@ export interface RetainedSegmentEntry {
 }
 
 /**
- * A gap in sequence numbers, which keeps record versions unique: after an open, the numbers continue above `to` instead
- * of `from`. See `sequence-jump-policy.ts`.
+ * A range of sequence numbers that was skipped when the store was opened, to keep record versions unique. `from` is the
+ * last recovered sequence number, and new writes are numbered above `to`. See `sequence-jump-policy.ts`.
  */
 export interface SequenceJump {
   from: number
   to: number
   /** Time of the open that created this gap in sequence numbers, by the system clock, in Unix milliseconds. */
   atMs: number
-  /** How many sequence numbers were skipped in total at previous opens, excluding the gap from `from` to `to`. */
+  /**
+   * Total count of the sequence numbers that were skipped when the store was opened on earlier occasions. The latest
+   * skipped range, `from` to `to`, is not included.
+   */
   skipped: number
   /**
-   * The gaps in sequence numbers from previous opens that may still lie between two segments of the log, oldest first.
+   * Ranges of sequence numbers that were skipped when the store was opened on earlier occasions, oldest first. A range
+   * is kept while it may still lie between two existing log segments.
    */
   earlier?: [from: number, to: number][]
 }
@@ -139,14 +147,14 @@ export interface CatalogState {
   /** Upper bound on the hybrid timestamps of all commits and of all history (change log) cursors. */
   readonly reserved: number
   /**
-   * Id of the shared memory (`HistoryWitness`) that records how far the history (change log) has been read. It is set
-   * while the store is open with history enabled. That memory survives a process crash but not a reboot, so if it is
-   * gone when the store is next opened, writes may have been lost.
+   * Id of the shared memory (`HistoryWitness`) that records the latest commit sent to clients that follow the history
+   * (change log). It is set while the store is open with history enabled, so finding it at startup means a crash. If
+   * the memory is gone too, the machine may have lost power, and with it commits that those clients had received.
    */
   readonly openIn?: string | undefined
   /**
-   * Set if a checkpoint (`copied`) or a repair (`repaired`) wrote this manifest. It is cleared once the history (change
-   * log) has recorded that event.
+   * Set if this manifest was written by a checkpoint (`copied`) or a repair (`repaired`). A later open clears it, after
+   * giving a copy its own database id, or telling a repaired store's history readers to reread all records.
    */
   readonly past?: 'copied' | 'repaired'
   /**
@@ -155,8 +163,8 @@ export interface CatalogState {
    */
   readonly hasStaleIndexes?: boolean
   /**
-   * Set if the metadata was edited only through `Store.bareCatalog`, as for users or eviction settings. Writes then get
-   * no commit timestamps, history or index entries.
+   * Set while the metadata holds only settings that do not affect writes, such as users or eviction, which are edited
+   * through `Store.bareCatalog`. Writes then get no commit timestamps, history or index entries.
    */
   readonly isBare?: true
   /** The store's sequence number when a cluster took over its metadata, through `StoreCatalog.handOver`. */
@@ -180,11 +188,12 @@ export interface ManifestEdit {
   recordLog?: RecordLogMetadata
   /** Whether a repair has changed the store. See `StoreHealing.wasRepaired`. */
   repaired?: boolean
-  /** The gap in sequence numbers that the latest open created to keep versions unique. */
+  /** The range of sequence numbers that was skipped when the store was last opened, to keep record versions unique. */
   leap?: SequenceJump
   /**
-   * Whether the store may lag behind the original from which a checkpoint or repair produced it, so that the original
-   * may already have used higher sequence numbers. It is cleared once an open has skipped sequence numbers.
+   * Set by a checkpoint or a repair. The store that it started from may have had later writes, so sequence numbers
+   * above this store's last one may already have been used. The flag is cleared once an open has skipped past such
+   * numbers.
    */
   mayBeBehind?: boolean
   catalog?: CatalogState

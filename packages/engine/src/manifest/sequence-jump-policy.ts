@@ -17,8 +17,8 @@ const epochMs = Date.UTC(2026, 0)
  */
 const sequencesPerMs = 512
 /**
- * Cap on the clock-derived sequence number from which writes resume after an open, reached in 2041. It leaves 2^45
- * numbers free, even if the clock was set far ahead.
+ * When a store is opened, its sequence numbers resume from a value derived from the clock. This caps that value, so
+ * that 2^45 numbers remain even if the clock was set far ahead. A correct clock reaches the cap in 2041.
  */
 const timeSequenceMax = 2 ** 48 - 2 ** 45
 /**
@@ -40,7 +40,7 @@ export interface SequenceJumpInputs {
   random: number
 }
 
-/** Chooses the sequence number above which writes continue after an open. */
+/** Chooses which sequence numbers to skip when a store is opened. New writes are numbered above the result's `to`. */
 export function chooseSequenceJump(
   { leap: last, mayBeBehind }: Pick<ManifestState, 'leap' | 'mayBeBehind'>,
   inputs: SequenceJumpInputs,
@@ -60,19 +60,23 @@ export function chooseSequenceJump(
   return { from: sequence, to, atMs: nowMs, skipped: skippedSequences(last, sequence) }
 }
 
-/** Returns how many sequence numbers up to `sequence` were skipped at opens, and so belong to no write. */
+/**
+ * Returns how many sequence numbers up to `sequence` belong to no write, because they were skipped when the store was
+ * opened.
+ */
 export function skippedSequences(jump: SequenceJump | undefined, sequence: number): number {
   if (jump === undefined) return 0
   return jump.skipped + (sequence > jump.to ? jump.to - jump.from : 0)
 }
 
 /**
- * Chooses the gap in sequence numbers for this open, and records it in `state`. The manifest that starts with this
- * state is fsynced before any write.
+ * Chooses which sequence numbers to skip as the store opens, and records that range in `state`. A new manifest with
+ * this state is fsynced before any write.
  */
 export function recordSequenceJump(state: ManifestState, inputs: SequenceJumpInputs): SequenceJump {
-  // Remember one earlier gap in the sequence numbers per log segment, since each gap lies at the start of a segment.
-  // Keep one more, because the previous process may have left segments that the manifest does not list.
+  // Keep only the latest skipped ranges of sequence numbers. Each lies at the start of a log segment, so one per
+  // existing segment suffices. Keep one extra, because the previous process may have left segments that the manifest
+  // does not list.
   const earlier = jumpsOf(state.leap)
     .filter(([from, to]) => from < to && to < inputs.sequence)
     .slice(-(state.segments.size + state.kept.size + 1))

@@ -57,9 +57,10 @@ function wrongKind(directory: string, actual: DirectoryKind, expected: Directory
 }
 
 /**
- * Throws if a file that the manifest lists is missing or has the wrong size. If a file is missing and the manifest's
- * last edit is invalid, that edit is reported as corrupt rather than torn by a crash. It must once have been durable,
- * because files are deleted only after the edit that drops them is fsynced.
+ * Throws if a file that the manifest lists is missing or has the wrong size.
+ *
+ * Files are deleted only after the edit that drops them is fsynced. So if a file is missing and the manifest's last
+ * edit is invalid, that edit was once durable. It is reported as corrupt, not as torn by a crash.
  */
 function requireFiles(storage: Storage, directory: string, { state, path, tail }: LoadedManifest): void {
   const missing: string[] = []
@@ -95,9 +96,9 @@ export function segmentsWithoutEnd(storage: Storage, directory: string, state: M
 /**
  * Writes a manifest with the recovered state, and then deletes orphaned files.
  *
- * `unchanged` is the path of an existing manifest that already has this state. If that is given and there are no
- * orphans, nothing is written until the first edit. The existing manifest is then known to be durable: the store was
- * closed cleanly, and closing deletes the last log segment only after the last edit is fsynced.
+ * `unchanged` is the path of an existing manifest that already has this state. If it is given and there are no orphans,
+ * the new manifest is deferred until the first edit. The existing one needs no fsync: the store was closed cleanly, and
+ * closing fsyncs the last edit before it deletes the last log segment.
  */
 export function beginManifest(
   storage: Storage,

@@ -208,8 +208,9 @@ export function scoreAt(view: DataView, at: number): number {
   return double.getFloat64(0, true)
 }
 
-// Encoding of the head record, which is stored under the collection's key. Each function that reads or writes a section
-// of it returns the offset just after that section.
+// Encoding of a collection's root (head) record, which is stored under the user's key. It consists of some leading
+// fields, and then a description of each B-tree. Each function that reads or writes one of these returns its end
+// offset.
 
 /**
  * Maximum size of a collection's root (head) record, in bytes, excluding its type-specific attributes and inline B-tree
@@ -247,8 +248,8 @@ export function writeTree(bytes: Uint8Array, start: number, tree: TreeRoot, leaf
 }
 
 /**
- * Offsets and fields that `readHeadStart` and `readTree` parsed last. An inline leaf extends from `leafStart` to the
- * end of its tree's section.
+ * Output of the most recent `readHeadStart` and `readTree` calls, which parse a collection's root (head) record. If a
+ * B-tree is a single leaf inside that record, the leaf extends from `leafStart` to the offset that `readTree` returns.
  */
 export const headParts = { attributesStart: 0, attributesEnd: 0, nextPage: 0, idStart: 0, leafStart: 0 }
 
@@ -367,9 +368,9 @@ export function pageKey(prefix: Uint8Array, page: number): Buffer {
 export const pageNumberOf = (key: Uint8Array): number => readVarint(key, ownerKeyBytes)
 
 /**
- * Converts between the keys of a collection's internal records, which differ in their key space byte. With
- * `hiddenSpace.owner`, returns the key of the record that maps the collection's id to its key. With `hiddenSpace.page`,
- * returns the key prefix of its B-tree pages.
+ * Given the key of any internal record of a collection, replaces the byte that identifies the kind of record. With
+ * `hiddenSpace.owner`, the result is the key of the record that maps the collection's id to the user's key. With
+ * `hiddenSpace.page`, it is the key prefix of the collection's B-tree pages.
  */
 export function inSpace(key: Uint8Array, space: number): Buffer {
   const other = Buffer.from(key.subarray(0, ownerKeyBytes))

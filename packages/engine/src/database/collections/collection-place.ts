@@ -19,8 +19,8 @@ export interface CollectionPlace {
    */
   readonly heads: CollectionRecords
   /**
-   * Holds the collections' internal records: B-tree pages, and the owner records that map a collection's id back to its
-   * key. It must use their keys unchanged.
+   * Access to the collections' internal records: B-tree pages, and the owner records that map a collection's id back to
+   * its key. Unlike `heads`, it must not add a prefix to keys.
    */
   readonly hidden: CollectionRecords
   /** Returns a collection's full key in the store, including any prefix that `heads` adds. */
@@ -30,8 +30,9 @@ export interface CollectionPlace {
   /** Size above which a B-tree page is split, in bytes. Usually `defaultPageBytes`. */
   readonly pageBytes: number
   /**
-   * Called as pages are read, changed or written, so that the caller can meter the work. `count` is the work in pages:
-   * 1 if omitted, and more for a large page. The callback may throw to abort a command that takes too long.
+   * Called whenever B-tree pages are read, changed or written, so that the caller can measure how much work a command
+   * does. `count` is the number of pages to charge: 1 if omitted, and more for a large page. The callback may throw to
+   * abort a command that takes too long.
    */
   onPage?(count?: number): void
   /**
@@ -40,7 +41,8 @@ export interface CollectionPlace {
    */
   readonly cache?: PageCache
   /**
-   * Numbers the store's atomic batches, so that the page cache can detect rolled-back writes.
+   * Assigns a number to each atomic batch of the store, and reports whether that batch was rolled back. The page cache
+   * uses it to avoid serving pages from a rolled-back batch.
    * @default undefined (pages cached by earlier commands are not reused)
    */
   readonly batches?: Batches | undefined

@@ -47,8 +47,8 @@ export const collectionTypeOf = (tag: number): CollectionType | undefined => typ
 export const defaultPageBytes = 1024
 
 /**
- * `save` always deletes up to this many removed B-tree pages itself. More than that may be left to the background
- * `Collector`.
+ * If a change removes at most this many B-tree pages, they are always deleted when the collection is written to the
+ * store. A larger number of pages may be left to the background garbage collector (`Collector`).
  */
 const deletedPagesMax = 256
 /**
@@ -268,17 +268,18 @@ export class Collection {
   }
 
   /**
-   * If a change has removed most B-tree pages, prepares `save` to rewrite the remaining pages under a new collection
-   * id, which is cheaper than deleting the removed ones. Returns whether it did so, in which case the background
-   * `Collector` deletes the old id's records.
+   * Avoids deleting pages one by one when a change has removed most of the B-tree. The next `save` then copies the few
+   * remaining pages under a new collection id, and the background `Collector` deletes all records of the old id.
+   * Returns whether this shortcut was taken.
    *
-   * Always returns `false` without `place.batches`, as in a cross-partition transaction, which would have to fetch the
-   * remaining pages from their partition.
+   * Always returns `false` if `place.batches` is absent, as in a cross-partition transaction. Such a transaction would
+   * have to fetch the remaining pages from their partition.
    */
   leaveRemovedPages(): boolean {
     const pages = this.#pages
     if (pages.removed.length <= this.#deletedPagesMax || pages.place.batches === undefined) return false
-    // Raise the threshold, so that the next changes do not repeat this check.
+    // The code below walks the B-trees to estimate the cost of copying their remaining pages. Do not repeat that walk
+    // until twice as many pages have been removed.
     this.#deletedPagesMax = 2 * pages.removed.length
     const keptPages: number[] = []
     let bytesLeft = Math.min(movedBytesPerPage * pages.removed.length, movedBytesMax)

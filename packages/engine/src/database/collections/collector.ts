@@ -26,8 +26,8 @@ const recordsPerStep = 256
  */
 const idleMs = 60_000
 /**
- * Delay from a command's report of orphaned pages to the next scan for them, in milliseconds. The command may not have
- * committed by then, so further scans follow at intervals that grow gradually to `idleMs`.
+ * Delay before the collector scans for orphaned B-tree pages after a command has left some behind, in milliseconds. The
+ * command may not have committed by then, so further scans follow at intervals that grow gradually to `idleMs`.
  */
 const wakeMs = 100
 
@@ -164,9 +164,9 @@ export class Collector {
 }
 
 /**
- * Atomically checks that a collection is orphaned, and deletes the keys in `deleted`. Returns the version of its owner
- * record, which maps its id back to its key. Returns 0, and does nothing, if that key still holds the collection, or if
- * the owner record has changed or is gone.
+ * Atomically checks that a collection's key was deleted or overwritten, and if so deletes the internal records listed
+ * in `deleted`. Returns the version of the collection's owner record, which maps its id to the user's key. Returns 0
+ * and deletes nothing if the user's key still holds the collection, or if the owner record has changed or is gone.
  */
 export function runGarbageStep(
   store: Pick<Store, 'borrow' | 'atomic' | 'deleteSync'>,
@@ -180,8 +180,8 @@ export function runGarbageStep(
   const head = store.borrow(key, 0, key.length)
   if (isHeadOf(ownerKey, key, head)) return 0
   store.atomic(() => {
-    // Delete the collection's key even though it reads as missing. The key may merely have expired, and a clock that is
-    // behind would then make it visible again, without its B-tree pages.
+    // The user's key reads as missing, but it may only have expired, so delete it explicitly. Otherwise a clock that is
+    // behind could make the collection visible again after its B-tree pages are gone.
     if (version === 0 && head === undefined) store.deleteSync(key)
     for (const each of deleted) store.deleteSync(each)
   })

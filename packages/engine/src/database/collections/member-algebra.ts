@@ -21,7 +21,10 @@ export type VisitMember = (member: TreeCursor, score: number) => boolean
 
 export type SetOperation = (sources: readonly MemberSource[], aggregate: Aggregate, visit: VisitMember) => void
 
-/** If a tree has more than this many members per lookup, each lookup searches the tree instead of scanning forward. */
+/**
+ * Chooses how a set operation looks up members in a B-tree. If the tree's size exceeds the expected number of lookups
+ * by more than this factor, each lookup searches from the root. Otherwise one forward scan serves all lookups.
+ */
 const seekRatio = 16
 
 const zeroForNaN = (value: number): number => (Number.isNaN(value) ? 0 : value)
@@ -120,8 +123,8 @@ export const union: SetOperation = (sources, aggregate, visit) => {
 }
 
 /**
- * Creates readers for looking up each member of the first source in the other sources. Returns no readers if the first
- * source is empty.
+ * Creates a `MemberReader` for each non-empty input set. The caller iterates over the first set, and looks up each of
+ * its members in the others. Returns an empty array if the first set is empty.
  */
 function readersOf(sources: readonly MemberSource[]): MemberReader[] {
   const { count } = sources[0]!.tree

@@ -2,7 +2,8 @@ import { CaskadeError } from '../../errors.js'
 import { collectionTypeOf } from './collection.js'
 
 /*
- * Pagination cursor for a collection's members. It is self-contained, so nodes keep no state for it. The encoding is
+ * Pagination cursor for a collection's members. It is self-contained, so nodes keep no state for it. It gives a
+ * position as a truncated B-tree key (the anchor), and a number of members to skip from that key. The encoding is
  * base64url, with little-endian numbers:
  *
  *   version u8 = 1 | tag of the collection u8 | backward u8 | skip u32 | length of the anchor u16 | anchor
@@ -18,8 +19,8 @@ export interface MemberCursor {
    */
   readonly anchor: Buffer
   /**
-   * Number of members to skip from `anchor` to reach the position. Several members can have the same truncated key, and
-   * this counts those before the position. If `anchor` is empty, it counts all members before the position.
+   * Number of members between the truncated B-tree key `anchor` and the cursor's position. It is needed because several
+   * members can have the same truncated key. If `anchor` is empty, it counts from the collection's first member.
    */
   readonly skip: number
 }

@@ -8,8 +8,9 @@ import type { Tree } from './tree.js'
 import type { TreeCursor } from './tree-cursor.js'
 
 /*
- * Keyset pagination over a collection, in both directions. A page costs a few searches of the tree at any depth, and
- * writes elsewhere in the collection do not shift it. Lists and small hashes have no key order, and are paged by rank.
+ * Keyset pagination over a collection's members, in both directions. Each page of results needs only a few B-tree
+ * searches, however far into the collection it lies. Writes elsewhere in the collection do not shift the page. Lists
+ * and small hashes have no key order, and are paginated by numeric position instead.
  */
 
 /**
@@ -50,8 +51,8 @@ function positionOf(tree: Tree, { anchor, skip }: AnchoredPosition): TreePositio
     const end = anchor.length < anchorBytesMax ? justAfter(anchor) : prefixSuccessor(anchor)
     return Math.min(tree.rankOf(anchor) + skip, end === undefined ? tree.count : tree.rankOf(end))
   }
-  // Keys of sets and large hashes start with a hash of the member, so only members whose hashes collide share a
-  // truncated key (`anchor`).
+  // Skip the members that share the truncated key `anchor`, one by one. There are few: keys of sets and large hashes
+  // start with a hash of the member, so their truncated keys are equal only after a hash collision.
   let position = anchor
   const entry = tree.cursorAt(anchor)
   for (let i = 0; i < skip && entry.next() && anchorOf(keyOf(entry)).equals(anchor); i++)
@@ -108,7 +109,8 @@ export function readMemberPage(collection: Collection, cursor: MemberCursor | un
   const from = isUsable ? positionOf(tree, cursor) : 0
   let entries = readMembers(collection, nameAt, from, isReverse, limit)
   if (entries.length === 0) {
-    // All members beyond the cursor were removed: return the page at that end of the collection.
+    // All members in the requested direction have been removed. Read in the opposite direction instead, which returns
+    // the collection's last page (or its first, if the request was backwards).
     isReverse = !isReverse
     entries = readMembers(collection, nameAt, from, isReverse, limit)
   }

@@ -16,8 +16,8 @@ const batchAt = 8
 const generationAt = 16
 const markerBytes = 20
 /**
- * Each cached collection has a marker, an entry that records its cached version, stored in `PageMemory` like a page.
- * This bit makes a marker's lookup key negative, so that it cannot collide with a page's.
+ * Besides its pages, each cached collection has one cache entry (a marker) that records which version of the collection
+ * is cached. Markers and pages share a hash table, so this bit is set in a marker's lookup key to prevent collisions.
  */
 const markerBit = 1 << 31
 const generationsMax = 2 ** 30
@@ -47,19 +47,23 @@ export class PageCache {
   /** Counts modifications of open collections, so that callers can detect whether a command has changed anything. */
   changes = 0
   /**
-   * Approximate size of the changed pages, in bytes: each page's length at its first change, plus the bytes inserted
-   * since. Callers that coalesce the page writes of several commands reset it.
+   * Approximate total size of the modified B-tree pages, in bytes. Each page counts with its length when it was first
+   * modified, plus the bytes inserted since. Code that combines the page writes of several commands resets this
+   * counter.
    */
   changedBytes = 0
   readonly #bytesMax: number
   #memory: PageMemory | undefined
   #generations = 0
   #earlierEvictions = 0
-  /** Identifies the store that the cached pages came from. It changes when a standalone node joins a cluster. */
+  /**
+   * The `Batches` object of the store that the cached pages came from, kept to detect a switch to another store. Such a
+   * switch happens when a standalone node joins a cluster.
+   */
   #batches: Batches | undefined
   /**
-   * First generation number (see `newGeneration`) used for the current store. Pages cached under a lower number came
-   * from an earlier store, and are invalid.
+   * Each cached copy of a collection has an increasing id, its generation. This is the first generation used for the
+   * current store. Pages with a lower one came from an earlier store, and are invalid.
    */
   #firstGeneration = 0
 
@@ -84,8 +88,8 @@ export class PageCache {
   }
 
   /**
-   * Drops the entire cache if one command has made it grow beyond its limit, or if `newGeneration` has run out of
-   * numbers. Returns whether it did. Call it only while no collection is open.
+   * Drops the entire cache if one command has made it grow beyond its limit, or if the ids for cached collections
+   * (generations) are exhausted. Returns whether it did. Call it only while no collection is open.
    */
   shrink(): boolean {
     if (this.#memory?.hasGrown !== true && this.#generations < generationsMax) return false
@@ -101,8 +105,8 @@ export class PageCache {
   }
 
   /**
-   * Returns the number (generation) under which a collection's pages are cached for this version of the collection, or
-   * 0 if there is none.
+   * Returns the id (generation) that the cache uses for the pages of this version of a collection, or 0 if that version
+   * is not cached.
    */
   generationOf(source: Uint8Array, at: number, version: number, batches: Batches): number {
     const marker = this.#find(source, at)

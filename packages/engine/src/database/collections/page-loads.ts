@@ -7,8 +7,8 @@ import type { RecordLoader } from '../../store.js'
 export const pageNotLoaded: unique symbol = Symbol('a page is being loaded')
 
 /**
- * Number of tree searches after which a request reads the disk synchronously instead of waiting for pages, because each
- * wait restarts the request.
+ * Number of B-tree searches after which a request switches from asynchronous to synchronous page reads. A request runs
+ * again from the start after each asynchronous read, which is too wasteful once it has done this much work.
  */
 const searchesMax = 64
 /**
@@ -24,7 +24,10 @@ const savedDrawsMax = 1024
  * docs/engine/collections.md#pages-on-disk.
  */
 export class PageLoads {
-  /** Number of tree searches by the running request, plus other work that a retry would repeat. */
+  /**
+   * Measures the work that the running request would have to repeat if it were restarted to wait for a page from disk.
+   * The unit is one B-tree search, and other kinds of work are converted to that unit.
+   */
   searches = 0
   #loader: RecordLoader | undefined
   #pending: Promise<void>[] = []
@@ -41,7 +44,10 @@ export class PageLoads {
     this.searches = 0
   }
 
-  /** Ends the request. Returns a promise for the page reads that it started, or `undefined` if there are none. */
+  /**
+   * Ends the client request that `begin` started. Returns a promise for the disk reads of B-tree pages that the request
+   * started, or `undefined` if there are none.
+   */
   end(): Promise<unknown> | undefined {
     this.#loader = undefined
     const draws = this.#draws.length === 0 ? undefined : this.#draws.splice(0)
@@ -52,8 +58,9 @@ export class PageLoads {
   }
 
   /**
-   * Returns a random number source for a command. If an identical command has waited for pages, the source first
-   * replays that command's numbers, so that the retry visits the pages that were loaded.
+   * Returns a random number source for a command that picks random members. A command that had to wait for B-tree pages
+   * from disk runs again, and then gets the same numbers as before. It therefore needs the same pages, which are now
+   * loaded.
    */
   repeatableRandom(command: string, random: () => number): () => number {
     const at = this.#savedDraws.findIndex(([each]) => each === command)
@@ -72,8 +79,9 @@ export class PageLoads {
   }
 
   /**
-   * Records that a script has done substantial work of its own, which every retry would repeat. The work counts as half
-   * of `searchesMax`, so that the request switches sooner to synchronous page reads, which need no retry.
+   * Records that a Lua script has done substantial computation. An asynchronous page read would restart the script and
+   * repeat that work. It therefore counts as half of `searchesMax`, the limit beyond which pages are read
+   * synchronously.
    */
   recordWork(): void {
     this.searches += searchesMax / 2

@@ -13,16 +13,16 @@ const headerBytes = 32
 const sizeAt = -8
 const lengthAt = -7
 /**
- * Header field: the number (generation) that identifies the cached collection of the page, or 0 if the page is not in
- * the hash table.
+ * Header field: the id (generation) of the cached collection that the page belongs to, or 0 if the page is not in the
+ * cache's hash table.
  */
 const generationAt = -6
 const numberAt = -5
 /** Header field: address of the next page in the same hash table chain. */
 const nextAt = -4
 /**
- * Header field: the `#round` (command number) that last used the page, or 0 if the eviction clock hand has passed the
- * page since.
+ * Header field: sequence number (`#round`) of the last command that used the page. Clock (second-chance) eviction
+ * resets it to 0 when its hand passes the page.
  */
 const usedAt = -3
 const pinnedAt = -2
@@ -43,11 +43,12 @@ export const pageMemoryBytesMax: number = 2 ** 31 - 64
 const blockBytes = (capacity: number): number => (capacity + headerBytes + 63) & -64
 
 /**
- * Arena that holds the pages of a `PageCache`, with a hash table keyed by generation and page number, and clock
- * (second-chance) eviction. `Pages` and the tree cursors read and modify the bytes in place.
+ * Arena that holds the pages of a `PageCache`, with clock (second-chance) eviction. A hash table finds a page by its
+ * page number and the id of its cached collection (*generation*). `Pages` and the tree cursors read and modify the
+ * bytes in place.
  *
- * A page is never evicted while it is pinned, or before the end of the *round* (one command) that last used it. If
- * nothing can be evicted, the arena grows. Addresses then stay valid, but `bytes`, `view` and `words` are replaced.
+ * A page is never evicted while it is pinned, or until the command that last used it has ended (`endRound`). If nothing
+ * can be evicted, the arena grows. Addresses then stay valid, but `bytes`, `view` and `words` are replaced.
  */
 export class PageMemory {
   bytes: Uint8Array
@@ -150,7 +151,10 @@ export class PageMemory {
     this.touched = sum & 1
   }
 
-  /** Allocates an empty page and returns its address. With generation 0, the page is not entered in the hash table. */
+  /**
+   * Allocates an empty page and returns its address. `generation` is the cache's id for the page's collection. If it is
+   * 0, the page is not entered in the hash table, so lookups cannot find it.
+   */
   add(generation: number, number: number, capacity: number): number {
     const size = blockBytes(capacity)
     const page = (capacity === defaultPageCapacity && this.#pooledBlocks.pop()) || this.#allocate(size)
@@ -216,8 +220,8 @@ export class PageMemory {
   }
 
   /**
-   * Returns the offset of a page's search index in `words`. The index has two words per entry: `firstWordOf` the key,
-   * and the entry's end offset in the page.
+   * Returns the offset in `words` of the array that a B-tree page uses for binary search. The array has two 32-bit
+   * words per entry: the first four bytes of the entry's key (`firstWordOf`), and the entry's end offset in the page.
    */
   indexOf(page: number): number {
     return (page + this.lengthOf(page) + 3) >> 2

@@ -22,7 +22,10 @@ import { defaultPageCapacity, type PageMemory } from './page-memory.js'
 
 const fewPages = 32
 
-/** Converts a page's size to the units of work reported to `CollectionPlace.onPage`: 1, plus 1 for each 4 KiB. */
+/**
+ * Returns the cost of reading or writing a B-tree page of this size: 1, plus 1 for each 4 KiB. The cost is passed to
+ * `CollectionPlace.onPage`, which can abort a command that does too much work.
+ */
 const pagesFor = (bytes: number): number => 1 + (bytes >> 12)
 
 /**
@@ -33,8 +36,8 @@ export const leafInHead = (tree: number): number => ~tree
 
 /**
  * The B-tree pages of one open collection, owned by its `Collection` and shared by its trees. Pages are loaded into the
- * cache on demand and modified in place. Dirty pages stay pinned until `write`. From the first change until `mark` is
- * called, other commands cannot reuse the collection's cached pages.
+ * cache on demand and modified in place. Dirty pages stay pinned until `write` stores them. After the first change,
+ * other commands cannot use the cached pages until `mark` has recorded the collection's new version.
  *
  * Unless stated otherwise, methods take a page number and return the page's address in `memory`.
  */
@@ -55,8 +58,8 @@ export class Pages {
   readonly #storedKey: () => Uint8Array
   #hasSlot = false
   /**
-   * Lowest page number that has not been written to the store. 0 if no internal record of the collection has been
-   * written yet.
+   * Pages from this number upwards are new, and exist only in memory. 0 if none of the collection's pages are in the
+   * store yet, nor the record that maps its id to its key.
    */
   #firstNew = 0
   #isMarked = false
@@ -238,8 +241,9 @@ export class Pages {
   }
 
   /**
-   * Fast path for appends: lengthens a page by `added` bytes in place. Returns `false`, and does nothing, unless the
-   * page is dirty, is still at address `page`, and stays within `pageBytes` with `wideBytes` of capacity to spare.
+   * Fast path for appends: lengthens a page by `added` bytes in place, and returns whether it did. The page must be
+   * dirty, and still be at address `page`. Its new length must not exceed `pageBytes`, and must leave `wideBytes` of
+   * free capacity, because the fast copy routine may write that far past the end.
    */
   extend(number: number, page: number, added: number): boolean {
     const { memory } = this
@@ -314,8 +318,9 @@ export class Pages {
   // Writing pages to the store
 
   /**
-   * Writes each dirty page once, and deletes the removed pages. As needed, it also creates or deletes the owner record,
-   * which maps the collection's id back to its key. `hasHead` says whether the collection still exists afterwards.
+   * Writes each dirty B-tree page once, and deletes the removed pages. `hasHead` is `false` if the collection itself is
+   * being deleted. The owner record, which maps the collection's id back to its key, is created with the first pages
+   * and deleted with the collection.
    */
   write(hasHead: boolean): void {
     const { memory, place, key, removed } = this

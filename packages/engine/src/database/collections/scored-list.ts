@@ -12,7 +12,8 @@ interface SortKeys {
 }
 
 /**
- * Sorting reports one unit of work to `CollectionPlace.onPage` whenever the merge sort has merged this many members.
+ * The merge sort calls `CollectionPlace.onPage` each time it has merged this many members. That callback can abort a
+ * command that takes too long.
  */
 const mergedPerPage = 256
 
@@ -30,7 +31,7 @@ export class ScoredList {
   readonly #scores: number[] = []
   readonly #place: Pick<CollectionPlace, 'onPage'>
 
-  /** Sorting reports its work to `place.onPage`, which may throw to abort the command. */
+  /** Sorting calls `place.onPage` periodically, and that callback may throw to abort a command that takes too long. */
   constructor(place: Pick<CollectionPlace, 'onPage'>) {
     this.#place = place
   }

@@ -96,8 +96,8 @@ export class SortedMembers {
   }
 
   /**
-   * Preloads the B-tree pages that `putFound` needs in order to insert this score. A cache miss in the middle of the
-   * change would restart the command, and discard the collection's cached pages.
+   * Loads the B-tree pages into which this member and score will be inserted. Call it before modifying the sorted set:
+   * a cache miss in the middle of a change would restart the command, and discard the collection's cached pages.
    */
   lookAt(member: Uint8Array, start: number, end: number, score: number): void {
     const keyEnd = writeScored(score, member, start, end)

@@ -32,8 +32,8 @@ export function storedCollection(
 }
 
 /**
- * Returns whether `record`, stored under `key`, still holds the collection whose id is in `ownerKey`, the key of its
- * id-to-key back pointer. If not, that collection's B-tree pages are orphaned.
+ * Returns whether `record`, stored under the user's `key`, is still the collection whose id appears in the internal key
+ * `ownerKey`. If not, that collection was deleted or overwritten, and its B-tree pages are orphaned.
  */
 export function isHeadOf(ownerKey: Uint8Array, key: Uint8Array, record: BorrowedRecord | undefined): boolean {
   if (record === undefined || collectionTypeOf(record.tag) === undefined) return false

@@ -86,8 +86,8 @@ export class StreamGroup {
   readonly #tree: Tree
   readonly #prefix: Buffer
   /**
-   * Whether `advance` has run on this object. Once it has, `lastId` cannot precede the stream's first entry, so
-   * `advance` need not look that entry up again.
+   * Whether an entry has been delivered to the group through this object (see `advance`). From then on `lastId` cannot
+   * precede the stream's first entry, so later deliveries skip that check.
    */
   #hasAdvanced = false
 
@@ -156,8 +156,9 @@ export class StreamGroup {
   }
 
   /**
-   * Sets a consumer's `seenMs`, creating the consumer if necessary. Returns whether it is new. Set `isActive` if the
-   * consumer receives entries that become pending, to update `activeMs` too.
+   * Records that a consumer tried to read or claim entries at the time `seenMs`. Creates the consumer if necessary, and
+   * returns whether it is new. Set `isActive` if it received entries that await acknowledgement, to update `activeMs`
+   * too.
    */
   see(name: Buffer, seenMs: number, isActive = false): boolean {
     const { pending = 0, activeMs = -1 } = this.consumer(name) ?? {}

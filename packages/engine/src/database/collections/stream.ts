@@ -208,9 +208,9 @@ export class Stream {
   }
 
   /**
-   * Returns the number of entries ever added up to and including this id, if the stream's counters determine it.
-   * Returns `undefined` for an id between the first entry and `lastId`, beyond `lastId`, or before a gap that `delete`
-   * has left.
+   * Returns how many entries had ever been added to the stream up to and including this id, using only the stream's
+   * counters. Returns `undefined` if they do not suffice. That is the case for an id after the first entry (other than
+   * `lastId` itself), and for an id that precedes an entry deleted from the middle of the stream.
    */
   addedUpTo(id: StreamId): number | undefined {
     if (this.added === 0) return 0

@@ -30,8 +30,8 @@ export function childrenOf(pages: Pages, number: number, start = 0, end?: number
 }
 
 /**
- * Starts loading the pages `roots` and their descendants, down to level `lowest` (leaves are level 0). It stops after
- * about `count` pages of that level, and returns how much of `count` is left.
+ * Starts loading the B-tree pages `roots` and their descendants, down to level `lowest` (leaves are level 0). `count`
+ * is a budget: loading stops after about that many pages of level `lowest`. Returns the unused budget.
  */
 export function loadSubtrees(
   pages: Pages,
@@ -51,8 +51,9 @@ export function loadSubtrees(
 }
 
 /**
- * Loads these subtrees concurrently, down to level `lowest`, and throws `pageNotLoaded` if any page has to come from
- * disk. Does nothing unless the running request can be retried after an asynchronous read (`mayWait`).
+ * Starts loading the B-tree pages `roots` and their descendants, down to level `lowest` (leaves are level 0). If any
+ * must come from disk, it throws `pageNotLoaded`, so that the request is retried once they have arrived. Does nothing
+ * if the running request must read synchronously (`mayWait` is false).
  */
 export function awaitSubtrees(pages: Pages, roots: readonly number[], level: number, lowest: number): void {
   const { loads } = pages.cache
@@ -70,7 +71,10 @@ export function removeSubtrees(pages: Pages, roots: readonly number[], level: nu
 
 /** Estimated size of a page's record without its value, in bytes. */
 const pageOverheadBytes = 48
-/** Multiples of this ratio offset the samples, so that they do not fall in step with a periodic pattern in the data. */
+/**
+ * Size estimation samples one page from each of several equal intervals. Multiples of this ratio vary the position
+ * within each interval, so that a periodic pattern in the data does not bias the estimate.
+ */
 const goldenRatio = 0.618034
 
 /** Estimates the total size of these subtrees, in bytes, by sampling at most `leaves` pages on each level. */

@@ -101,8 +101,8 @@ export class TreeCursor {
   }
 
   /**
-   * Records in the cursor's path the inner page entry (child link) that ends at address `end`, and returns its child
-   * page number.
+   * Descends one level: adds the inner page and the chosen child pointer to the cursor's root-to-leaf path, and returns
+   * the child's page number. `end` is the address at which the pointer's entry ends.
    */
   #followLink(level: number, number: number, page: number, end: number, isFirst: boolean): number {
     const { memory } = this.pages
@@ -370,9 +370,9 @@ export class TreeCursor {
       const page = pages.at(number)
       linkEnds[level - 1] = isReverse ? memory.lengthOf(page) : readEntry(memory.bytes, page) - page
     }
-    // In a very long scan, count each leaf as a tree search, because a request switches to synchronous reads after a
-    // certain number of searches. An asynchronous read would restart the request, which would then have to read the
-    // earlier pages from disk again.
+    // An asynchronous page read restarts the request, and a very long scan would then have to read its earlier pages
+    // from disk again. A request switches to synchronous reads after a certain number of B-tree searches, so count each
+    // further leaf as a search to trigger that switch.
     if (++this.#leavesVisited > Math.max(loadedPagesMax, memory.bytes.length >> 12)) pages.cache.loads.searches++
     this.#enterInScan(pathPages[0]!)
     if (isReverse) this.at = this.stop

@@ -41,8 +41,8 @@ export class TreeEditor extends TreeCursor {
   readonly #leafInHead: number
 
   /**
-   * `root` must describe an empty tree. Its page number is negative, which denotes a leaf stored inline in the
-   * collection's root record. The editor remembers that number, and restores it when the tree becomes empty again.
+   * `root` must describe an empty tree. An empty tree has a negative root page number, which stands for a leaf stored
+   * inside the collection's root record. The editor restores that number whenever the tree becomes empty again.
    */
   constructor(root: TreeRoot, pages: Pages, isCounted: boolean) {
     super(root, pages)
@@ -198,9 +198,9 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Adds `change` to the tree's count, and to the subtree counts on the cursor's path from level `lowest` upwards.
-   * Changes to the first or last leaf are buffered in the collection's root record instead, so that pushes and pops
-   * write no inner pages.
+   * Adds `change` to the tree's entry count, and to the subtree counts in the inner pages above the cursor, from level
+   * `lowest` upwards. If the cursor is in the first or last leaf, the inner pages are not updated yet. The change is
+   * accumulated in the collection's root record instead, so that pushes and pops write no inner pages.
    */
   #addToCounts(lowest: number, change: number): void {
     const { root, pages } = this
@@ -225,8 +225,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Applies the buffered count changes of the first and last leaf to the inner pages above them. Call it before
-   * splitting or merging pages.
+   * Updates the subtree counts in the inner pages above the first and the last leaf. Inserts and removals in those two
+   * leaves defer that update (`lackingFirst`, `lackingLast`). Call it before splitting or merging pages.
    */
   #flushPendingCounts(): void {
     const { root, pages } = this
@@ -281,8 +281,8 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Prepares the parent of the page at this level to get another child. It applies the buffered member count changes to
-   * the inner pages, and adds a new root if the page has no parent.
+   * Prepares the parent of the page at this level to get another child. It applies any deferred updates to the subtree
+   * counts in the inner pages, and adds a new root if the page has no parent.
    */
   #prepareParent(level: number): void {
     const { root, pages } = this
@@ -295,8 +295,9 @@ export class TreeEditor extends TreeCursor {
   }
 
   /**
-   * Replaces the bytes `[start, end)` of an inner page with a child pointer entry, whose key is copied from address
-   * `key` in the page memory. Returns the entry's end address, which `setLinkBefore` needs to fill in the pointer.
+   * Replaces the bytes `[start, end)` of an inner page with a new entry, whose key is copied from the address `key`.
+   * The entry's child page number and subtree count are left unset. Returns the entry's end address, which the caller
+   * passes to `setLinkBefore` to set them.
    */
   #insertLink(number: number, start: number, end: number, key: number, keyLength: number): number {
     const page = this.pages.splice(number, start, end, entryBytes(keyLength, linkBytes))

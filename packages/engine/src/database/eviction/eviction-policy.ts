@@ -7,8 +7,8 @@ import { ranksByUse } from './eviction-settings.js'
  */
 
 /**
- * Eviction threshold: keys at or below it are evicted. A key's rank is the time of its last use, unless a `Ranking`
- * applies, and the key's hash breaks ties.
+ * Eviction threshold: keys whose `[rank, hash]` pair is at or below it are evicted. Under LRU, a key's rank is the time
+ * of its last use. Other policies rank by expiry time or randomly (`Ranking`). The key's hash breaks ties.
  */
 export type Cutoff = readonly [rank: number, hash: number]
 
@@ -22,8 +22,8 @@ export function rankingOf({ policy }: EvictionSettings, random: () => number): R
 }
 
 /**
- * Returns the eviction order for the next scan of the store. A scan evicts keys in the current order. It also samples
- * keys in the next order, from which the next scan's eviction threshold is computed.
+ * Returns the eviction order for the next scan of the store. A scan needs both orders: it evicts by the current one,
+ * and ranks its sample of keys by the next one. That sample determines the next scan's eviction threshold.
  *
  * A random order gets a new seed for each scan. With a constant seed, the same keys would be evicted each time they are
  * written.
@@ -52,13 +52,16 @@ export interface Census {
   /** Size of the records that the scan chose to evict. It is not included in `bytes`. */
   readonly chosenBytes: number
   /**
-   * Samples of the evictable keys, limited to those that would be evicted last. The data that they represent fits
-   * within `maxmemory`, except for one extra sample beyond that limit.
+   * A sample of the evictable keys, each standing for some bytes of data. Only the keys that would be evicted last are
+   * included: as many as represent up to `maxmemory` bytes, plus one more.
    */
   readonly samples: readonly Sample[]
 }
 
-/** Number of samples per `maxmemory` bytes of data. It makes the cutoff accurate to about 2 % of the limit. */
+/**
+ * An eviction scan samples about this many keys for every `maxmemory` bytes that it reads. The amount of data that it
+ * then evicts is accurate to about 2 % of `maxmemory`.
+ */
 const sampleCount = 4096
 
 export const isWithinCutoff = (cutoff: Cutoff, rank: number, hash: number): boolean =>
@@ -131,7 +134,10 @@ export class CensusBuilder {
 export interface EvictionPlan {
   readonly bytes: number
   readonly chosenBytes: number
-  /** Size that eviction aims for: the limit, or the size of the exempt keys if that is larger. */
+  /**
+   * Data size that eviction aims for: `maxmemory`, or the total size of the keys that may not be evicted if that is
+   * larger.
+   */
   readonly targetBytes: number
   /** Keys whose eviction rank is at or below this threshold must be evicted. `undefined` if nothing needs evicting. */
   readonly cutoff: Cutoff | undefined
@@ -151,7 +157,7 @@ export function planEviction(censuses: readonly Census[], limit: number): Evicti
   }
 }
 
-/** If the data exceeds its target size by more than this fraction, an eviction round starts immediately. */
+/** If the data exceeds its target size by more than this fraction, eviction starts immediately. */
 export const toleratedExcess = 0.2
 /**
  * If the data exceeds its target size by more than this fraction, the evictor takes as much time as it needs to keep up
@@ -170,8 +176,8 @@ export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0)
 export interface WalkRequest {
   readonly settings: EvictionSettings
   /**
-   * The eviction order. If absent, keys are evicted by LRU regardless of the policy, because that is what a request
-   * from an older release means.
+   * The eviction order. If absent, keys are evicted by LRU regardless of the policy, because older releases omit this
+   * field and expect LRU.
    */
   readonly ranking?: Ranking | undefined
   /** Keys ranked at or below this threshold are evicted. If absent, the scan only measures the data. */
@@ -182,8 +188,8 @@ export interface WalkRequest {
 }
 
 /**
- * Returns the parameters of the next eviction scan (walk), or `undefined` if this round of eviction is finished.
- * `before` and `plan` are the plans from before and after the scan that ran `request`.
+ * Decides whether eviction needs another full scan (walk), and returns its parameters, or `undefined` if not. `request`
+ * describes the scan that has just finished, and `plan` is its result. `before` is the result of the scan before that.
  */
 export function nextWalk(
   request: WalkRequest,

@@ -23,7 +23,8 @@ import {
 import { mayEvict } from './eviction-settings.js'
 
 /**
- * A key chosen for eviction. It is deleted only if its record still has this `time`, as given by `WalkScope.timeOf`.
+ * A key chosen for eviction. `time` is its record's sequence number or version when it was chosen. If the key has been
+ * written since, `time` differs and the key is not deleted.
  */
 export interface Victim {
   readonly key: Uint8Array
@@ -53,8 +54,8 @@ export interface WalkScope {
 
 const stepMs = 2
 /**
- * When eviction is falling behind, each time slice is extended by this multiple of the time that other work has just
- * taken.
+ * The eviction scan alternates between working and yielding to the event loop. When eviction cannot keep up with
+ * writes, each work period is extended by this multiple of the preceding pause.
  */
 const urgentWeight = 4
 const urgentStepMsMax = 40
@@ -84,8 +85,8 @@ export async function walk(
     if (!mayEvict(settings, expiresAt) || compareBytes(key, restoreKeyBytes) === 0) return census.addExempt(bytes)
     const hash = hashKey(key, 0, key.length)
     const time = scope.timeOf({ sequence, stamp: stampOf(owner) })
-    // A record larger than `maxmemory` keeps eviction rank 0, so that it is evicted first. Otherwise the eviction
-    // threshold would rise to its rank, and all lower-ranked keys would be evicted too.
+    // Keys are evicted in ascending order of `rank`. A record larger than `maxmemory` gets rank 0, so that it goes
+    // first. With its normal rank, all keys ranked below it would be evicted as well.
     let rank = 0
     let sampleRank = 0
     if (bytes <= settings.maxmemory) {

@@ -19,7 +19,7 @@ export const evictorName = 'evictor'
 
 /** The evictor's interface to a standalone store or a cluster. */
 export interface EvictionTarget {
-  /** Set if some nodes may run a release that ignores `WalkRequest.ranking`. */
+  /** Set if some nodes may run an older release that can evict only by LRU, and ignores `WalkRequest.ranking`. */
   readonly hasOnlyLru?: boolean
   /** Approximate number of bytes written so far, counting one replica. It never decreases. */
   writtenBytes(): number | Promise<number>
@@ -51,7 +51,7 @@ export class Evictor {
    * scan.
    */
   #last: { plan: EvictionPlan; writtenBytes: number; endedAtMs: number; walkMs: number; records: number } | undefined
-  /** Duration of the last round in milliseconds (capped) if that round failed, otherwise `undefined`. */
+  /** If the last eviction run failed, how long it took in milliseconds, up to a cap. Otherwise `undefined`. */
   #failedMs: number | undefined
 
   constructor(
@@ -80,9 +80,9 @@ export class Evictor {
   }
 
   /**
-   * Stops the task, and runs a final eviction if one is overdue. A short-lived process may never have measured the
-   * database's size. In that case the final eviction runs with a probability proportional to the bytes that the process
-   * wrote, so that many short processes together measure the size as often as one long-running process.
+   * Stops the task, and runs a final eviction if one is overdue. If this process has never measured the database's
+   * size, it decides at random, with a probability proportional to the bytes that it wrote. Many short-lived processes
+   * together thus measure the size as often as one long-running process would.
    */
   async finish(): Promise<void> {
     this.stop()
@@ -101,8 +101,8 @@ export class Evictor {
   }
 
   /**
-   * Runs one eviction round, which is a series of full scans. The first scan only measures, because keys may have
-   * expired or been deleted since the last round.
+   * Runs one eviction, which consists of a series of full scans. The first scan only measures the data, because keys
+   * may have expired or been deleted since the previous measurement.
    */
   async #evict(round: TaskRound, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks

@@ -35,17 +35,17 @@ export class ChangeSelection {
   }
 
   /**
-   * Whether the page of changes may end here. `result` holds the newest change back for the next page while it is
-   * unknown whether that change is the last of its commit. In that case this page needs at least one other change, or
-   * the reader would make no progress.
+   * Whether the page of changes may end here. If it is not known yet whether the newest change ends its commit, that
+   * change is deferred to the next page. This page then needs at least one other change, or the reader would make no
+   * progress.
    */
   get canEnd(): boolean {
     return !this.#isOpen || this.changes.length > 1
   }
 
   /**
-   * Selects the matching changes of `span`, a contiguous part of the history, starting at index `first`. Returns
-   * `false` if the page of results filled up before all matches were added.
+   * Adds to the result those of `span.changes` that match the request, starting at index `first`. `span` is a
+   * contiguous part of the history (change log). Returns `false` if the result filled up before all matches were added.
    */
   add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number): boolean {
     const { changes } = this

@@ -1,14 +1,15 @@
 import { hybridTimeOf, versionMin } from '../../bytes/hybrid-time.js'
 
 /**
- * How far ahead of the clock timestamps are reserved: 3 seconds, in hybrid time units. After a power loss, timestamps
- * resume from the reservation.
+ * The manifest stores an upper bound on commit timestamps, from which they resume after a power loss. The bound is set
+ * this far ahead of the clock: 3 seconds, in hybrid time units.
  */
 const reservationLead = 3000 * 4096
 
 /**
  * The hybrid logical clock of a standalone store. Its timestamps increase from commit to commit, even across crashes
- * and when the wall clock is set back. `ManifestCatalog` owns it, and persists its reservations.
+ * and when the wall clock is set back. `ManifestCatalog` owns it, and persists an upper bound on its timestamps for
+ * crash recovery.
  */
 export class CommitTimes {
   /**
@@ -38,9 +39,9 @@ export class CommitTimes {
   }
 
   /**
-   * Returns a new upper bound on timestamps to persist for crash recovery, or 0 if `reserved` still suffices. The bound
-   * is normally the wall clock plus a fixed margin. If that margin were added to `latest` instead, each crash would
-   * push timestamps further ahead of the clock.
+   * Returns a new upper bound on timestamps to persist for crash recovery, or 0 if the current bound (`reserved`) still
+   * suffices. The bound is normally the wall clock plus a fixed margin. It is not the latest timestamp plus that
+   * margin, because timestamps resume from the bound, so each crash would push them further ahead of the clock.
    */
   reservationDue(nowMs: number): number {
     const now = hybridTimeOf(nowMs)

@@ -30,7 +30,7 @@ export class Commits implements CommitHook {
   readonly #derived: DerivedWrites
   readonly #onCommit: (time: number, records: number, bytes: number) => void
   #depth = 0
-  /** Timestamp of the open commit, or 0 until its first write. */
+  /** Timestamp of the commit in progress, or 0 if that commit has not written anything yet. */
   #time = 0
   #records = 0
   #bytes = 0
@@ -135,8 +135,9 @@ export class Commits implements CommitHook {
   }
 
   /**
-   * Starts an ingest, and returns a function that validates each record and returns its version. Records without a
-   * version get a new commit timestamp, so that their versions are higher than those of the records they replace.
+   * Starts a bulk ingest. Returns a function that validates one ingested record, and returns the version to store with
+   * it. A record without its own version gets a fresh commit timestamp, so that its version is higher than that of any
+   * record it replaces.
    */
   beginIngest(): (record: IngestRecord) => number {
     const time = this.#times.next(this.#clock.now())
@@ -149,8 +150,8 @@ export class Commits implements CommitHook {
   }
 
   /**
-   * Returns the open commit's timestamp, assigning one on the first write. Most writers pass a fresh clock reading as
-   * `stamp`, which saves reading the clock again.
+   * Returns the timestamp of the commit in progress, assigning one on its first write. `stamp` is the write time or
+   * version passed with the write. Usually it is the clock's latest value, and the clock then need not be read again.
    */
   #begin(stamp: number): number {
     this.#time ||= this.#times.next(stamp !== 0 && stamp === this.#clock.latestMs ? stamp : this.#clock.now())

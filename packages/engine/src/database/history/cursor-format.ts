@@ -3,9 +3,12 @@ import { CaskadeError } from '../../errors.js'
 import type { HistoryPosition } from '../../store-history.js'
 
 /*
- * A history cursor has the form of a Redis stream id, and sorts like one. See docs/engine/history.md#cursor-format.
+ * A history (change log) cursor has the form of a Redis stream id, and sorts like one. See
+ * docs/engine/history.md#cursor-format.
  *
  *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + index in the commit) × 1000 + check digits of the database
+ *
+ * `milliseconds` and `counter` form the commit's hybrid timestamp. The slot mark is the hash tag of its history record.
  */
 
 /** Number of `HistoryPosition.order` values reserved for each commit, which number the commit's writes. */
@@ -26,14 +29,18 @@ export const comparePositions = (a: HistoryPosition, b: HistoryPosition): number
 export const positionBefore = ({ time, order }: HistoryPosition): HistoryPosition =>
   order === 0 ? endOfTime(time - 1) : { time, order: order - 1 }
 
-/** Returns whether a position lies on a commit boundary. For a change, use its `last` flag instead. */
+/**
+ * Returns whether a position in the history (change log) lies between two commits. Do not use it to test whether a
+ * change ends its commit: the change's `last` flag says that.
+ */
 export const isBetweenCommits = ({ order }: HistoryPosition): boolean => order % ordersPerCommit === ordersPerCommit - 1
 
 let cachedCheck = { id: '', check: '' }
 
 /**
- * Derives a cursor's check digits from the database id. They range from 001 to 998, so that a client can add 1 to a
- * stream id without a carry.
+ * Derives the last three digits of every cursor from the database id, so that cursors of other databases can be
+ * detected. They range from 001 to 998, so that a client that adds 1 to a cursor (a Redis stream id) changes no other
+ * digit.
  */
 function checkDigitsOf(id: string): string {
   if (cachedCheck.id !== id)
@@ -53,8 +60,8 @@ export function cursorOf(id: string, { time, order }: HistoryPosition): string {
 const readAgainAdvice = "read all records again (since 'snapshot')"
 
 /**
- * Converts an arbitrary Redis stream id into the last history position whose cursor is not greater than it. `id` is the
- * database's id. Returns `undefined` if `text` is not a stream id.
+ * Converts any Redis stream id, even one that was not issued as a cursor, into a history position. It rounds down to
+ * the nearest cursor of the database `id`. Returns `undefined` if `text` is not a stream id.
  */
 export function positionOfStreamId(id: string, text: string): HistoryPosition | undefined {
   const parsed = parseCursor(text)
@@ -62,7 +69,8 @@ export function positionOfStreamId(id: string, text: string): HistoryPosition | 
 }
 
 /**
- * Returns whether a Redis stream id has the check digits of a cursor of the database `id`, or of such a cursor plus 1.
+ * Returns whether the Redis stream id `text` looks like a cursor of the database `id`, judging by its last three
+ * digits, which are derived from that id. A cursor to which a client has added 1 is accepted too.
  */
 export function isCursorOf(id: string, text: string): boolean {
   return [0, 1].includes(Number(parseCursor(text)?.check) - Number(checkDigitsOf(id)))

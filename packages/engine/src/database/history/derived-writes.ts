@@ -87,8 +87,9 @@ export class DerivedWrites {
   }
 
   /**
-   * Buffers a write for the history only, without updating indexes. The partition that executes a transaction uses it
-   * to list the writes of all participating partitions. `tag` may be `asDeletion`.
+   * Adds a write to the commit's history (change log) record, without updating indexes. In a cross-partition
+   * transaction, the executing partition uses it to log the writes of all partitions involved. For a deletion, `tag` is
+   * `asDeletion`.
    */
   record(
     keySource: Uint8Array,
@@ -138,7 +139,10 @@ export class DerivedWrites {
     this.#bytes = larger
   }
 
-  /** A savepoint for `takeBack`, covering the writes reported so far. */
+  /**
+   * The current position in the buffer of writes for the history (change log). Pass it to `takeBack` to discard all
+   * writes buffered after this point.
+   */
   get mark(): number {
     return this.#length
   }

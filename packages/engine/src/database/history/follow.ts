@@ -38,9 +38,9 @@ const noBytes = new Uint8Array()
  * Yields the events of a change stream in batches. It retries while the database is unavailable, and ends when the
  * database is closed.
  *
- * With `since: 'snapshot'`, it first lists the records. A listing is not atomic, so the changes made up to its end
- * follow as part of the snapshot. All snapshot events have the cursor `'snapshot'` and `last: false`, and a `progress`
- * event marks the snapshot's end.
+ * With `since: 'snapshot'`, it first sends all existing records. That scan is not atomic, so the snapshot also includes
+ * the changes made during the scan. All snapshot events have the cursor `'snapshot'` and `last: false`, and a
+ * `progress` event marks the snapshot's end.
  */
 export async function* followHistory(
   history: Pick<StoreHistory, 'read'>,
@@ -68,8 +68,9 @@ export async function* followHistory(
       let { latest } = await read(undefined, 0)
       for (let isComplete = false; !isComplete; ) {
         const page = await read(from, 0)
-        // A `reset` event tells the reader to reread all records. If the page starts with one, extend the snapshot to
-        // include it, because a reset that was caused by lost writes is delivered only once.
+        // A `reset` event tells the reader to reread all records. If this batch of changes starts with one, move the
+        // end of the initial snapshot (`latest`) far enough to include it. A reset caused by lost writes is returned
+        // only once, so it must not be filtered out below.
         if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
         const changes = page.changes.filter(({ time }) => time <= latest)
         const later = page.changes[changes.length]
@@ -82,8 +83,8 @@ export async function* followHistory(
     for (let reportedAtMs = runtime.nowMs(); ; ) {
       const page = await read(from, Math.max(1, Math.ceil(reportedAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
-      // Advance the read position, unless `since` is a time in the future. In that case the page ends in the future
-      // too, and its end is not a valid cursor yet.
+      // Continue from the end of this batch, unless that end lies in the future and so is not a valid cursor yet. That
+      // happens when the reader passed a future time as `since`.
       if (page.end.time <= page.latest) from = endOf(page)
       if (events.length === 0 && runtime.nowMs() < reportedAtMs + progressMs) continue
       reportedAtMs = runtime.nowMs()

@@ -53,7 +53,8 @@ const changeBytes = 300
 /** Without readers, the cache of recent changes is dropped after one to two of these intervals. */
 const idleMs = 2000
 /**
- * Approximate number of changes served to all readers in one event loop turn. Each reader costs an extra `readerCost`.
+ * Approximate limit on the changes served to all readers in one event loop turn. Serving a reader also has a fixed
+ * overhead, which counts as `readerCost` changes.
  */
 const changesPerTurn = 1000
 const readerCost = 30
@@ -65,8 +66,8 @@ const scannedMax = 100_000
  */
 const aheadMax = 60_000 * 4096
 /**
- * Maximum time for which a read without `waitMs` waits to catch up with the changes committed before it, in
- * milliseconds.
+ * A read without `waitMs` does not wait for new changes, but does wait until those committed before it are readable.
+ * This is the timeout for that wait, in milliseconds.
  */
 const catchUpMs = 1000
 
@@ -118,8 +119,8 @@ export class HistoryFeed {
   }
 
   /**
-   * Reads a page of changes with their positions as stored, that is, before `tagged` adds the id of their timeline
-   * (period between restarts).
+   * Reads a page of changes. Their positions are returned as stored. The caller converts them to the form for clients,
+   * which also encodes the period between restarts (timeline) that they belong to.
    */
   async #read(id: string, request: HistoryRequest): Promise<SourcePage> {
     const { since } = request
@@ -157,8 +158,8 @@ export class HistoryFeed {
 
   /**
    * Builds the response for a reader whose cursor points into history that this database does not have, for example
-   * after lost writes. The response is a `reset`, which makes the reader reread all records. It carries a valid cursor,
-   * which is later than `time` if the history already reaches that far.
+   * after lost writes. `time` is that cursor's timestamp. The response is a `reset` event, which makes the reader
+   * reread all records. Its new cursor lies after `time`, or at the end of the history if that is earlier.
    */
   async #resetAfter(time: number): Promise<SourcePage> {
     const newest = await this.#newest()
@@ -168,8 +169,8 @@ export class HistoryFeed {
   }
 
   /**
-   * Collects a page of matching changes after a position. `fetched` is the part of the history that contains the
-   * position, if the caller has already read it.
+   * Collects one page of the changes that follow the position `after` and match the request. If the caller has already
+   * read the changes at that position, it passes them as `fetched` to avoid a second read.
    */
   async #readAfter(
     id: string,
@@ -193,8 +194,8 @@ export class HistoryFeed {
         await this.#waitForTail(deadlineMs, signal)
         latest = Math.max(latest, this.#tail.at(-1)?.latest ?? 0)
         if (!isCursor(since) || selection.end.time <= latest + aheadMax) continue
-        // Read the latest timestamp again before rejecting the cursor as too far ahead. The cached changes may predate
-        // a clock step, and the cursor may come from another node.
+        // The cursor seems too far in the future, but `latest` may be stale: the clock may have jumped forward since it
+        // was cached, and another node may have issued the cursor. Refresh `latest` before rejecting the cursor.
         latest = Math.max(latest, (await this.#newest()).latest)
         if (selection.end.time > latest + aheadMax) throw foreignCursorError(since)
         continue
@@ -368,7 +369,10 @@ function firstWhere<T>(items: readonly T[], predicate: (item: T) => boolean): nu
 const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): number =>
   firstWhere(changes, (change) => comparePositions(change, after) > 0)
 
-/** Admits readers in FIFO order, limiting their total cost in each event loop turn to about `changesPerTurn`. */
+/**
+ * Keeps history readers from blocking the event loop. It lets them proceed in FIFO order, until they have been served
+ * about `changesPerTurn` changes in total. The rest wait for the next event loop turn.
+ */
 class ReaderScheduler {
   readonly #waiting: [cost: number, resume: () => void][] = []
   readonly #runtime: Runtime

@@ -6,15 +6,16 @@ import type { HistoryChange, HistoryPage, HistoryPosition } from '../../store-hi
 import { ordersPerCommit } from './cursor-format.js'
 
 /*
- * Binary format of history records. See docs/engine/history.md#history-format.
+ * Binary format of history (change log) records. See docs/engine/history.md#history-format.
  *
- *   key:   prefix of space 40 | time, 9 digits of 6 bits | hash tag | 0xff, or the index of its last write as u32 BE
- *   value: index of its first write u32 | writes
+ *   key:   prefix of internal key space 40 | commit timestamp, 9 digits of 6 bits | hash tag
+ *          | 0xff, or the index of the record's last write as u32 BE
+ *   value: index of the record's first write u32 | writes
  *   write: flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [version u53]
  *          | key | value
  *
- * Only the last record of a commit has 0xff. A record without writes is a reset, which makes readers reread all
- * records.
+ * A large commit spans several records, and only the last has 0xff. A record without writes is a reset, which makes
+ * readers reread all data.
  */
 const flag = { delete: 1, expires: 2, version: 4, range: 8 } as const
 

@@ -91,8 +91,8 @@ export const mayNeedTrim = ({ keepMs, bytesMax, since }: CatalogHistory, nowMs: 
 const overdueBytesMin = 64 << 10
 
 /**
- * Returns whether opening the store should wait for a trim, because over an eighth of the history is too old or exceeds
- * `bytesMax`.
+ * Returns whether opening the store should wait until the history (change log) is trimmed. It should if the part that
+ * is older than `keepMs`, or beyond `bytesMax`, is more than an eighth of the history.
  */
 export function isTrimOverdue(
   history: CatalogHistory,

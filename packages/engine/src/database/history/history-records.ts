@@ -38,9 +38,9 @@ const garbageBytesMax = 64 << 20
 const compactedBytesMin = 32 << 10
 
 /**
- * Tracks the disk space that the history uses in one store, and deletes trimmed history records. The trimming task of a
- * standalone store or a cluster node drives it. Measuring sorts the memtable, so it measures rarely and adds
- * `writtenBytes` in between.
+ * Tracks the disk space that the history (change log) uses in one store, and deletes its trimmed records. `Trimmer`
+ * calls it, on a standalone store or a cluster node. Measuring the size requires sorting the memtable, so it is done
+ * rarely. In between, the size is estimated by adding the bytes written since.
  */
 export class HistorySpace {
   /** Total size of the history records written so far, in bytes. The caller must add each new record's size. */
@@ -77,9 +77,9 @@ export class HistorySpace {
   }
 
   /**
-   * Deletes the history up to the catalog's `history.since` or, if the history is off, up to the hybrid timestamp
-   * `end`. If enough was deleted, it also compacts the range and resolves once the disk space is free. Set `again` to
-   * delete even if this range has been deleted before.
+   * Deletes the history (change log) records that precede the retained history, which begins at `history.since`. If the
+   * history is off, it deletes up to the hybrid timestamp `end` instead. After a large deletion it also compacts the
+   * range, and resolves once the disk space is free. A range that was deleted before is skipped, unless `again` is set.
    */
   async remove({ history }: Catalog, end: number, isDiskFull: boolean, again = false): Promise<void> {
     const { gte } = historyKeys

@@ -1,15 +1,18 @@
 import type { Witness, Witnesses } from '../../io/storage.js'
 
-/** The two hybrid timestamps that the previous process left in shared memory, through `HistoryWitness`. */
+/**
+ * How far the readers of the history (change log) had got in the previous process, as two hybrid timestamps. That
+ * process left them in shared memory, through `HistoryWitness`.
+ */
 export interface WitnessedTimes {
   /**
-   * Upper bound on the timestamps of all cursors that the process issued. `undefined` if it ran a release that does not
-   * record the bound.
+   * Upper bound on the timestamps of all cursors that the previous process gave to readers. `undefined` if that process
+   * ran a release that does not record this bound.
    */
   readonly closed: number | undefined
   /**
-   * Timestamp of the latest commit that a reader may have received. If the files lack that commit, writes have been
-   * lost.
+   * Timestamp of the latest commit that a history (change log) reader may have received. If recovery does not find that
+   * commit in the store, writes have been lost.
    */
   readonly commit: number
 }
@@ -21,11 +24,17 @@ const separator = '+'
  * not a reboot. The next process uses them to detect lost writes and to resume its timestamps.
  */
 export class HistoryWitness {
-  /** Identifies the shared memory cells in the manifest. Empty if this system does not support them. */
+  /**
+   * Names this object's shared memory. It is stored in the manifest, so that the next process can find that memory.
+   * Empty if this system does not support such memory.
+   */
   readonly id: string
   #commit: Witness | undefined
   #closed: Witness | undefined
-  /** Highest times recorded so far. Reads may finish in any order, but the recorded times must never decrease. */
+  /**
+   * The highest cursor timestamp (`closed`) and commit timestamp given to history readers so far. Reads may finish in
+   * any order, so the maximum is tracked here to keep the values in shared memory from decreasing.
+   */
   readonly #times = { closed: 0, commit: 0 }
 
   constructor(witnesses: Witnesses | undefined) {
@@ -57,7 +66,8 @@ export class HistoryWitness {
    */
   static read(witnesses: Witnesses | undefined, id: string): WitnessedTimes | undefined {
     const [commitId, closedId] = id.split(separator)
-    // Read `closed` before `commit`: if this store is a copy, the original may still be running and updating both.
+    // If this store is a copy, the original may still be running and updating both values. Read `closed` first, so that
+    // `commit` is at least as recent as `closed`.
     const closed = closedId === undefined ? undefined : witnesses?.read(closedId)
     const commit = witnesses?.read(commitId!)
     return commit === undefined ? undefined : { closed, commit }

@@ -7,7 +7,7 @@ const capacity = 1 << 16
 export class RecentCommits {
   readonly #times = new Float64Array(capacity)
   #count = 0
-  /** The buffer holds every commit after this timestamp. */
+  /** The ring buffer `#times` holds the timestamp of every commit later than this one. */
   #since: number
 
   constructor(since: number) {

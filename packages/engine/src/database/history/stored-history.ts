@@ -29,11 +29,15 @@ export interface CatalogHooks {
   /** Whether the store writes its own history: it is standalone, writable and open, and assigns commit timestamps. */
   isActive(): boolean
   /**
-   * Throws if the store has become part of a cluster. Set `isReading` during a read: the error is then the retryable
-   * `CASKADE_UNAVAILABLE`, and a closed store throws too.
+   * Throws if the store has joined a cluster, and so no longer serves its own history. Set `isReading` if a read is
+   * already in progress. The error is then the retryable `CASKADE_UNAVAILABLE`, and the call also throws if the store
+   * is closed.
    */
   admit(isReading?: boolean): void
-  /** Prepares the stored history metadata for readers. Call it before issuing a cursor. */
+  /**
+   * Persists the metadata that history cursors depend on, such as the id of the current period between restarts. Call
+   * it before issuing a cursor.
+   */
   beginReading(): void
   recordClockLead(): void
   /**
@@ -44,7 +48,8 @@ export interface CatalogHooks {
   /** Resolves when the store's metadata (catalog) is on disk. */
   whenDurable(): Promise<void>
   /**
-   * Records that a reader is about to receive the commit with timestamp `commit`, and a cursor up to the time `closed`.
+   * Records in shared memory how far a history reader is about to get, for use after a crash. `commit` is the timestamp
+   * of the latest commit that it may receive, and `closed` is the highest timestamp that its cursor may have.
    */
   recordRead(commit: number, closed: number): void
 }
@@ -164,9 +169,12 @@ export class StoredHistory implements StoreHistory {
     return { bytes: this.#env.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
   }
 
-  // Called by `ManifestCatalog`
+  // Lifecycle and commit notifications, which `ManifestCatalog` sends
 
-  /** Initialises the history when the store starts assigning timestamps. New commits will be later than `latest`. */
+  /**
+   * Initialises this object when the store starts giving its commits hybrid timestamps. All new commits will be later
+   * than `latest`. `lastCommit` is the timestamp of the newest existing history record.
+   */
   begin(latest: number, lastCommit: number): void {
     this.#recent = new RecentCommits(latest)
     this.#lastCommit = lastCommit
@@ -217,7 +225,10 @@ export class StoredHistory implements StoreHistory {
     this.wakeReaders()
   }
 
-  /** Runs the trimmer. Runs are serialised, so that `set` resolves only when the disk space is free. */
+  /**
+   * Trims the history to its retention limits, after any trim that is already running. A change of the history settings
+   * waits for this, so that it resolves only when the disk space is free.
+   */
   readonly #trim = (round: TaskRound): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {
       const [wasOff, lastCommit] = [this.#env.catalog?.history === undefined, this.#lastCommit]
@@ -251,8 +262,8 @@ export class StoredHistory implements StoreHistory {
   async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
     const { store, isReadOnly } = this.#host
     const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
-    // Await even if no scan is needed: the caller may be inside an atomic batch, whose uncommitted writes must not be
-    // read.
+    // The caller may be inside a synchronous atomic batch, whose uncommitted writes must not be read. Always await,
+    // even when there is no scan to prepare, so that the batch ends first.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
     this.#hooks.admit(true)
     const catalog = this.#env.catalog!
@@ -271,15 +282,15 @@ export class StoredHistory implements StoreHistory {
     const lastCommit = this.#lastCommit
     await Promise.all([this.#hooks.whenDurable(), isReadOnly ? undefined : store.durable()])
     this.#hooks.recordRead(lastCommit, latest)
-    // Wake the poll for new changes, because the caller may next wait for `HistoryFeed` to catch up to the returned
-    // time.
+    // This call only asked where the history ends. The caller may next wait until `HistoryFeed` has read up to that
+    // point, so wake the feed's polling loop now.
     if (after === undefined) this.wakeReaders()
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
   }
 
   /**
-   * Reads commits by point lookup into `list`. Like `#scan`, returns the position at which the list filled up, or
-   * `undefined` if the read reached `closed`.
+   * Fetches the history records of the commits at `times` by point lookup, and adds them to `list`. Stops at the
+   * position `closed`. Returns the position reached if `list` filled up first, and otherwise `undefined`.
    */
   #fetch(
     times: Iterable<number>,

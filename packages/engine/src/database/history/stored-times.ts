@@ -36,17 +36,20 @@ export function recoveredTimes(
   }
   const witnessed = HistoryWitness.read(witnesses, openIn)
   const mayHaveLost = past === 'repaired' || witnessed === undefined || witnessed.commit > lastCommit
-  // If possible, resume from the highest timestamp that the previous process gave to readers, which it left in shared
-  // memory. The upper bound in the manifest (`reserved`) is seconds ahead of the clock, so it is only the fallback.
+  // Timestamps must resume above every cursor that the previous process issued. If possible, use the exact bound that
+  // it left in shared memory. The fallback is the bound in the manifest (`reserved`), which is seconds ahead of the
+  // clock.
   const closed = lastCommit !== 0 && !mayHaveLost && history !== undefined ? witnessed.closed : undefined
-  // A read-only store does not start from the manifest's upper bound (`reserved`), because the next writer may resume
-  // from a lower timestamp. A reader with a cursor at that bound would then miss the writer's commits.
+  // A read-only store ignores the manifest's upper bound on timestamps (`reserved`). It would otherwise issue cursors
+  // at that bound. The next writer may resume from a lower timestamp, and readers with those cursors would miss its
+  // commits.
   return { latest: Math.max(closed ?? (isReadOnly ? 0 : reserved), lastCommit), lastCommit, mayHaveLost }
 }
 
 /**
- * If the next commit's timestamp would be ahead of the clock, returns the period to record in `history.ahead`. Returns
- * `undefined` if timestamps are not ahead, or if the period is already recorded.
+ * Checks whether commit timestamps have run ahead of the wall clock, as after the clock was set back. If so, returns
+ * the affected period, for the caller to add to the list `history.ahead`. Returns `undefined` if they have not, or if
+ * the list already covers that period.
  */
 export function unrecordedAheadSpan(
   store: TimedStore,
@@ -63,8 +66,9 @@ export function unrecordedAheadSpan(
 }
 
 /**
- * Returns the start of a period in which commit timestamps ran ahead of the clock. Some writes may have timestamps
- * later than `now`. The result is the latest time, at most `now`, that is known to precede all those writes.
+ * Returns the start of a period in which commit timestamps ran ahead of the wall clock, so that some writes may have
+ * timestamps later than `now`. The result is the latest time that is known to precede all such writes. It is never
+ * later than `now`.
  */
 export function aheadSpanStart(
   store: Pick<Store, 'borrowRange'>,

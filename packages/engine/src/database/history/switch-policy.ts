@@ -2,8 +2,8 @@ import type { Catalog, HistorySettings } from '../../catalog.js'
 import { withHistory } from './history-policy.js'
 
 /**
- * Special `keepMs` value (one day plus one millisecond) that marks a history as enabled only for backups. It is used by
- * nodes that do not write `Catalog.lastSwitch`.
+ * Special retention time (`keepMs`) of one day plus one millisecond, which marks a history (change log) as enabled only
+ * for backups. Earlier releases use this marker, because they do not write `Catalog.lastSwitch`.
  */
 export const temporaryKeepMs = 86_400_001
 
@@ -14,9 +14,9 @@ export function hasTemporaryHistory({ history, switched, lastSwitch }: Partial<C
 }
 
 /**
- * Returns the catalog with a cluster's history switched on or off. This is the first of two metadata changes, and the
- * second records the timestamp of the switch. A backup (`isForBackup`) never disables a history that a user has
- * enabled.
+ * Returns the metadata with a cluster's history (change log) switched on or off. The timestamp at which the switch
+ * takes effect is left at 0, and a second metadata change fills it in. With `isForBackup`, the call never disables a
+ * history that a user has enabled.
  */
 export function withSwitch(
   catalog: Catalog,

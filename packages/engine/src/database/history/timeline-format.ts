@@ -4,12 +4,12 @@ import { cursorOf, endOfTime, isBetweenCommits, ordersPerCommit, positionBefore 
 import { isDowntime, timelineAt } from './timeline-policy.js'
 
 /*
- * Positions given to readers are tagged with their timeline: the period between two restarts that they belong to. The
- * tag uses values of `order` that no write has, so tagged positions sort like stored ones, and clients need not know
- * about timelines. See docs/engine/history.md#timeline-format.
+ * A timeline is the history (change log) between two restarts. Each position given to a reader also encodes its
+ * timeline, using values of `order` that no stored write has. Such *tagged* positions sort like stored ones, so clients
+ * need not know about timelines. See docs/engine/history.md#timeline-format.
  *
- *   a change:                its index in the commit + an offset derived from the timeline's id
- *   the end of a timestamp:  a `slotMark` value derived from the timeline's id, higher than those of all real slots
+ *   at a change:                       an offset derived from the timeline's id is added to the write's index
+ *   after all commits of a timestamp:  the hash tag (`slotMark`) is derived from that id, above all real hash tags
  */
 
 const offsets = { from: 2 ** 20, to: 2 ** 22 }
@@ -17,14 +17,15 @@ const downtimeMarks = { from: 0xb200, to: 0xc000 }
 const uptimeMarks = { from: 0xc000, to: 0xffff }
 const untaggedMark = 0xffff
 /**
- * A cursor encodes the index of a write within its commit. If the decoded index is below this limit, the cursor is
- * accepted without reading the history. A cursor into lost history passes this test only once in 180,000 cases.
+ * A cursor holds a write's index within its commit, plus a random offset that changes at each restart. A cursor into
+ * lost history is decoded with the wrong offset, so its index falls below this limit only once in 180,000 cases.
+ * Cursors with such a low index are therefore accepted without reading the history.
  */
 const trustedWriteIndexes = 16
 
 /**
- * A commit must have fewer writes than this, because a cursor stores a write's index plus an offset that identifies the
- * timeline (period between restarts).
+ * A commit must have fewer writes than this. A cursor stores the sum of a write's index in its commit and an offset
+ * below `offsets.to`, which identifies the period between restarts. That sum must stay below `ordersPerCommit`.
  */
 export const commitWritesMax: number = ordersPerCommit - offsets.to
 
@@ -40,7 +41,10 @@ function tagOf({ id }: Timeline, { from, to }: typeof offsets): number {
 const endMarkOf = (timeline: Timeline, time: number): number =>
   tagOf(timeline, isDowntime(timeline, time) ? downtimeMarks : uptimeMarks)
 
-/** Returns whether a history position, stored or from a cursor, lies after all commits with its timestamp. */
+/**
+ * Returns whether a history (change log) position is the special one that follows all commits with its timestamp. It
+ * accepts both stored positions and those decoded from a client's cursor.
+ */
 export const isEndOfTime = ({ order }: HistoryPosition): boolean => order >= downtimeMarks.from * ordersPerCommit
 
 /**
@@ -62,15 +66,16 @@ export const cursorAfter = ({ id, history }: Catalog, time: number): string =>
 export interface UntaggedPosition {
   readonly position: HistoryPosition
   /**
-   * If `false`, the cursor may point into history that this database has lost or never had. It is then valid only if
-   * the history has a change at exactly this position.
+   * Whether the cursor is known to belong to this database's history. If `false`, it may point into history that was
+   * lost or never existed here. The caller must then check that a change exists at exactly this position.
    */
   readonly isCertain: boolean
 }
 
 /**
- * Converts a reader's position back to its stored form. Returns `undefined` if the position points into history that
- * this database has lost or never had, as after a restore.
+ * Converts a position from a client's cursor to the position in the stored history, by removing the tag that identifies
+ * its period between restarts. Returns `undefined` if the position points into history that this database has lost or
+ * never had, as after a restore.
  */
 export function untagged(history: Timelines, cursorPosition: HistoryPosition): UntaggedPosition | undefined {
   const { time, order } = cursorPosition
@@ -88,7 +93,7 @@ export function untagged(history: Timelines, cursorPosition: HistoryPosition): U
       : undefined
   const stored = writeIndex - (timeline?.id ? tagOf(timeline, offsets) : 0)
   if (stored < -1) return undefined
-  // A stored index of -1 denotes the position before the commit's first change.
+  // `stored` is the write's index within its commit. It is -1 for the position just before the commit's first write.
   const position = positionBefore({ time, order: mark * ordersPerCommit + stored + 1 })
   return { position, isCertain: stored < trustedWriteIndexes }
 }

@@ -1,9 +1,9 @@
 import type { CatalogHistory, Timeline } from '../../catalog.js'
 
 /*
- * A copied or restored directory cannot know what its original has written since. Each start therefore begins a new
- * timeline with a random id, and cursors and backups identify the timeline of their timestamp. See
- * docs/engine/history.md#timelines.
+ * A copied or restored database may reuse timestamps at which its original made different writes. To tell the two
+ * histories apart, each start of the database begins a new *timeline* with a random id. Cursors and backups record the
+ * timeline along with their timestamp. See docs/engine/history.md#timelines.
  */
 
 /**
@@ -12,9 +12,9 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
  */
 const timelinesMax = 1000
 /**
- * Normally each open of the store starts a new timeline, a part of the history with its own id. Once there are more
- * timelines than this, consecutive opens during which nothing reads the history share one timeline. Otherwise a
- * frequently started program would soon reach `timelinesMax`.
+ * Normally each open of the store starts a new timeline, a part of the history with its own id. A frequently started
+ * program would thus soon reach `timelinesMax`. Once there are more timelines than this, an open therefore continues
+ * the previous timeline, provided that nothing has read the history during that timeline.
  */
 const sharingThreshold = 100
 
@@ -26,8 +26,8 @@ export const timelineAt = ({ timelines }: Pick<CatalogHistory, 'timelines'>, tim
   timelines?.findLast(({ from }) => from < time)
 
 /**
- * Returns whether the database was down at this timestamp: after the previous shutdown, and before the start that the
- * given `Timeline` describes.
+ * Returns whether `time` falls into the downtime before a restart, that is, between the previous shutdown (`stopped`)
+ * and the start (`began`).
  */
 export const isDowntime = ({ from, stopped = from, began }: Timeline, time: number): boolean =>
   stopped < time && time < began
@@ -41,8 +41,9 @@ export function withTimeline(history: CatalogHistory, added: Timeline): CatalogH
 }
 
 /**
- * Records an open of a standalone store as a new timeline (period between restarts). Beyond `sharingThreshold`
- * timelines, consecutive opens share one instead, whose id is empty.
+ * Records that a standalone store was opened, normally by starting a new timeline (period between restarts). Once there
+ * are more than `sharingThreshold` timelines, consecutive opens share a single timeline, which is marked by an empty
+ * id.
  */
 export function withOpen(history: CatalogHistory, start: Omit<Timeline, 'id'>, newId: () => string): CatalogHistory {
   const timeline = { id: newId(), ...start }

@@ -173,8 +173,9 @@ test.each([false, true])(
     put(store, 'right')
     time.nowMs += 1000
     await read(store, undefined)
-    // `history.ahead` records the period in which timestamps were ahead of the clock. Without a restart, it starts at
-    // the observed clock jump. A restart forgets the jump, so the period then starts at the last commit before it.
+    // The test moves the clock forward and then back, so `history.ahead` must record a period in which timestamps were
+    // ahead of the clock. That period starts at the forward jump. A restart forgets the jump, so the period then starts
+    // at the last commit before the jump.
     const before = hybridTimeOf(time.nowMs - (restarts ? 1000 : 0))
     time.nowMs += 3_600_000
     const ahead = put(store, 'ahead')

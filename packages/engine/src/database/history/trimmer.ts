@@ -9,28 +9,28 @@ export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
   clockMs(): number
   isDiskFull(): boolean
   /**
-   * Resolves to whether other replicas can accept the writes that this node's full disk rejects. If so, the shared
-   * history is not cut short to free space.
+   * Called when this node's disk is full. Resolves to whether other replicas can still accept writes. If they can, the
+   * cluster's history (change log) is not trimmed early to free space on this node.
    */
   canOthersWrite?(): Promise<boolean>
   /**
-   * Resolves to a time in milliseconds that no future commit will precede. The history's age is measured against it.
-   * Resolves to `undefined` if the history must not be trimmed yet.
+   * Resolves to a closed time in milliseconds: no future commit will have an earlier timestamp. The trimmer uses it as
+   * the current time when it computes the age of history records. Resolves to `undefined` if trimming must wait.
    */
   closedMs(isUrgent: boolean): Promise<number | undefined>
-  /** Resolves when the current catalog is durable. */
+  /** Resolves when the database's current metadata (catalog) is durable. */
   whenDurable(): Promise<void>
   /**
-   * While the history is off, returns the hybrid timestamp up to which history records may remain, or `undefined` if
-   * none remain.
+   * After the history (change log) is switched off, its old records must still be deleted. Returns the hybrid timestamp
+   * up to which such records may exist, or `undefined` if none remain.
    */
   leftoversUpTo(catalog: Catalog): number | undefined
 }
 
 /**
- * Background task that keeps the history within `keepMs` and `bytesMax`, on a standalone store and on each cluster
- * member. A run first raises `history.since` in the catalog if necessary, and deletes the older records only once the
- * catalog is durable. See docs/engine/history.md.
+ * Background task that keeps the history (change log) within its age and size limits, on a standalone store and on each
+ * cluster member. It first advances the start of the retained history (`history.since`) in the database's metadata if
+ * necessary. Only when that change is durable does it delete the older records. See docs/engine/history.md.
  */
 export class Trimmer implements Task {
   readonly name = 'trimmer'
@@ -47,8 +47,8 @@ export class Trimmer implements Task {
     try {
       if (catalog?.history?.since) await this.#raiseSince(catalog.history)
     } finally {
-      // Delete already trimmed records even if the catalog could not be changed, for example without a quorum or on a
-      // full disk.
+      // Advancing the start of the retained history can fail, for example without a quorum or on a full disk. Even
+      // then, delete the records that precede its current start.
       await this.#remove()
     }
     round.done = Math.max(0, bytes - space.bytes)
@@ -79,7 +79,10 @@ export class Trimmer implements Task {
   }
 }
 
-/** Checks that the history's start and settings did not change while the history was being measured. */
+/**
+ * Returns whether the history's start and retention limits are unchanged. The trimmer uses it to detect a concurrent
+ * change while it was computing how much to trim.
+ */
 const isSame = (
   current: CatalogHistory | undefined,
   { since, keepMs, bytesMax }: CatalogHistory,

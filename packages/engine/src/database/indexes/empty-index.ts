@@ -7,7 +7,10 @@ import { bufferOf, bytesOf, indexedKeyBytesMax, lowestValue } from './index-key-
 import { IndexShape } from './index-shape.js'
 
 const sampledMax = 100
-/** Maximum size of a value that is parsed for the diagnosis, in bytes. Larger values would take too long. */
+/**
+ * Maximum size of a record value that is parsed to explain why an index is empty, in bytes. Larger values would take
+ * too long.
+ */
 const parsedBytesMax = 1 << 20
 
 export interface EmptyIndex {

@@ -58,7 +58,7 @@ export class IndexBuilder {
   constructor(source: IndexSource | DatabaseEnv, { isWanted, onError, noteEveryMs }: IndexBuilderOptions) {
     this.#source = source
     this.#saveProgressEveryMs = noteEveryMs
-    // A custom `IndexSource` has no scheduler, so create one that pauses through the source.
+    // An application's own `IndexSource` has no task scheduler, so create one that waits by calling `source.pause`.
     this.#tasks = 'pause' in source ? new Tasks(runtimeOf(source)) : source.tasks
     this.#task = this.#tasks.add({
       name,
@@ -96,8 +96,8 @@ export class IndexBuilder {
   }
 
   /**
-   * Backfills one index. After `announce`, all writes maintain the index, and each step reads the current records
-   * atomically, so it never adds a stale entry.
+   * Backfills one index. It first waits until all new writes maintain the index (`announce`). Each batch of records is
+   * then read and indexed atomically, so the backfill never adds a stale entry.
    */
   async #build(index: CatalogIndex, round: TaskRound): Promise<void> {
     const source = this.#source
@@ -150,8 +150,9 @@ export class IndexBuilder {
   }
 
   /**
-   * Deletes the entries of all indexes except those in `numbers`. It covers only the index numbers assigned so far
-   * (`indexCount`), so that it cannot delete an index that is created concurrently.
+   * Deletes the entries of dropped indexes. `numbers` are the ids of the indexes that still exist. Ids that have not
+   * been assigned yet, according to `indexCount`, are skipped, so that an index that is created concurrently keeps its
+   * entries.
    */
   async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: TaskRound): Promise<void> {
     await this.#source.announce()

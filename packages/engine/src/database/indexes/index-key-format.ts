@@ -15,9 +15,10 @@ import type { IndexValue } from '../../store-indexes.js'
 /*
  * Key format of index entries. See docs/engine/indexes.md#index-key-format.
  *
- *   prefix of space 32 | number of the index: 8 bytes | values | slot mark | key of the record
+ *   prefix of internal key space 32 | index id: 8 bytes | indexed values | hash tag | key of the record
  *
- * Encoded values are held in latin1 strings, with one character per byte, so that they compare like the bytes.
+ * The hash tag (slot mark) puts the entry in the same hash slot as its record. Encoded values are held in latin1
+ * strings, with one character per byte, so that they compare like the bytes.
  */
 
 /** Strings are truncated to this many UTF-8 bytes in an index key. */

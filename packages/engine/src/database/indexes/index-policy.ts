@@ -11,8 +11,9 @@ const pathLengthMax = 256
 const prefixBytesMax = 1024
 const loneSurrogate = /\p{Surrogate}/u
 /**
- * An index's id (`CatalogIndex.number`) is a counter times this constant, plus a random part. The random part keeps ids
- * unique if a power loss rolls the counter back but keeps an old index's entries.
+ * An index's id (`CatalogIndex.number`) is the count of ids assigned so far times this constant, plus a random part. A
+ * power loss can roll that count back while an index's entries survive. The random part keeps a new index from reusing
+ * their id.
  */
 export const numbersPerCount = 2 ** 24
 

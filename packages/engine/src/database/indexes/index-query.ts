@@ -61,8 +61,8 @@ const isLong = (value: IndexValue | undefined, bytesMax: number) =>
   typeof value === 'string' && 3 * value.length >= bytesMax && Buffer.byteLength(value) >= bytesMax
 
 /**
- * Converts a query into a range of encoded values, with strings truncated to `bytesMax`. The range then also includes
- * values that differ from a bound only after the truncation.
+ * Converts an index query into a range of encoded values. Strings are truncated to `bytesMax` bytes. If that shortens a
+ * bound, the range includes all strings that begin with the shortened bound, even those that do not match the query.
  */
 function rangeOf({ eq = [], gt, gte, lt, lte, startsWith }: IndexQuery, bytesMax: number): ValueRange {
   let base = ''

@@ -17,8 +17,8 @@ import {
 /** Maximum number of distinct array elements that get index entries for one record. */
 const elementsMax = 1000
 /**
- * Maximum total size of one record's array entries in an index, in bytes. Each entry counts its values and the record's
- * key.
+ * A record with an array gets one index entry per element. This limits the total size of those entries, in bytes. An
+ * entry's size is that of its indexed values plus the record's key.
  */
 const entryBytesMax = 256 << 10
 const objectOpen = 0x7b
@@ -80,8 +80,9 @@ export class IndexShape {
   }
 
   /**
-   * Returns the encoded values of each index entry of a record. If a limit prevents indexing, the result includes a
-   * `skipMarker`.
+   * Returns one string per index entry of a record, holding that entry's encoded values. If the record cannot be fully
+   * indexed, for example because its key or an array is too long, the result includes a `skipMarker` that gives the
+   * reason.
    */
   entriesOf(keyLength: number, value: Buffer, tag: number): readonly string[] {
     const slices = this.#find(value, tag)
@@ -102,7 +103,10 @@ export class IndexShape {
     return [...entries]
   }
 
-  /** Returns the record's values that produce this entry, encoded without truncating strings. */
+  /**
+   * Index entries hold truncated strings. Given an entry's encoded values (`entry`), returns the matching values of the
+   * record, encoded at full length.
+   */
   untruncatedValues(value: Buffer, tag: number, entry: string): string[] {
     const slices = this.#find(value, tag)
     const untruncated: string[] = []
@@ -148,8 +152,9 @@ function walk(scanner: JsonScanner, { children }: PathNode, slices: (JsonSlice |
 }
 
 /**
- * Calls `visit` once for each scalar element of the array among `slices`, with the element in place of the array. Calls
- * it once if there is no array, and never if there are several.
+ * Expands an indexed array. `slices` locates the record's JSON value for each indexed path. If exactly one value is an
+ * array, `visit` is called for each of its scalar elements, with that element replacing the array. `visit` is called
+ * once if there is no array, and never if there are several.
  */
 function forEachElement(
   value: Buffer,

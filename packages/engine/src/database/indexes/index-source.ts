@@ -12,8 +12,8 @@ export type IndexSourcePage = Page
 export interface IndexSource
   extends Pick<DatabaseEnv, 'catalog' | 'admit' | 'change' | 'list' | 'work' | 'remove' | 'announce' | 'sync'> {
   /**
-   * Pauses between two steps of background work. `workedMs` is about how long the previous step took, in milliseconds,
-   * or 0 if the pause should only yield to the event loop.
+   * Called between two batches of background index work, to throttle it. `workedMs` is about how long the previous
+   * batch took, in milliseconds, or 0 if the pause should only yield to the event loop.
    */
   pause(workedMs: number): Promise<void>
 }

@@ -19,10 +19,15 @@ import {
 } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
-/** The record access through which index entries are maintained. Its reads must see the commit's earlier writes. */
+/**
+ * The store methods that are used to maintain index entries. `borrow` must see the earlier writes of the same commit.
+ */
 export type IndexTarget = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
 
-/** The additional access that range deletions need. Only a standalone store provides it. */
+/**
+ * The extra store methods that are needed to update indexes for a range deletion. Only a standalone store provides
+ * them.
+ */
 type RangeTarget = Pick<PlainWrites, 'borrowRange' | 'deleteRange'>
 
 const entryKey = newIndexKey()
@@ -146,7 +151,8 @@ function hasRecords(ranges: RangeTarget, shape: IndexShape, gte: Uint8Array, lt:
   if (lt !== undefined && compareBytes(gte, lt) >= 0) return false
   for (const { keyBytes, keyStart, keyEnd } of ranges.borrowRange({ gte, lt })) {
     if (shape.covers(keyBytes, keyStart, keyEnd)) return true
-    // Seek past the other Redis databases and the internal records, which may be numerous.
+    // This key is not indexed. If it belongs to another Redis database or an internal record, skip that entire key
+    // range, which may be large.
     if (compareBytes(keyBytes.subarray(keyStart, keyEnd), databaseKeys.lt) < 0)
       return hasRecords(ranges, shape, databaseKeys.lt, lt)
   }
@@ -168,7 +174,7 @@ function without(all: readonly string[], others: readonly string[]): readonly st
   return all.filter((each) => !set.has(each))
 }
 
-/** The result of one `workOnIndex` step. */
+/** The result of one `workOnIndex` call. */
 export interface IndexWorkDone {
   /** Number of input keys processed, from the start of `keys`. At least 1, unless `keys` is empty. */
   readonly count: number
@@ -176,12 +182,12 @@ export interface IndexWorkDone {
   readonly found: Uint8Array[]
 }
 
-/** A step of `workOnIndex` ends once it has read and written this many bytes. */
+/** One `workOnIndex` call returns once it has read and written this many bytes, even if keys remain. */
 const stepBytes = 256 << 10
 
 /**
- * Runs one bounded step of background index work against the current records. The step may process only some of the
- * keys, so call it again with the rest. No other write may come between its reads and its writes.
+ * Adds, removes or checks the index entries for `keys`, based on the current records. To bound its work, it may process
+ * only some of the keys, so call it again with the rest. No other write may come between its reads and its writes.
  */
 export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexWork): IndexWorkDone {
   const shape = index && IndexShape.of(index)
@@ -202,7 +208,8 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
     const entries = entriesOf(shape, key, record)
     const isStored = (values: string) =>
       target.borrow(entryKey, 0, setEntryKey(shape, values, key))?.expiresAt === expiresAt
-    // Read the record again at the end, because it may have expired along with its entries in the meantime.
+    // If an index entry is missing, confirm that the record still exists. The record and its entries may have expired
+    // since the record was read.
     const isMissing = () => !entries.every(isStored) && target.borrow(key, 0, key.length) !== undefined
     if (action === 'add') for (const values of entries) bytes += putEntry(target, shape, values, key, expiresAt)
     else if (action === 'find-missing' ? isMissing() : isExtra(target, inputKey, entries)) found.push(key)

@@ -47,8 +47,8 @@ async function problems(store: Store) {
 }
 
 /**
- * Compares the index with the results of `JSON.parse` over a full scan. Entries without a record are detected only
- * through their count.
+ * Checks the index against the entries expected from parsing every record with `JSON.parse`. A stray entry whose record
+ * is gone is detected only by counting entries.
  */
 async function assertInStep(store: Store): Promise<void> {
   const expected = [...store.scan({ prefix: Buffer.from('b:') })].flatMap(({ key, value }) => {
@@ -176,7 +176,8 @@ test('a query fails until the index is ready, and a build goes on after the next
   await reader.close()
   const again = await open()
   await untilReady(again)
-  // The build resumed from its saved progress, so the records up to that key were never indexed.
+  // The saved progress claimed that 501 records were already indexed. The build resumed after them, so only the other
+  // 499 are found.
   expect(await found(again)).toHaveLength(499)
 })
 

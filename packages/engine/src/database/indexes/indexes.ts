@@ -66,8 +66,8 @@ export class Indexes implements StoreIndexes {
   }
 
   /**
-   * Checks that the database is usable, and fetches the newest catalog, because the client may already know of a change
-   * that another node has just made.
+   * Checks that the database is usable, and fetches its newest metadata. The client may have just changed an index
+   * through another node, and expects to see that change here.
    */
   #admit(): Promise<void> | undefined {
     this.#source.admit()

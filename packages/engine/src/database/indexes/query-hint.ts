@@ -17,7 +17,8 @@ const describeValue = (value: IndexValue): string =>
     : `the ${typeof value} ${JSON.stringify(typeof value === 'string' ? value.slice(0, 80) : value)}`
 
 /**
- * Returns the value that differs from this one only by quotes, such as `'1'` for `1`, or `undefined` if there is none.
+ * Converts a number, boolean or null to the string with the same spelling, or the reverse: `1` to `'1'`, and `'1'` to
+ * `1`. Returns `undefined` for a string that spells no such value.
  */
 function lookalikeOf(value: IndexValue): IndexValue | undefined {
   if (typeof value !== 'string') return String(value)
@@ -70,8 +71,8 @@ export async function explainQuery(
 }
 
 /**
- * Returns a hint if a query compares the JSON field `path` with values of the wrong type: among the index entries that
- * match `eq`, that field never has the type of any of `values`.
+ * Returns a hint if a query compares the JSON field `path` with `values` of the wrong type. It determines which types
+ * that field has in the index entries that match `eq`. The hint is given if none of `values` has one of those types.
  */
 async function typeHint(
   hasResults: HasResults,
