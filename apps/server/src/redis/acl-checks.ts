@@ -14,11 +14,15 @@ export const keyPermission = { any: 0, read: 1, write: 2 } as const
 
 export type AclCheck = NameCheck | CommandCheck | ChannelArgumentsCheck
 
-/** ACL check for a request that does the work of another command, named by `fullName`. */
+/**
+ * ACL check for a request that has the same effect as another command, and so also depends on the permission for that
+ * command. `fullName` names the other command.
+ */
 export interface CommandCheck {
   /**
-   * How the other command is checked. `like`: no ACL rule may have revoked it. `command`: the user must be allowed to
-   * run it.
+   * How the permission for the command `fullName` is checked:
+   * - `like`: the request is allowed unless one of the user's ACL rules revokes that command.
+   * - `command`: the request is allowed only if the user may run that command.
    */
   readonly kind: 'like' | 'command'
   readonly fullName: string
@@ -94,8 +98,9 @@ export function historyChangeChecks(
 ): AclCheck[] {
   const now = catalog?.history
   if (now === undefined) return []
-  // An earlier release marks a change history as temporary by setting its retention to `temporaryKeepMs`. A backup run
-  // makes such a history permanent by lowering that retention by 1 ms, so this reduction needs no extra permission.
+  // Exempt one case: lowering the retention by 1 ms from exactly `temporaryKeepMs`. An earlier release uses that
+  // retention to mark a change history (change log) as temporary, and a backup run lowers it by 1 ms to make the
+  // history permanent.
   return keepMs < now.keepMs - Number(now.keepMs === temporaryKeepMs) || bytesMax < now.bytesMax
     ? [needsCommand('caskade.history|off')]
     : []

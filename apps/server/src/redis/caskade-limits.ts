@@ -56,7 +56,8 @@ export function allOrNothing<T>(
     node.dbsizeCache.clear()
     if (!isCaskadeFailure(error)) throw error
     const reason = failureMessage(node, 'exec', error)
-    // Only `ERR` becomes `EXECABORT`, because applications react to other codes, such as `MISCONF` and `TRYAGAIN`.
+    // Turn only a generic `ERR` reply into `EXECABORT`. Keep other error codes, such as `MISCONF` and `TRYAGAIN`,
+    // because applications react to them.
     throw new ReplyError(reason.startsWith('ERR ') ? execAbort(reason) : reason)
   } finally {
     out.canRollBack = false

@@ -98,6 +98,9 @@ export interface KeylessNode {
   /** Monotonic time in milliseconds. */
   readonly monotonic: () => number
   readonly random: () => number
-  /** Incremented by each use of a database other than 0. INFO resets it to 0 when it finds those databases empty. */
+  /**
+   * Counts the uses of Redis databases other than 0. While the count is 0, INFO can skip measuring those databases.
+   * INFO resets the count to 0 when it finds them empty.
+   */
   databaseUses: number
 }

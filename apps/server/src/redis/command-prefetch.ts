@@ -36,9 +36,9 @@ export function prefetchArguments(store: CommandStore, args: CommandArguments, f
 }
 
 /**
- * Prefetches the keys of a command such as MGET in batches: call before reading the key in argument `index`, and if
- * that key begins a new batch, the batch is prefetched. The keys must begin at argument 1. `runInDatabase` has already
- * prefetched the first batch.
+ * Prefetches the keys of a command such as MGET, `keysPerPrefetch` at a time. Call it before reading each key, with
+ * that key's argument `index`. It acts only at the first key of each batch, and skips the first batch, which
+ * `runInDatabase` has already prefetched. The keys must begin at argument 1.
  */
 export function prefetchLaterKeys(store: CommandStore, args: CommandArguments, index: number, end: number): void {
   if (index > 1 && index % keysPerPrefetch === 1) prefetchArguments(store, args, index, end)
@@ -50,7 +50,7 @@ export function prefetchLaterKeys(store: CommandStore, args: CommandArguments, i
  */
 export class PipelinePrefetch {
   readonly #read = new KeyBounds()
-  /** Keys of blind writes, for which only the active memtable's index is prefetched. */
+  /** Keys that commands overwrite without reading. Prefetching them touches only the index of the active memtable. */
   readonly #written = new KeyBounds()
   #source: Uint8Array | undefined
   #database = 0
@@ -72,8 +72,8 @@ export class PipelinePrefetch {
   }
 
   /**
-   * Prefetches the collected keys. Keys of blind writes are prefetched only if `writesAtOnce`, which is false at a
-   * leader, because its writes reach the store only after they commit.
+   * Prefetches the collected keys. `writesAtOnce` says whether writes go to the store immediately. It is false at a
+   * leader, where they wait for the commit. Keys that are only overwritten are prefetched only if it is true.
    */
   run(store: CommandStore, writesAtOnce: boolean): void {
     const source = this.#source

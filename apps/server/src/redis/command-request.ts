@@ -102,8 +102,8 @@ export class CommandRequest implements Request {
    */
   get access(): QuorumAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
-    // Collection commands (which set `emitsOwnEvents`) need a leader, because concurrent changes to a collection's
-    // B-tree on different replicas cannot be merged.
+    // `emitsOwnEvents` identifies commands on collections, such as hashes and lists. They need a leader, because a
+    // collection is stored as a B-tree, and concurrent changes to it on different replicas cannot be merged.
     if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
     if (!isWrite) return 'read'
     return typeof access === 'function' ? access(this.args) : access
@@ -142,8 +142,9 @@ export function overwrites(command: Command, args: CommandArguments, index: numb
 }
 
 /**
- * Returns a dummy key that assigns a partition to scripts without keys. A transaction may lock the key, so it is a hash
- * of the arguments: with a constant key, all such scripts would contend for one lock.
+ * Returns a dummy key for scripts that declare no keys, so that they can be routed to a partition. The key contains a
+ * hash of the arguments, because a transaction may lock it. With a constant key, all such scripts would contend for one
+ * lock.
  */
 function placeholderKey(commands: readonly QueuedCommand[]): string {
   let hash = 0

@@ -139,11 +139,15 @@ export const firstScriptKey = 3
 /** Describes the collection type and timeout that a blocking command waits for. */
 export interface BlockingSpec {
   readonly type: CollectionType
-  /** If set, the command waits only for this many of its first keys. By default it waits for all keys. */
+  /**
+   * Number of leading keys on which the command blocks, for a command such as BLMOVE that does not wait for its
+   * destination key. By default the command blocks on all its keys.
+   */
   readonly keyCount?: number
   /**
    * Returns the timeout, which may be `Infinity`, or `undefined` if these arguments do not make the command block. For
-   * a pop, it must throw on any invalid argument, because in a cluster the pop may never run while its keys are empty.
+   * a command such as BLPOP, this method must validate all arguments and throw if one is invalid. In a cluster, the
+   * command's handler may never run while the keys are empty, so it cannot be relied on to report the error.
    */
   timeoutMs(args: CommandArguments): number | undefined
 }
@@ -207,13 +211,16 @@ export interface KeylessFields {
    */
   runWithoutSession?: (context: KeylessContext, args: CommandArguments, out: ReplyWriter) => void
   /**
-   * Whether the command uses all records of this node. A cluster with several partitions cannot run such a command in a
-   * transaction.
+   * Whether the command works on the whole keyspace, as KEYS does. A cluster with several partitions cannot run such a
+   * command in a transaction.
    */
   isWholeKeyspace?: boolean
 }
 
-/** The `differs` text for commands that rewrite the entire value to change a part of it. */
+/**
+ * Documentation note (`CommandDescription.differs`) for commands that, unlike in Redis, rewrite the entire value to
+ * change a part of it.
+ */
 export const writesWholeValue = 'rewrites the whole value: O(N) in its length'
 
 /** An entry of the command table, without the handlers that need a connection. */
@@ -227,8 +234,9 @@ export interface Command extends CommandDescription, Partial<KeyCommandFields>, 
   readonly aclCategories: readonly string[]
   readonly isWrite: boolean
   /**
-   * Whether the data that the command reads goes only to the client, so checksums need not be verified again: see the
-   * engine's plain-reads.ts. False for DUMP, which adds a new checksum.
+   * Whether the data that the command reads is only sent to the client, and never stored again. Such a read may skip
+   * checksums that were verified before: see the engine's plain-reads.ts. False for DUMP, whose reply puts a new
+   * checksum on the data.
    */
   readonly isPlainRead: boolean
   readonly isFast: boolean
@@ -240,7 +248,10 @@ export interface Command extends CommandDescription, Partial<KeyCommandFields>, 
   readonly lastKey: number
   readonly keyStep: number
   readonly children: CommandIndex<this> | undefined
-  /** An alternative entry that replaces this command for certain arguments. It has the same name and number. */
+  /**
+   * An alternative command table entry, which is used instead of this entry when its `applies` accepts the arguments.
+   * Both entries have the same name and command number.
+   */
   readonly variant: (this & { applies(args: CommandArguments): boolean }) | undefined
 }
 

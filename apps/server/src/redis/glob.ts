@@ -19,7 +19,7 @@ export interface GlobError {
  * overflow the stack, CVE-2024-31228.)
  */
 export class Glob {
-  /** Number of steps that the latest call of `matches` took. */
+  /** Number of matching loop iterations in the latest call of `matches`, as a measure of its CPU cost. */
   steps = 0
   readonly #elements: Uint16Array
   readonly #classes: Uint8Array[]

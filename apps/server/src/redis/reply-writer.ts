@@ -119,8 +119,8 @@ export class ReplyWriter {
   }
 
   /**
-   * Reserves space regardless of the size limit. Replies without a value must not fail, because their command may
-   * already have written.
+   * Reserves space regardless of the size limit. Short replies, such as `+OK`, integers and errors, must never fail for
+   * lack of space, because their command may already have changed data.
    */
   #reserveUnlimited(count: number): void {
     const needed = this.length + count
@@ -147,7 +147,7 @@ export class ReplyWriter {
     this.length = length + text.length
   }
 
-  /** Appends a reply that contains no value, regardless of the size limit. */
+  /** Appends a short reply, such as a status, an integer, a null or an error, regardless of the size limit. */
   #short(text: string): void {
     this.#reserveUnlimited(text.length)
     this.#append(text)

@@ -69,9 +69,9 @@ export class ScanCursors {
   }
 
   /**
-   * Returns how many more times a scan may restart from the beginning, given its cursor, whose position is unknown.
-   * Returns 0 for a cursor that this table has issued and evicted, so that a scan over one connection never returns a
-   * key twice.
+   * Call for a cursor whose position this table does not know. Returns how many more times its scan may restart from
+   * the first key. Returns 0 if this table itself issued the cursor and has since evicted it, because a restart would
+   * repeat keys, and a scan over one connection must never return a key twice.
    */
   restartsLeft(cursor: string): number {
     const number = Number(cursor)

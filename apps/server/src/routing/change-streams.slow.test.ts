@@ -216,8 +216,9 @@ test('a cursor of a directory stays valid while that becomes a cluster and loses
   await cluster.ready()
   isGrowing = false
   await writing
-  // Advance the clock so that `end` is the last change. Writes to different partitions in one millisecond are
-  // unordered, and a new leader's timestamps may be ahead of the clock.
+  // Advance the clock so that the write of the key `end` comes last in the change stream. Otherwise it might not:
+  // writes to different partitions in one millisecond are unordered, and a new leader's timestamps may be ahead of the
+  // clock.
   cluster.advance(10_000)
   expect(await redis.call('SET', 'end', 'end')).toBe('+OK\r\n')
 
@@ -273,6 +274,7 @@ test('another client is answered many times while 1,000 readers catch up, and al
   const all = Promise.all(readers.map((next) => next(count).finally(() => done++)))
   for (; done < readers.length; answered++) await redis.call('GET', 'key0')
   expect(new Set((await all).map((lines) => `${lines.length} ${lines.at(-1)}`)).size).toBe(1)
-  // Readers get about 1,000 changes per event loop turn, and a GET takes two or three turns here.
+  // The server delivers about 1,000 changes per event loop turn, so serving 1,000 readers takes about `count` turns. A
+  // GET takes two or three turns here, so this bound leaves a margin.
   expect(answered).toBeGreaterThan(count / 10)
 })

@@ -149,8 +149,9 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   /**
-   * Waits until committed writes are fsynced on a majority of each partition's replicas. The topology is always
-   * durable, so work that it records as done must be durable first.
+   * Waits until committed writes are fsynced on a majority of each partition's replicas. Call it before recording in
+   * the topology that some work is done. The topology is always fsynced, so after a power loss it could otherwise claim
+   * work whose writes were lost.
    */
   async sync(): Promise<void> {
     const partitions = this.#partitions

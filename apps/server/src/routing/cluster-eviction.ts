@@ -33,8 +33,8 @@ export interface EvictingNode extends Pick<WalkScope, 'reads' | 'onGarbage'> {
 }
 
 /**
- * Asks a member how many bytes its store has written since startup. `bytes` shares the latest database size with that
- * member.
+ * Asks a member how many bytes its store has written since startup. The request also informs the member of the database
+ * size (`bytes`) that the evictor measured last.
  */
 interface WritesRequest {
   readonly about: 'eviction-writes'
@@ -65,11 +65,12 @@ const unresponsiveMsMax = 5000
 const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
 
 /**
- * Implements eviction across a cluster. `NodeEviction` creates one per member, but only one member runs the `Evictor`,
- * which asks each leader to walk (scan) its own keys and polls for the results.
+ * Implements `maxmemory` eviction across a cluster. `NodeEviction` creates one instance per member, but only one member
+ * runs the `Evictor`. The evictor asks each leader to scan its own keys for eviction (a "walk"), and polls for the
+ * results.
  *
- * Leaders delete victims through the journal, so all replicas evict the same keys. A leader whose eviction settings
- * differ from the request's evicts nothing.
+ * Leaders delete the evicted keys through the replicated log, so all replicas evict the same keys. A leader evicts
+ * nothing if its eviction settings differ from those in the request.
  */
 export class ClusterEviction implements EvictionTarget {
   readonly #env: DatabaseEnv
@@ -96,9 +97,9 @@ export class ClusterEviction implements EvictionTarget {
   }
 
   /**
-   * Whether this node runs the cluster's evictor, which is the job of the first available partition's leader. During a
-   * network partition, two nodes may run it. That is harmless, because evicting up to the same threshold twice removes
-   * the same keys.
+   * Whether this node runs the cluster's evictor. That is the job of the leader of the lowest-numbered available
+   * partition. During a network partition, two nodes may run an evictor. That is harmless, because evicting all keys
+   * that rank below the same cut-off twice removes the same keys.
    */
   get runsEvictor(): boolean {
     const { count, node } = this.#partitions
@@ -107,8 +108,8 @@ export class ClusterEviction implements EvictionTarget {
     return false
   }
 
-  // Coordinator side: the `EvictionTarget` methods through which the evictor measures writes and starts the leaders'
-  // scans
+  // Methods for the node that runs the evictor (`EvictionTarget`): measuring how much all members have written, and
+  // asking the leaders to scan their keys
 
   get hasOnlyLru(): boolean {
     return protocolOf(this.#partitions.node.topology!) < gates.evictionRankings.protocol
@@ -121,8 +122,9 @@ export class ClusterEviction implements EvictionTarget {
       const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
       const total = await this.#partitions.callMember<number>(member, request)
       if (total === undefined) return
-      // `total` counts the member's written bytes since its startup, so a decrease means that it has restarted. Its
-      // last writes before the restart are then unknown, so assume `maxmemory` bytes.
+      // `total` counts the bytes that the member has written since its startup, so a decrease means that it has
+      // restarted. How much it wrote between the previous poll and the restart is unknown, so conservatively count
+      // `maxmemory` bytes.
       const added = total - (this.#writtenByMember.get(member) ?? 0)
       this.#writtenBytes += added < 0 ? this.#node.settings.maxmemory : added / replicaCount
       this.#writtenByMember.set(member, total)
@@ -171,8 +173,8 @@ export class ClusterEviction implements EvictionTarget {
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
     if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
-    // Until a rolling upgrade is finished, requests do not say how to rank keys for eviction, and every policy runs as
-    // LRU. So start tracking reads, which LRU needs.
+    // During a rolling upgrade, the request has no `ranking`, and keys are evicted by LRU whatever policy is
+    // configured. LRU needs to know which keys were read, so start tracking reads.
     if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const response: WalkResponse = {}
     const controller = new AbortController()

@@ -185,7 +185,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
       for (const [first, again] of [
         [byToken, byToken],
         [() => byLane(2, 0), () => byLane(2, 1)],
-        // The retry may arrive before the original request.
+        // In this case, the request that is flagged as a retry arrives first, and the original request arrives after
+        // it.
         [() => byLane(3, 1), () => byLane(3, 0)],
       ] as const) {
         const response = await first()

@@ -8,8 +8,8 @@ import { caskade } from '../testing/caskade-process.js'
 import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 /**
- * Sets up a cluster whose first node, which has no `--join`, is down. That node's directory looks as after `kill -9`,
- * with a table and a write-ahead log in its state store.
+ * Sets up a cluster whose founding node (the node started without `--join`) is down. That node's directory looks as
+ * after `kill -9`: the store for its cluster state has an SSTable and a write-ahead log.
  */
 async function withEndedFirst() {
   const nodes = await fixedNodes()
@@ -39,7 +39,8 @@ function change(directory: string, pattern: RegExp, how: (bytes: Buffer) => Buff
 }
 
 /**
- * Returns the offset to corrupt: the middle of the file or, in a log, a byte of the first frame after the header page.
+ * Returns the file offset to corrupt. In a write-ahead log, which is recognised by its size, that is a byte of the
+ * first entry after the header page. In other files it is the middle.
  */
 const middleOf = (bytes: Buffer) => (bytes.length > 1 << 16 ? 4096 + 10 : bytes.length >> 1)
 const faults = {

@@ -10,8 +10,9 @@ export interface DeferrableRequest {
 }
 
 /**
- * Time after which the responding node must finish sorting its memtable in one event loop turn. In release 0.2, writes
- * can arrive faster than incremental sorting handles them.
+ * Time for which a requester keeps retrying while a peer sorts its memtable incrementally for a scan. After that, the
+ * requester makes the peer finish sorting in one event loop turn. A peer on release 0.2 might otherwise never finish,
+ * because writes can arrive faster than it sorts them.
  */
 const incrementalSortMsMax = 15_000
 

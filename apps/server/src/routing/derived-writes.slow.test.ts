@@ -11,7 +11,10 @@ import { testNode } from '../testing/test-node.js'
 const MiB = 1 << 20
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
 
-/** Returns a key so long that the index entries of one `tagged` value take 250 KB. */
+/**
+ * Returns a 4 KB key. Each index entry contains the key, so a value with the 60 tags from `tagged` produces 250 KB of
+ * index entries.
+ */
 const longKey = (i: number): string => `post:{b}:${String(i).padStart(4000, '0')}`
 const tagged = (first: number): string => JSON.stringify({ tags: times(60, (i) => first + i) })
 

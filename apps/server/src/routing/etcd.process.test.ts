@@ -13,7 +13,7 @@ const topologyOf = (node: TestClusterNode) => node.server.partitions!.node.topol
 const problemOf = (node: TestClusterNode) => node.server.partitions!.node.overview!.etcdProblem
 const running = (cluster: TestCluster) => cluster.nodes.find(({ isRunning }) => isRunning)!
 
-/** Kills the leader of the counter, and increments it at another node. */
+/** Kills the leader of the key `n`, and then sends `INCR n` to a surviving node. */
 async function failOver(cluster: TestCluster): Promise<{ killed: TestClusterNode; reply: Promise<string> }> {
   await cluster.ready()
   const killed = cluster.leaderOf('n')

@@ -16,8 +16,8 @@ interface Subscription {
   readonly leader: number
   readonly requestedAtMs: number
   /**
-   * When `hasData` was last set or the subscription was last renewed. This object is removed only some time later, so
-   * `hasData` of a busy queue's key survives the expiry of the subscription.
+   * When `hasData` was last set or the subscription was last renewed. This object is discarded only when that time is
+   * old enough. A busy queue thus keeps its `hasData` prediction even after its subscription has expired.
    */
   usedAtMs: number
   hasData: boolean
@@ -31,11 +31,11 @@ interface KeysMessage {
 }
 
 /**
- * Notifies a cluster node when a collection on which its clients are blocked (as in `BLPOP`) is written at the leader.
- * `LeaderPoller` subscribes, and this class implements both the subscriber's and the leader's side.
+ * Notifies a cluster node when a key on which its clients are blocked (as in `BLPOP`) is written at the key's leader.
+ * `LeaderPoller` subscribes to such keys. This class implements both the subscribing node's side and the leader's side.
  *
- * Subscriptions expire unless renewed, and notifications are only hints. Blocked clients also poll periodically, so
- * nothing is lost if a leader forgets a subscription or dies.
+ * Subscriptions expire unless renewed, and notifications may be lost. Blocked clients also poll periodically, so they
+ * still get their data if a leader forgets a subscription or dies.
  */
 export class KeySubscriptions {
   /** Called when a subscribed key has been written. */
@@ -62,11 +62,11 @@ export class KeySubscriptions {
   }
 
   /**
-   * Subscribes to writes of the keys, or renews the subscriptions that are due.
+   * Subscribes to writes of the keys at their leaders, or renews the subscriptions that are due.
    *
-   * The caller need not wait for the leaders' responses. A command submitted afterwards uses the same connection, so
-   * each write is either seen by that command or notified. A lost connection, a full outbox or a leader change breaks
-   * this guarantee until the next renewal.
+   * The caller need not wait for the leaders' responses. A command that is submitted afterwards travels on the same
+   * connection, so each write is either visible to that command or causes a notification. A lost connection, a full
+   * send buffer or a leader change breaks this guarantee until the next renewal.
    */
   subscribe(keys: readonly string[]): void {
     const partitions = this.#partitions!
@@ -99,8 +99,9 @@ export class KeySubscriptions {
   }
 
   /**
-   * Predicts whether the key's collection has elements, from its latest read, pop or write notification. Returns
-   * `undefined` if that is unknown.
+   * Predicts whether the list, sorted set or other collection at `key` has elements. The prediction is based on this
+   * node's latest read or pop of the key, or on the latest write notification for it. Returns `undefined` if there is
+   * no prediction.
    */
   expectsData(key: string): boolean | undefined {
     if (this.#subscriptions.get(key)?.hasData === true) return true

@@ -7,8 +7,8 @@ import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
 /*
- * Tests requests during the switch from standalone to cluster. When a second node joins, the first has no topology
- * until it has opened its replicated logs.
+ * Tests requests that arrive while a standalone node is becoming a cluster, as when a second node joins it. Until the
+ * node has opened its replicated logs, it is no longer standalone but has no topology yet.
  */
 
 const incr = "return(redis.call('incr',ARGV[1]))"
@@ -58,7 +58,8 @@ async function beforeTopology(node: Node, commands: string[]): Promise<string[]>
   const redis = await redisClient(node)
   const release = await holdTopology(node)
   const replies = redis.all(...commands)
-  // A reply on this later connection shows that the node has received the commands above.
+  // Send PING on a second connection. Its reply shows that the node has also received `commands`, which were sent
+  // earlier.
   await (await redisClient(node)).all('PING')
   expect([node.partitions!.isClustered, node.partitions!.node.topology]).toEqual([true, undefined])
   release()

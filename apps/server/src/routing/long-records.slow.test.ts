@@ -35,7 +35,8 @@ test('no node joins one that has a value of 40 MiB, until the key that the refus
   expect(await add()).toMatchObject({ code: 1, err: expect.stringMatching(refusal) })
   expect([first.partitions!.isClustered, third.partitions!.isClustered]).toEqual([false, false])
   expect((await get(first, 'video')).length).toBe(40 * MiB)
-  // Creating a bucket turns the node into a single-node cluster, which must refuse the join too.
+  // Creating a bucket turns the standalone node into a single-node cluster. The oversized value must still prevent
+  // other nodes from joining.
   expect((await caskade(['bucket', 'put', 'cart:', '--kind', 'strong', '--url', url(0)])).code).toBe(0)
   await expect(start(1, { join: [peer(0)] })).rejects.toThrow(refusal)
   expect(await run(first, 'DEL video')).toBe(':1')
@@ -68,7 +69,8 @@ async function clusterWithLongRecord() {
   const first = await start(0, { logFile, logLevel: 'warn' })
   const { node } = first.partitions!
   const begin = node.beginCluster.bind(node)
-  // Write the record after the check for long records, to simulate a release without that check.
+  // Write the oversized record only after the node has checked that it has no such records. This simulates a cluster
+  // that was formed by a release without that check.
   vi.spyOn(node, 'beginCluster').mockImplementationOnce(() => {
     first.store.putSync(Buffer.from('video'), Buffer.alloc(33 * MiB))
     return begin()

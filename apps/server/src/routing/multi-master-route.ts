@@ -159,8 +159,8 @@ export class MultiMasterRoute {
     requester: Requester,
   ): Promise<WriteResult> {
     const { type, key, conditions } = operation
-    // A deletion may require that the key exists. This is the only condition that needs no leader, because it merely
-    // reports whether there was something to delete.
+    // Multi-master buckets support only one write condition: "the key exists", on a deletion. That condition needs no
+    // leader, because it only decides whether the client is told that there was nothing to delete.
     const mustExist = type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
     const [write] = checkedWrites(mustExist ? { ...operation, conditions: [] } : operation, bucket, quorum)
     const result = await this.write(bucket, key, write!, mustExist)
@@ -198,8 +198,8 @@ export class MultiMasterRoute {
         value: withTag(tag, value),
         expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
       }))
-      // Pass the siblings in `restoredRecord`, which is written instead of the operation's value. The put with an empty
-      // value serves only to trigger the keyspace events.
+      // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
+      // value is still needed, only to trigger the keyspace events.
       const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
       const replaces = mode !== 'add' && write!.context === undefined
       return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]
@@ -221,7 +221,8 @@ export class MultiMasterRoute {
   write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
     const { operation, context, level, w, readsFirst, restoredRecord } = quorumWrite
     const isPut = operation.type === 'put'
-    // A deletion without a causal context would remove no siblings, so read first and delete the siblings found.
+    // A deletion removes only the siblings that its causal context covers. If the client gave no context, read the key
+    // first to obtain one.
     const readsBeforeDelete =
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])

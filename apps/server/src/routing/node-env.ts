@@ -63,8 +63,8 @@ export class NodeEnv implements DatabaseEnv {
   }
 
   /**
-   * The database-wide settings, such as indexes and users. They come from the local store until the node has a
-   * topology. The first topology takes them over.
+   * The database-wide settings, such as indexes and users. A node without a cluster topology reads them from its local
+   * store. When the node becomes a cluster, they are copied into the topology, and are read from there.
    */
   get catalog(): Catalog | undefined {
     return (this.#partitions?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
@@ -95,8 +95,8 @@ export class NodeEnv implements DatabaseEnv {
   readonly remove: DatabaseEnv['remove'] = (range, round) => this.#retryAfterSwitch((env) => env.remove(range, round))
 
   /**
-   * Runs a call that spans several event loop turns. If the node becomes clustered meanwhile, the local store rejects
-   * the rest of the work, so the call is retried on the cluster.
+   * Runs an asynchronous `call` in the current environment. If a standalone node becomes a cluster member during the
+   * call, the local store rejects the remaining work. The call is then repeated in the cluster environment.
    */
   async #retryAfterSwitch<T>(call: (env: DatabaseEnv) => Promise<T>): Promise<T> {
     const env = this.#current

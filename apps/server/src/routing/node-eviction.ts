@@ -66,8 +66,8 @@ export class NodeEviction implements EvictingNode {
     this.#partitions = partitions
     this.#hooks = hooks
     this.onGarbage = hooks.onGarbage
-    // In a cluster, timestamp a read with the next millisecond, so that LRU ranks it as more recent than all writes of
-    // the current millisecond.
+    // This callback timestamps reads for LRU. In a cluster it uses the next millisecond, so that a read ranks as more
+    // recent than every write in the current millisecond.
     this.reads = new RecentReads(store, () =>
       this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
     )
@@ -98,8 +98,8 @@ export class NodeEviction implements EvictingNode {
 
   /**
    * Persists this node's command-line eviction flags as database-wide settings. Flags that switch eviction off are
-   * always stored. Other flags are stored only if they differ from those stored last, so a restart with the same flags
-   * never undoes a CONFIG SET that switched eviction off.
+   * always stored. Other flags are ignored if they are the same as the flags that were stored last. Restarting with
+   * unchanged flags therefore never undoes a CONFIG SET that switched eviction off.
    *
    * A cluster member stores the flags in the background, because it must be able to start while its peers are down.
    */
@@ -175,8 +175,8 @@ export class NodeEviction implements EvictingNode {
     const cluster = this.#cluster
     this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
     if (cluster === undefined) return
-    // Do not evict while this node's command-line eviction flags are waiting to be stored, because they may raise
-    // `maxmemory`.
+    // Do not evict until this node's command-line eviction flags have been stored as the cluster's settings. The flags
+    // may raise `maxmemory`, and the old limit would then evict too many keys.
     const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
     this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
   }

@@ -15,7 +15,10 @@ import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 
-/** Interval at which an index build saves its progress. It is long because each save creates a new topology. */
+/**
+ * Interval at which an index build persists its progress. The interval is long because the progress is stored in the
+ * cluster's topology, so each update is a topology change.
+ */
 const saveProgressEveryMs = 5000
 
 /**

@@ -87,8 +87,8 @@ export async function openRecords(
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
     member = partitions.node
-    // Also fsync the partitions' replicated logs (journals) at the sync interval. Syncing the store alone is not
-    // enough, because after a power loss it keeps only the writes that are in those logs.
+    // Fsync the partitions' replicated logs (journals) at the sync interval too. Fsyncing only the store is not enough,
+    // because after a power loss a write survives only if it is in its partition's log.
     const syncJournals = () => partitions.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
@@ -109,8 +109,8 @@ export async function openRecords(
 }
 
 /**
- * Whether a `clock-behind` event is spurious: a starting member deliberately holds its store's clock back until it
- * knows the cluster time.
+ * Whether this store event is a false `clock-behind` warning. A starting cluster member deliberately keeps its store's
+ * clock behind until it has learned the cluster's time, and that triggers the warning.
  */
 const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
   name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
@@ -137,9 +137,9 @@ function commonOptions(config: NodeConfig): OpenOptions {
 }
 
 /**
- * Whether the configured peer port, which another process is using, is really meant for this node. A node with a custom
- * Redis port but the default peer address is probably the second node on its machine, so the peer port belongs to the
- * first node.
+ * Whether this node should take over its configured peer port once the process that is using the port frees it. False
+ * for a node with a custom Redis port but the default peer address. That is probably a second node on the same machine,
+ * and the peer port belongs to the first node.
  */
 function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
   const defaults = resolveNodeConfig({})
@@ -151,9 +151,9 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
 }
 
 /**
- * Listens on a peer port that was in use at startup, as soon as the port is free. The process that held it may be a
- * cluster member that is shutting down. Its peers can then reach this node, which learns from them that they expect a
- * different member at this address, and then refuses clients.
+ * Waits until the peer port, which was in use at startup, is free, and then listens on it. The previous holder may be a
+ * cluster member that is shutting down, whose peers will keep connecting to this address. This node then learns that a
+ * cluster expects a different member here, and refuses clients.
  */
 function withPeerPortWatch(
   opened: OpenRecords,

@@ -74,8 +74,9 @@ export interface CommandServices {
 /** Default timeout for a request to a peer. */
 const peerTimeoutMs = 1000
 /**
- * Maximum number of operations in a transaction, or in a batch that spans partitions. If another transaction has locked
- * one of the keys, the partitions are locked one after another, which can take 20 seconds for 1,000 keys.
+ * Maximum number of operations in a transaction, or in a batch that spans partitions. The limit is low because of lock
+ * contention: if one key is already locked, a transaction locks its partitions one after another, which can take 20
+ * seconds for 1,000 keys.
  */
 export const transactionKeysMax = 100
 
@@ -133,14 +134,13 @@ export class Partitions {
   readonly count: number
   readonly lanes: ReplyLanes
   /**
-   * How long the commands being submitted have waited since their arrival. A Redis connection sets it only while it
-   * submits commands.
+   * Time since the Redis commands that are now being submitted arrived at this node. A Redis connection sets this field
+   * while it submits commands. At other times it is `undefined`.
    */
   waitedMs: number | undefined
   /**
-   * Whether an earlier command of the submitting Redis connection has timed out twice: it waited past the request
-   * timeout, and then also used up its grace period (`timeoutMsMin`). The connection sets this only while it submits
-   * commands.
+   * Whether an earlier command on the current Redis connection has exceeded both the request timeout and the short
+   * extra time that overdue commands get (`timeoutMsMin`). A connection sets this field only while it submits commands.
    */
   hasTimedOutAgain = false
   readonly requestTimeoutMs: number
@@ -194,8 +194,8 @@ export class Partitions {
   }
 
   /**
-   * The grace period that a command gets even if it has already waited past the request timeout, so that the tail of a
-   * long pipeline still runs.
+   * The minimum timeout for a command. Even a command that has been queued for longer than the request timeout gets
+   * this much time, so that the last commands of a long pipeline can still run.
    */
   get timeoutMsMin(): number {
     return this.requestTimeoutMs / 20
@@ -253,7 +253,10 @@ export class Partitions {
     return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
   }
 
-  /** Whether all nodes can run their share of a scatter-gather job (see `RangeJobs`), and filter the keys of a scan. */
+  /**
+   * Whether the cluster protocol is new enough for each leader to count, delete or index its own keys on request (see
+   * `RangeJobs`), and to filter the keys of a scan.
+   */
   get hasRangeJobs(): boolean {
     return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
   }
@@ -326,8 +329,9 @@ export class Partitions {
   /**
    * Submits one command per partition, and calls `onReply` with each reply. `onReply` must not submit commands.
    *
-   * The promise settles only when all commands have ended, so that none is still waiting to run after a failure. An
-   * uncertain outcome takes precedence over other errors, which would imply that nothing was written.
+   * The promise settles only when all commands have ended, so that no command can start after a failure was reported.
+   * If any command's outcome is unknown, the promise rejects with `CASKADE_UNCERTAIN`, because any other error would
+   * wrongly tell the caller that nothing was written.
    */
   executeEach(
     commands: ReadonlyMap<number, Uint8Array>,

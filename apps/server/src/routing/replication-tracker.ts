@@ -13,8 +13,8 @@ interface ReplicasRequest {
 type ReplicasResponse = ({ number: number; followers: number[] } | null)[]
 
 /**
- * Asks a node to fsync its replicated logs (journals) up to the log sequence number `ticket`, which defaults to their
- * current end.
+ * Asks a node to fsync its replicated logs. `ticket` is the log sequence number (LSN) up to which they must be durable,
+ * and defaults to the end of the logs.
  */
 interface SyncRequest {
   readonly ticket?: number
@@ -36,9 +36,12 @@ export function registerReplicationHandlers({ node, requestHandlers }: Partition
     .set('sync', ({ ticket: lsn }: SyncRequest) => node.strong?.syncJournals(lsn))
 }
 
-/** Which nodes are known to have one partition's writes that the caller is waiting for. */
+/** For one partition, tracks which nodes have the writes whose replication a caller such as WAIT is waiting for. */
 interface PartitionProgress {
-  /** The log index that covers the awaited writes, or 0 until the leader has reported it. */
+  /**
+   * The log index that a replica must reach to have the writes being waited for, or 0 until the leader has reported
+   * that index.
+   */
   number: number
   leader: number
   /** The nodes that have the tracked writes, including the leader. */

@@ -6,9 +6,9 @@ import { decodeLaneCommand, type LaneToken } from '../keyspace/forwarded-command
 /*
  * Idempotency lanes: docs/server/internals.md#commands-in-a-lane
  *
- * A lane lets a node learn the outcome of a command whose leader has died. It carries one command at a time, each with
- * a higher serial than the last. One hidden record per lane therefore suffices, holding the latest serial and that
- * command's outcome.
+ * A lane is a reusable idempotency key, with which a node can learn the outcome of a command whose leader has died. A
+ * lane is used for one command at a time, and each command has a higher serial number than the previous one. So the
+ * partition needs to store only one internal record per lane, with the latest serial number and that command's outcome.
  */
 
 /**
@@ -55,8 +55,9 @@ export class ReplyLanes {
   }
 
   /**
-   * At the leader, runs a command and stores its outcome in the internal record of its lane (idempotency slot). An
-   * empty command is a query instead, and returns the outcome of the earlier command with the same serial number.
+   * Runs a command at the leader, and stores its outcome under the command's reusable idempotency key (its lane). If
+   * the request contains no command, it is a query: it returns the outcome of the earlier command with the same lane
+   * and serial number.
    */
   run(
     store: PartitionStore,

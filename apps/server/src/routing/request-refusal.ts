@@ -11,8 +11,9 @@ export function refusalOf(request: Request, buckets: BucketTable | undefined): R
   const byBucket = buckets && bucketProblem(buckets, request)
   if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
   const { keyCount } = request
-  // The target database's prefix may make a key too long. For a request with a single key, such as MOVE, that is
-  // checked only when `KeyView` writes the key, because the key may not exist and then nothing is written.
+  // A key that is written to another database gets that database's prefix, which may make it too long. For a single-key
+  // command such as MOVE, do not check that here, because the key may not exist, and then nothing is written. `KeyView`
+  // checks the length when it writes the key.
   const database = (keyCount > 1 && request.targetDatabase) || request.database
   for (let i = 0; i < keyCount; i++) {
     const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
@@ -29,7 +30,10 @@ export const bucketAt = (buckets: BucketTable, keys: KeyList, index: number): Mu
     ? undefined
     : buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
 
-/** Returns the reason why a request cannot use its multi-master keys, if there is one. Only database 0 has buckets. */
+/**
+ * Returns an error message if the request has keys in a multi-master bucket but is not supported there, otherwise
+ * `undefined`. Only Redis database 0 has buckets.
+ */
 function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
   if (request.database && request.targetDatabase !== 0) return undefined
   let first: MultiMasterBucket | undefined

@@ -65,8 +65,9 @@ test('a node that has missed more than the journals keep gets only that, from en
     return response.body.items.flatMap((item: { value?: string }) => item.value ?? [])
   }
   await expect.poll(bucketValues, pollOptions).toEqual(Array(200).fill('new'))
-  // Check that no snapshot was sent: a snapshot would have rewritten all unchanged keys too, raising the store's
-  // sequence number much further. The margin allows for one replay of the log entries since the last checkpoint.
+  // Check that the returning node got no snapshot. A snapshot would rewrite the unchanged keys too, and so raise the
+  // store's sequence number far beyond the number of missed writes. The margin of 11,000 allows for one replay of the
+  // log entries since the last checkpoint.
   expect(storeOf(3).stats().sequence - before).toBeLessThan(hotWrites + 11_000)
   await expect.poll(() => backlogs.filter((path) => existsSync(path)), pollOptions).toEqual([])
 })

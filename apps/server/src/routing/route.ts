@@ -16,8 +16,8 @@ import type { OperationsRequest } from './request.js'
 export type Consistency = 'strong' | 'session' | 'eventual'
 
 /**
- * The outcome of a list of operations. `version` is `undefined` if the last write may have been in a different
- * partition from the one that ran the command.
+ * The outcome of a list of operations. `version` is the record version that the last write got. It is `undefined` if
+ * that write may have gone to a different partition from the one that executed the operations.
  */
 export interface OperationsResult extends Omit<OperationsOutcome, 'version'> {
   readonly version: number | undefined
@@ -48,7 +48,8 @@ export interface KeyObserver {
   /** Reports that a database is flushed without per-key events. `undefined` means all databases. */
   flushed(database: number | undefined): void
   /**
-   * Reports an evicted key. `isDirect` is true if the deletion bypassed the replicated log, as on a standalone node.
+   * Reports an evicted key. `isDirect` is true on a standalone node, where the key was deleted directly in the store
+   * instead of through a replicated log.
    */
   evicted?(key: Uint8Array, isDirect: boolean): void
 }
@@ -98,8 +99,8 @@ export interface Route {
   /** Returns which node leads the partition of this stored key. `none` means that there is no live leader. */
   leaderOf(key: Uint8Array): 'self' | 'other' | 'none'
   /**
-   * Confirms the expiry of a key that has expired in the local store. Resolves to true only if no earlier write can
-   * still extend its TTL.
+   * Call for a key that has expired in the local store. Resolves to true only if the expiry is final, which means that
+   * no write that is already in flight can still extend the key's TTL.
    */
   confirmExpired(key: Uint8Array): Promise<boolean>
 }

@@ -197,7 +197,10 @@ export class Router {
     return (await this.#readStrong([key], quorum, requester, false))[0]
   }
 
-  /** Reads a key again, with its members, after `read` has found a collection there. See `readWithMembers`. */
+  /**
+   * Reads a collection, such as a hash or a list, together with its elements. Call it after `read` has shown that the
+   * key holds a collection. See `readWithMembers`.
+   */
   async readMembers(key: Buffer): Promise<Entry | undefined> {
     const { partitions } = this
     if (partitions?.isClustered !== true) return readWithMembers(this.store, key)

@@ -39,8 +39,8 @@ export async function runOnce(
   isScript = false,
 ): Promise<Uint8Array> {
   const { runtime } = partitions
-  // A transaction runs in the partition of its idempotency token, so give the token a hash tag for one of the keys'
-  // partitions.
+  // A transaction is executed in the partition to which its idempotency token hashes. Prefix the token with a hash tag,
+  // so that this is a partition that holds one of the command's keys.
   const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
   const name = runtime.uniqueName()
   let token = Buffer.from(tagOf(partitions, home) + name)
@@ -66,9 +66,11 @@ export async function runOnce(
         return runtime.sleep(50)
       })
     if (response === undefined) continue
-    // An empty reply means that the command ran, but its reply was too long to store.
+    // The no-op that queries the outcome returns an empty reply if the original command ran, but its reply was too long
+    // to store.
     if (response.reply.length === 0) break
-    // The no-op's own reply is one byte, and every Redis reply is longer, so a longer reply is the original command's.
+    // The no-op that queries the outcome returns the original command's stored reply if that command ran, and otherwise
+    // a single byte. Every Redis reply is longer than one byte.
     if (response.reply.length > 1) return Uint8Array.from(response.reply)
     if (isScript && !shouldGiveUp()) return runOnce(partitions, keys, command, shouldGiveUp, true)
     throw partitionError('unavailable')

@@ -15,7 +15,8 @@ test('a token knows what was seen of each partition, or more, and stays short', 
     expect(text.length).toBeLessThan(300)
     for (const [each, least] of seen) expect(new SessionToken(text).of(each)).toBeGreaterThanOrEqual(least)
   }
-  // The bound for a partition that was never observed stays below the newest versions.
+  // Partition 1000 was never observed, so the token reports the version that all unlisted partitions share. That
+  // version must stay below the newest version that was observed.
   expect(new SessionToken(text).of(1000)).toBeLessThan(2 ** 48 + 99)
 })
 

@@ -6,11 +6,12 @@ const digits = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digitsMax = 11
 
 /**
- * Records which versions a client has seen, for session consistency. `StrongRoute` parses it from each request, and
- * returns the updated token in the response.
+ * Records the newest version that a client has seen in each partition, for session consistency. `StrongRoute` parses
+ * the token from each request, and returns the updated token in the response.
  *
- * It holds the versions of some partitions, and one upper bound for all others. The text form is
- * `other,partition-version,…`, with all numbers in base 36.
+ * To stay short, the token lists the versions of only some partitions. For all other partitions it has one shared
+ * version, which is at least as new as anything that the client has seen in them. The text form is
+ * `shared,partition-version,…`, with all numbers in base 36.
  */
 export class SessionToken {
   #others = 0
@@ -38,8 +39,8 @@ export class SessionToken {
   }
 
   /**
-   * Serialises the token, listing only the partitions with the newest versions. The newest remaining version becomes
-   * the bound for all other partitions.
+   * Serialises the token. Only the `partitionsMax` partitions with the newest versions are listed individually. All
+   * other partitions share one version, the newest among them.
    */
   toString(): string {
     const versions = this.#versions

@@ -201,8 +201,8 @@ export class StandaloneRoute implements Route {
       })
       return true
     } catch (error) {
-      // The range deletion must also delete the affected index entries, and those deletions do not fit into one write
-      // batch.
+      // A range deletion must also delete the secondary index entries of its keys. A `LimitError` means that those
+      // deletions do not fit into one write batch.
       if (error instanceof LimitError) return false
       throw error
     }
@@ -237,7 +237,10 @@ const listRangeOf = ({
   keysOnly,
 })
 
-/** Returns a sequence number at which the store had no records in databases 1 to 15, or `undefined` if it has some. */
+/**
+ * Checks that Redis databases 1 to 15 are empty. Returns the store's sequence number at the time of that check, or
+ * `undefined` if one of them has a record.
+ */
 function* onlyDatabaseZeroAt(store: Store): Steps<number | undefined> {
   let sequence: number | undefined
   // Repeat the check if writes arrived during it. A repeat is fast, because only those new writes must be sorted in the

@@ -93,8 +93,9 @@ test('a cluster with another password does not stop a node', async () => {
 })
 
 /**
- * Simulates a member built from commit 8381557 (protocol 5). It sends its proof of the secret on a `question`
- * connection, but hangs up without a proof on a `commands` connection that reaches the wrong node.
+ * Connects to `port` like a cluster member built from commit 8381557 (protocol 5). On an identity check (purpose
+ * `question`), that member proves that it knows the cluster secret. On a `commands` connection, it hangs up without a
+ * proof if it has reached the wrong node.
  */
 async function callWithProtocol5(port: number, purpose: 'commands' | 'question', secret = ''): Promise<void> {
   const head = Buffer.from([...Buffer.from('CPH1'), 5, 5, purpose === 'question' ? 2 : 0, 0])

@@ -6,8 +6,9 @@ import type { Logger } from '../log.js'
 const fileName = 'STRANGER'
 
 /**
- * Manages the `STRANGER` marker file, which records that a cluster expects a different member at this node's peer
- * address. While the marker is set, the node refuses all clients, even after a restart.
+ * Manages the marker file `STRANGER`. The file means that this node has the peer address of some cluster's member, but
+ * is not that member, for example because its data directory was wiped. While the file exists, the node refuses all
+ * clients, even after a restart.
  */
 export class StrangerFile implements StrangerMark {
   /** An explanation of why the node refuses clients, with a remedy, or `undefined` if it serves them. */

@@ -32,8 +32,8 @@ import type { Consistency, OperationsResult, Requester, Route } from './route.js
 import { SessionToken } from './session-token.js'
 
 /**
- * Size budget for the values in the first round of a batch read, divided among its partitions. Records that do not fit
- * are then fetched one by one.
+ * Maximum total size of the values that a batch read fetches with its initial requests, one per partition. The limit is
+ * divided among those partitions. Records that do not fit are then fetched one by one.
  */
 const batchBytesMax = 4 * 1024 * 1024
 const ownerKeys = rangeUnder(hiddenPrefix(hiddenSpace.owner))
@@ -52,8 +52,9 @@ interface ScatterRead {
 }
 
 /**
- * Stores one partition's reply. `entries` holds the records for a leading part of `indexes`, and the rest are marked as
- * missing.
+ * Adds one partition's reply to the batch read. `indexes` are the positions of that partition's keys in the batch. If
+ * the reply was cut short by its size limit, the keys without an entry are added to `read.missing`, to be fetched
+ * later.
  */
 function addEntries(read: ScatterRead, indexes: readonly number[], entries: readonly (Entry | undefined)[]): void {
   for (let i = 0; i < entries.length; i++) {
@@ -73,13 +74,14 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
  */
 export class StrongRoute implements Route {
   /**
-   * Maximum time for which a command may block the event loop. The node has to renew its leader leases, which last 500
-   * ms.
+   * Maximum time for which a command may block the event loop. It is well below the 500 ms that a leader lease lasts,
+   * so that the node can renew its leases in time.
    */
   readonly runMsMax = 200
   readonly messageBytesMax = relayedBytesMax
   /**
-   * The bulk deletions that this node is running for `@caskade/client`, which keeps each one's lease alive by polling.
+   * The bulk deletions that this node is running on behalf of the client library `@caskade/client`. Each deletion has a
+   * lease, which the client must keep renewing by polling.
    */
   readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
   readonly #partitions: Partitions
@@ -288,8 +290,9 @@ export class StrongRoute implements Route {
   }
 
   /**
-   * Fetches the versions of stored keys for WATCH, keyed by `keyName`. For a missing key, it also fetches the version
-   * of the key's mark, a virtual key that reveals whether the key was created and deleted in between.
+   * Fetches the versions of stored keys for WATCH, keyed by `keyName`. A missing key has no version that could reveal
+   * that it was created and deleted again before EXEC. So for a missing key, the result also includes the version of a
+   * virtual key (its mark), which changes when the key is written.
    */
   async watch(keys: readonly Uint8Array[]): Promise<Map<string, number>> {
     const versions = new Map<string, number>()
@@ -303,9 +306,9 @@ export class StrongRoute implements Route {
       Array.from(indexesByPartition, async ([partition, indexes]) => {
         const partitionKeys = indexes.map((index) => keys[index]!)
         const found = await fetchVersions(partition, partitionKeys)
-        // A mark is a virtual key whose version reveals writes to a missing key. Request marks only for missing keys,
-        // because each one makes the leader inspect all later writes. Changes before this second read need not be
-        // detected, because WATCH has not replied yet.
+        // To detect writes to a missing key, WATCH needs the version of a virtual key, called its mark. Each mark makes
+        // the leader inspect all later writes, so request marks in a second read, and only for the missing keys. Writes
+        // between the two reads need not be detected, because WATCH has not replied yet.
         const missing = partitionKeys.filter((_, at) => found[at] === 0)
         if (missing.length === 0) return
         this.#markKey ??= markKeys(this.#partitions.count)
@@ -379,7 +382,10 @@ export class StrongRoute implements Route {
       : 'none'
   }
 
-  /** Confirms the expiry with a read at the leader, because such a read waits for uncommitted writes. */
+  /**
+   * Checks that a locally expired key is also missing at its leader. A read at the leader waits for uncommitted writes
+   * to the key, so it sees any write in flight that extends the TTL.
+   */
   confirmExpired(key: Uint8Array): Promise<boolean> {
     return this.#versions(this.#partitionOfKey(key), [key]).then(
       ([version]) => version === 0,

@@ -22,7 +22,7 @@ export class Traffic {
   readonly latencies = new CommandStatistics(kindNames.length)
   httpErrors = 0
   #keys: KeySample[] = []
-  /** Mean number of operations per sample. */
+  /** Sampling interval: on average, the key of one in this many operations is sampled. */
   #interval = 1
   #untilSample = 1
   /** Number of operations since the last `takeKeys`, estimated from the samples. */
@@ -38,7 +38,7 @@ export class Traffic {
     return --this.#untilSample <= 0
   }
 
-  /** Records a sampled operation. Pass `undefined` if the operation has no key. */
+  /** Records the key of an operation that `shouldSample` has selected. Pass `undefined` if the operation has no key. */
   sample(key: Uint8Array | undefined): void {
     if (key !== undefined && key.length <= sampledKeyBytesMax)
       this.#keys.push({ key: Buffer.from(key), weight: this.#interval })

@@ -44,14 +44,16 @@ export class UserCatalog {
     this.#onChange = onChange
     const { env, partitions } = router
     env.onChange((catalog) => onChange(catalog?.users ?? []))
-    // Restrict the default user during a join only if there is a separate cluster secret, because a cluster without one
-    // cannot have ACL users.
+    // While a node joins a cluster, it does not know the cluster's ACL users yet, so it restricts the default user.
+    // That is needed only with a separate cluster secret, because a cluster without such a secret cannot have ACL
+    // users.
     if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
   }
 
   /**
-   * Restricts the default user while this node joins a cluster. Otherwise commands would wait for the join, and then
-   * run with permissions that the cluster may not grant.
+   * Limits the default ACL user to connection and status commands until this joining node has received the cluster's
+   * users. Otherwise a command would pass the ACL check, wait for the join, and then run although the cluster's ACL may
+   * forbid it.
    */
   async #join(partitions: Partitions): Promise<void> {
     this.#onChange([defaultUserWhileJoining])
@@ -83,8 +85,8 @@ export class UserCatalog {
   async change(edit: UsersEdit): Promise<void> {
     const { env, partitions } = this.#router
     const isClustered = partitions?.isClustered === true
-    // Try the edit first, so that an invalid or empty change does not create the first catalog (persisted database-wide
-    // settings), which older releases cannot read.
+    // Do a dry run of the edit first. A real change creates the catalog (the persisted database-wide settings) if there
+    // is none yet, and older releases cannot read a catalog. An invalid or empty change should not cause that.
     const preview = this.#checked(edit, this.users)
     if (preview.length === 0 && this.users.length === 0 && !isClustered) return
     // Always write a change, even if it seems to have no effect, because this node's copy of the users may be stale.

@@ -3,8 +3,9 @@ import type { RequestError } from '../keyspace/request-error.js'
 
 const firstCount = 16
 /**
- * Target for how much longer than the quickest batch a write batch may take. Batches grow below this time and shrink
- * above twice this time, so that leaders can still renew their leases.
+ * Target duration of a write batch, after subtracting the duration of the fastest batch so far. The batch size grows
+ * while batches take less than this target, and shrinks if they take more than twice as long, so that leaders can still
+ * renew their leases.
  */
 const stepMs = 100
 
@@ -17,7 +18,10 @@ export class WriteSteps {
   readonly #runtime: Runtime
   readonly #countMax: number
   #count = firstCount
-  /** Duration of the quickest write batch so far, which approximates the fixed network and disk latency. */
+  /**
+   * Duration of the fastest write batch so far. It serves as an estimate of the network and disk latency that every
+   * batch has, whatever its size.
+   */
   #quickestMs = Number.POSITIVE_INFINITY
 
   constructor(runtime: Runtime, countMax = Number.POSITIVE_INFINITY) {

@@ -12,8 +12,8 @@ const leaderMsMax = 200
  */
 const untimedPages = 1024
 /**
- * A request counts as large if it accesses more B-tree pages than this, plus `pagesPerArgument` per argument. All large
- * requests in one event loop turn share a single time limit.
+ * Threshold for the B-tree page accesses of one request, raised by `pagesPerArgument` for each argument. All requests
+ * that exceed the threshold in the same event loop turn share one time limit, instead of getting one each.
  */
 const manyPages = 4096
 const pagesPerArgument = 4
@@ -46,7 +46,10 @@ export class LeaderBudget {
   #earlierPages = 0
   #pagesAtLastCheck = 0
   #startMs = 0
-  /** Start time of the first request in this event loop turn that exceeded `manyPages`, or 0 if there is none. */
+  /**
+   * Start time of the first request in this event loop turn that accessed more B-tree pages than the threshold
+   * `manyPages`, or 0 if there is none. All such requests share a time limit that counts from this time.
+   */
   #turnStartMs = 0
 
   /**

@@ -108,9 +108,9 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
       '1',
       'list',
     ]
-    // Cover both ways in which the version of a rolled-back write can be assigned again. A standalone node numbers its
-    // writes consecutively, so its next write reuses the version. A leader gives the same version to all commands
-    // within one millisecond.
+    // A later write can get the same record version as the rolled-back write, in two ways, and the loop covers both. A
+    // standalone node numbers its writes consecutively, so its next write reuses the version. A leader gives the same
+    // version to all commands within one millisecond.
     for (const between of [[], ['SET a 1']]) {
       const replies = await pipeline(client, undone, ...between, 'EXPIRE list 1000', 'LINDEX list 0')
       expect([replies[0], replies.at(-1)]).toEqual([expect.stringContaining('invalid expire time'), filling[0]])
@@ -118,8 +118,8 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
   })
 })
 
-// Commands that are submitted together should take at most an eighth of the request timeout, which for 16 commands
-// allows 468.75 ms each.
+// A connection submits only as many commands together as it expects to finish within an eighth of the request timeout.
+// So 16 commands are submitted together only if each is expected to take at most 468.75 ms.
 test.each([
   [468, 1],
   [469, 2],

@@ -8,8 +8,8 @@ const collectionsMax = 32
 const changedBytesMax = 256 << 10
 
 /**
- * Whether consecutive commands may coalesce their writes in a `WriteGroup`. They may not while the change history or
- * keyspace notifications are on, because both are derived from the individual writes.
+ * Whether consecutive commands may coalesce their writes in a `WriteGroup`. They may not while the change history
+ * (change log) or keyspace notifications are enabled, because both must see each command's writes separately.
  */
 export function mayGroup(
   { notifications }: { readonly notifications: { readonly isOn: boolean } },

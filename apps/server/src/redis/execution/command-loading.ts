@@ -96,8 +96,9 @@ export function runLoaded(
 }
 
 /**
- * Calls `run` at a leader, with B-tree pages loaded asynchronously: after a page cache miss, `loader` makes the request
- * run again. A nested call belongs to the outer request.
+ * Calls `run`, which executes a request on a partition's leader, so that it does not block on reading B-tree pages from
+ * disk. If a page is not cached, `loader` reads it asynchronously, and the whole request runs again later. A nested
+ * call just calls `run`, because the outer call already handles page loads.
  */
 export function withPageLoads<T>(node: CommandHost, loader: RecordLoader | undefined, run: () => T): T {
   const { loads } = node.collections.cache

@@ -139,7 +139,8 @@ function reject(session: Session, command: Command | undefined, message: string,
 function enqueue(session: Session, command: ServerCommand, args: CommandArguments, out: ReplyWriter): Outcome {
   const { node } = session
   const transaction = session.transaction!
-  // EXEC cannot wait for a command that has only `runAsync`.
+  // Also reject commands that have only an asynchronous handler (`runAsync`), because EXEC runs its queued commands
+  // synchronously.
   if (command.flagNames.includes('no_multi') || (command.run ?? command.runOnKeys) === undefined) {
     return reject(session, command, 'ERR Command not allowed inside a transaction', out)
   }
@@ -190,8 +191,8 @@ function runAsync(
     session.runningRead = { command, args: own }
   return pending.catch(fail).then((reply) => (later) => {
     session.runningRead = undefined
-    // The recorded run time includes the time for which the command yielded to other clients, because its own client
-    // was waiting then too.
+    // Record the whole elapsed time as the command's run time, including the pauses in which other clients were served.
+    // The command's client had to wait during those pauses too.
     addRunTime(node, command, started)
     const at = later.length
     try {

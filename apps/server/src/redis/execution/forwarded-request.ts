@@ -31,8 +31,8 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
     const args = new CommandArguments()
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
-    // CASKADE.READ and CASKADE.WRITE (which have a `recordSpec`) can run only at a leader, because their replies
-    // contain the versions of their writes.
+    // CASKADE.READ and CASKADE.WRITE (which have a `recordSpec`) cannot be offloaded from the leader to a worker
+    // thread, because their replies contain the record versions that the leader assigns to their writes.
     if (command === undefined || !isForwarded(node, command) || command.recordSpec !== undefined) return undefined
     commands.push({ command, args, database })
   }

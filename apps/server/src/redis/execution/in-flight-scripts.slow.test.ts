@@ -104,7 +104,8 @@ test('a lane tells the reply of its latest command, and a command that is asked 
   expect([...(await send(2))]).toEqual([laneState.notRun])
   expect(`${await send(2, 'INCR', 'a')}`).toMatch(/^-ERR/)
   expect([...(await send(1))]).toEqual([laneState.unknown])
-  // A command that only reads is reported as not run, so it may run again.
+  // The outcome of a read-only command is not stored. A later query for it therefore answers `notRun`, which allows the
+  // command to be sent again.
   expect(`${await send(3, 'GET', 'a')}`).toBe('$1\r\n1\r\n')
   expect([...(await send(3))]).toEqual([laneState.notRun])
   await client.last(`SET a ${'x'.repeat(70_000)}`)

@@ -44,8 +44,8 @@ export class InFlightScripts implements Asker {
   readonly #partitions: Partitions
   readonly #scripts: InFlightScript[] = []
   /**
-   * Number of requests to each partition's leader that have not been answered yet. Partitions are counted separately,
-   * because one partition's scripts may be held back until another's have finished.
+   * Number of unanswered requests, by partition. Each partition is counted and recovered separately, because the
+   * scripts for one partition may be unable to finish until those for another partition have finished.
    */
   readonly #pendingCounts = new Map<number, number>()
   /** Partitions in which a script's response was a failure, so that `#resume` must query its outcome or resend it. */

@@ -49,10 +49,10 @@ const pooledBytesMax = 32 << 10
 /**
  * Reorder buffer for one connection's replies in a cluster. Replies arrive in any order, and are sent in command order.
  *
- * `RespConnection` owns the buffer, and `submitCommand` reserves a reply slot for each command that must wait. Commands
- * that ran locally write their replies to `out`, from where `hold` moves them into one held buffer. A reply that
- * arrives later replaces its slot's range of that buffer, which may be empty. When every slot is filled, `writeAll`
- * emits all replies and resets the state.
+ * `RespConnection` owns the buffer. `submitCommand` reserves a position (a reply slot) for each command whose reply is
+ * not final yet. A command that runs on this node writes its reply to the shared writer `out`, and `hold` moves such
+ * replies to `#held`. If a reply for a slot arrives later, it replaces whatever the command wrote locally. Once all
+ * slots are answered, `writeAll` emits the replies and resets the state.
  */
 export class PartitionReplies implements Asker {
   readonly client: number
@@ -62,19 +62,20 @@ export class PartitionReplies implements Asker {
   #bytes = 0
   readonly #out: ReplyWriter
   /**
-   * Offset in the reply writer `out` from which the method `hold` moves replies into this reorder buffer. Earlier bytes
-   * stay in `out`.
+   * Offset in the shared reply writer `out` at which the replies begin that may have to wait for pending commands. The
+   * method `hold` moves the bytes from this offset on into this reorder buffer, and leaves earlier bytes in `out`.
    */
   heldFrom = 0
   #held: ByteWriter | undefined
   /**
-   * The reply of each pending command, by reply slot. An entry is empty if the reply is instead in `#held`, the buffer
-   * for the replies of commands that ran locally. This array and `#bounds` are reused, so they may have entries beyond
-   * `nextSlot`.
+   * The reply of each submitted command, indexed by its position in the pipeline (its reply slot). An empty entry means
+   * that the command ran on this node, and that its reply is in `#held`. This array and `#bounds` are reused, so they
+   * may have stale entries from `nextSlot` on.
    */
   readonly #replies: Uint8Array[] = []
   /**
-   * Four numbers per slot: the start and end of its range in `#held`, and the start and end of its reply in `#replies`.
+   * Four byte offsets for each submitted command. The first two delimit the reply that it wrote locally, in `#held`.
+   * The other two delimit the reply that arrived later, within the command's buffer in `#replies`.
    */
   readonly #bounds: number[] = []
   nextSlot = 0
@@ -84,16 +85,22 @@ export class PartitionReplies implements Asker {
   readonly #splits = new Map<number, SplitCommand>()
   /** Slots whose replies CLIENT REPLY suppresses. */
   readonly #suppressedSlots = new Set<number>()
-  /** Keys of the transactions in flight: see `reserve`. */
+  /**
+   * The keys of this connection's transactions in flight. `reserve` makes a later transaction wait if it uses one of
+   * these keys.
+   */
   readonly #reserved = new Set<string>()
   #pendingCount = 0
-  /** The latest command for each key in a multi-master bucket, by the key's hash. */
+  /**
+   * This connection's most recent command on each multi-master key, by the key's hash. The next command on the same key
+   * starts only after that command has ended.
+   */
   readonly lastByKey = new Map<number, QuorumRun>()
   /** Whether later commands must wait until all pending replies have arrived. */
   hasBarrier = false
   /**
-   * The only partition to which the connection may submit further commands until the pending replies have arrived, or
-   * -1 for any partition. It is set after a script that may use undeclared keys.
+   * While a script that may use undeclared keys is in flight, the partition of that script, otherwise -1. Until the
+   * pending replies have arrived, the connection may submit further commands only to this partition.
    */
   onlyPartition = -1
   #deferred: { readonly slot: number; readonly begin: () => void } | undefined
@@ -129,17 +136,17 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Whether transactions are in flight that have registered their keys with `reserve`. If so, later commands may be
-   * submitted only through `reserve` too.
+   * Whether this connection has transactions in flight whose keys were registered with `reserve`. If so, a further
+   * command may start only if it is also a transaction that `reserve` accepts.
    */
   get hasReserved(): boolean {
     return this.#reserved.size > 0
   }
 
   /**
-   * Reserves keys for a transaction, and returns whether that transaction may start now. Transactions are not ordered
-   * with other commands. So one may start only if all of the connection's commands in flight are transactions that have
-   * reserved other keys.
+   * Returns whether a transaction on `keys` may start now, and if so registers those keys as in use. A transaction can
+   * overtake other commands, or be overtaken. To keep the pipeline's order, it may start only if all of the
+   * connection's commands in flight are transactions on other keys.
    */
   reserve(keys: readonly string[]): boolean {
     const reserved = this.#reserved
@@ -167,14 +174,18 @@ export class PartitionReplies implements Asker {
     return slot
   }
 
-  /** Counts a reply that is already final in `out`. It needs no slot, and does not trigger `complete`. */
+  /**
+   * Counts a command that has already written its final reply to the reply writer `out`. Nothing is awaited for that
+   * command, so it gets no entry in this reorder buffer, and does not trigger the `complete` callback.
+   */
   addImmediate(): void {
     this.#immediateCount++
   }
 
   /**
-   * Call before sending `out`. If any command has a slot in this reorder buffer, moves the local replies from `out` to
-   * `#held`, so that all replies are later sent together.
+   * Call before sending the reply writer `out` to the socket. If this reorder buffer has commands, the replies that
+   * were written to `out` from `heldFrom` on must not be sent yet. They are moved to `#held`, and later sent together
+   * with the awaited replies.
    */
   hold(): void {
     const out = this.#out
@@ -201,8 +212,8 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Declares that the next reply slots belong to the parts of one command that was split by partition. The merged reply
-   * is sent in slot `replaced`.
+   * Declares that a command was split into one part per partition, and that the next entries (reply slots) of this
+   * reorder buffer are for the replies of those parts. Their merged reply is sent at position `replaced`.
    */
   split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextSlot): void {
     this.#splits.set(replaced, { merge, parts, writes, first: this.nextSlot })
@@ -245,14 +256,15 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Writes all replies to `out` in command order, and clears the reply slots. `written` is called after each reply,
-   * except the replies of commands that ran locally, which are copied from `#held`. `errors` receives the error
-   * replies, including those that CLIENT REPLY suppresses.
+   * Writes all replies to `out` in command order, and empties this reorder buffer. `written` is called after each reply
+   * that arrived asynchronously, but not after replies that commands wrote locally. `errors` receives every error
+   * reply, even if CLIENT REPLY suppresses it.
    */
   writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out
     const replies = this.#replies
-    // From here on, the connection's output accounts for the memory of the replies.
+    // Stop counting the replies towards this buffer's memory, because they now count towards the connection's output
+    // buffer.
     this.#releaseBytes()
     let heldAt = 0
     for (let slot = 0; slot < this.nextSlot; slot++) {

@@ -26,9 +26,9 @@ const replyBytesMax = 64 << 10
  * Runs adjacent collection commands of a pipeline in one `WriteGroup`, which coalesces their writes. `runGroup` and
  * `submitGroup` use it.
  *
- * A command that throws ends the group, and is left out of it. If the group itself fails, it has no effect and no
- * replies. Either way the commands then run individually, so a failure recurs in a single command, which gets its own
- * error reply.
+ * If a command throws, the group ends before that command. If writing the group fails, all its commands and replies are
+ * discarded. In both cases the caller then runs the affected commands individually, so that the error becomes the reply
+ * of the command that causes it.
  */
 export class PipelineGroup {
   /** Number of commands that have run in the group. The arrays below are reused, and may be longer. */
@@ -129,8 +129,8 @@ export class PipelineGroup {
   }
 
   /**
-   * Records the group's statistics and MONITOR lines. Call once it is certain that the commands will not run again on
-   * this node. The time for the group's write is charged to the last command.
+   * Records statistics and MONITOR lines for the commands whose writes were just coalesced. Call once it is certain
+   * that they will not run again on this node. The time of the coalesced write counts towards the last command.
    */
   account(session: Session, pipeline: Pipeline, first: number): void {
     const { node } = session

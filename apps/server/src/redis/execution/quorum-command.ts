@@ -14,7 +14,10 @@ import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
 /* Scratch objects that all commands share. Their contents are valid only during one call. */
 const args = new CommandArguments()
 const request = new CommandRequest()
-/** Shared reply buffer, limited to twice the 12 MiB that a multi-master command may read. */
+/**
+ * Reply buffer that all multi-master commands share. Its size limit of 24 MiB is twice the amount that a multi-key
+ * command may read.
+ */
 const out = new ReplyWriter(24 << 20)
 
 /**

@@ -145,8 +145,9 @@ function readAtLeader(
   out: ReplyWriter,
   now: Now,
 ): boolean {
-  // Use the normal path for other databases, whose keys are prefixed, and for keyspace notifications, which wait for
-  // the leader's response.
+  // Skip this fast path for databases other than 0, because their keys are stored with a prefix. Also skip it while
+  // keyspace notifications are on, because those are published only once the leader has responded to a submitted
+  // command.
   if (request.database !== 0 || node.notifications.isOn) return false
   if (request.keyStart(0) === request.keyEnd(0)) return false
   // This fast path cannot wait for a collection's B-tree pages to be read from disk.
@@ -234,9 +235,11 @@ function readLocalReplica(
 }
 
 /**
- * Submits a command with keys in several partitions as a transaction, or in parts if it has too many keys for one.
- * Transactions are not ordered with each other. So CASKADE.READ, CASKADE.WRITE and commands with `merge` run
- * concurrently only if their keys differ, and any other command runs alone.
+ * Submits a command whose keys are in several partitions as a transaction. If it has too many keys for a transaction,
+ * it is split by partition instead.
+ *
+ * Transactions can overtake each other. So CASKADE.READ, CASKADE.WRITE and splittable commands (those with `merge`) run
+ * concurrently only if their keys differ. Any other command runs with nothing else in flight on its connection.
  */
 function submitMultiPartition(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { router } = session.node
@@ -329,7 +332,8 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
   const isSilent = session.beginSubmitted(command, args)
   if (keyCount > 1) replies.hasBarrier = true
-  // Split commands such as MGET and DEL, because they may also have keys in strong buckets.
+  // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it into one
+  // command per destination.
   if (keyCount > 1 && command.merge !== undefined) {
     submitParts(session, request, replies, isSilent)
     return true

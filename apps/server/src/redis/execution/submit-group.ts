@@ -15,8 +15,9 @@ const request = new CommandRequest()
 const noReply = new Uint8Array()
 
 /**
- * Maximum total argument size of commands whose writes are coalesced, so that they can always be forwarded together to
- * another leader.
+ * Maximum total argument size of pipelined commands that share one replicated log entry. If the leader changes before
+ * the commit, the commands are forwarded to the new leader as one request, and this limit keeps that request small
+ * enough.
  */
 const argumentBytesMax = 256 << 10
 
@@ -31,9 +32,9 @@ function partitionOf(session: Session, args: CommandArguments): number {
 }
 
 /**
- * Runs up to `countMax` adjacent commands as one replicated log entry of a partition that this node leads. The first
- * command must be a write. If the leader changes before the commit, the commands run at the new leader like an EXEC.
- * Returns `undefined` if no command has run.
+ * Runs up to `countMax` adjacent pipelined commands as one replicated log entry of a partition that this node leads.
+ * The first command must be a write. If the leader changes before the commit, the commands are forwarded together, and
+ * the new leader runs them as it would a MULTI/EXEC block. Returns `undefined` if no command has run.
  */
 export function submitGroup(
   session: Session,

@@ -13,14 +13,16 @@ import type { PartitionReplies } from './partition-replies.js'
 /* Submits scripts that may use undeclared keys: see scripts/undeclared-keys.ts. */
 
 /**
- * Maximum number of commands in flight together with a script that may use undeclared keys. If the script needs another
- * partition, the leader returns it unexecuted, along with all commands pipelined after it.
+ * Maximum number of commands in flight on a connection after a script that may use undeclared keys. If such a key is in
+ * another partition, the leader sends the script back unexecuted, and with it all the commands pipelined after it. This
+ * limit bounds how many commands are sent back.
  */
 const pipelinedMax = 256
 
 /**
- * Whether a command for partition `destination` may be pipelined after a script that its leader may return unexecuted
- * because of undeclared keys.
+ * Whether a command for the partition `destination` may be submitted while a script that may use undeclared keys is
+ * still in flight. The command must go to the script's partition, and fewer than `pipelinedMax` commands may be in
+ * flight.
  */
 export const mayFollow = ({ onlyPartition, count }: PartitionReplies, destination: number): boolean =>
   destination === onlyPartition && count < pipelinedMax
@@ -43,8 +45,8 @@ export function submitAsTransaction(
   }
   const { runtime, timeoutMs } = partitions
   let deadlineMs: number | undefined
-  // Start the timeout only after a failure, because a script that was offloaded to a worker thread may already have run
-  // for a long time by then.
+  // Start the timeout for recovering the reply at the first call, which happens only after a failure. If it started at
+  // submission, a long script in a worker thread could have used it up before the failure.
   const shouldGiveUp = (): boolean => {
     deadlineMs ??= runtime.nowMs() + timeoutMs
     return session.closed || runtime.nowMs() >= deadlineMs
@@ -56,9 +58,9 @@ export function submitAsTransaction(
 }
 
 /**
- * Returns the response handler (`Asker`) for a script that is submitted as an ordinary command, encoded in `bytes`. If
- * the leader returns the script unexecuted because it uses other partitions, the handler resubmits it as a transaction.
- * Also restricts which commands may follow the script.
+ * Returns the response handler (`Asker`) for a script, encoded in `bytes`, that is sent to a single partition. If the
+ * script turns out to use keys of other partitions, the leader sends it back unexecuted, and the handler resubmits it
+ * as a transaction. If that is foreseeable, this function also limits which commands may be pipelined after the script.
  *
  * This fallback is needed at every cluster protocol version, and even without a topology, because the leader may have a
  * newer topology when the script runs.
@@ -77,8 +79,9 @@ export function withTransactionFallback(
   const keepsOrder = mayUseOtherPartitions(node, script, command, args)
   if (keepsOrder) {
     replies.onlyPartition = partition
-    // Under an older cluster protocol, a leader that returns the script unexecuted would still run the commands
-    // pipelined after it, so send none.
+    // A leader sends a script back unexecuted if the script needs another partition. Before cluster protocol 7, the
+    // leader still runs the commands pipelined after it, which would reorder them. So in that case, submit no further
+    // command until the script has its reply.
     replies.hasBarrier = protocolOf(member.topology ?? {}) < gates.handBack.protocol
   }
   const request = new CommandRequest().reset(session, command, args)
@@ -87,7 +90,9 @@ export function withTransactionFallback(
     answered(slot, outcome, reply) {
       if (outcome !== 'ok' || !needsTransactionReply.equals(reply)) return replies.answered(slot, outcome, reply)
       if (script !== undefined) node.scripts.cache.spanning.add(script)
-      // Static analysis missed an undeclared key. Later commands may have run, so the script must not run after them.
+      // The script uses a key of another partition, which the analysis of its source did not predict. Later pipelined
+      // commands may therefore have run already. Resubmitting the script would reorder it, so report that it has not
+      // run.
       if (!keepsOrder) return replies.answered(slot, 'unavailable', reply)
       // Decode the arguments again, because the connection has reused the original object.
       request.args = new CommandArguments()

@@ -31,8 +31,9 @@ export function runInDatabase(
   if (listed > 1)
     prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
   const before = reads.arePlain
-  // Skip checksum reverification only if the data that is read cannot be written back. A script may write what it
-  // reads, and the commands in a `WriteGroup` share their open collections with later writes.
+  // A read may skip checksums that were verified before, but only if its data is never written to the store again. That
+  // rules out scripts, which may write what they read. It also rules out commands whose writes are coalesced
+  // (`WriteGroup`), because later commands write the pages that they have read.
   reads.arePlain =
     command.isPlainRead && !node.scripts.isRunning && !(command.joinsGroup === true && context.collections.group.isOpen)
   try {
@@ -86,8 +87,8 @@ function runInView(
 }
 
 /**
- * The arguments of `runNext`, set by `runAtomically`. A shared object is used instead of a closure, because a closure
- * per write would account for a tenth of a cluster's allocations.
+ * The arguments for the next call of `runNext`, set by `runAtomically`. Passing them in this shared object avoids
+ * allocating a closure for each write. Those closures would make up a tenth of all allocations in a cluster.
  */
 const next = {} as {
   node: CommandHost

@@ -18,8 +18,8 @@ import type { CommandHost } from './command-host.js'
 const keysPerPage = 32
 
 /**
- * Whether this whole-keyspace command can run inside a script or an EXEC: it must be a read, in a cluster with one
- * partition.
+ * Whether this is a whole-keyspace command, such as KEYS, that a leader can run inside a script or an EXEC. The command
+ * must only read, and the cluster must have a single partition, so that one leader has all keys.
  */
 export const listsAtLeader = ({ partitionCount }: CommandHost, { isWholeKeyspace, isWrite }: Command): boolean =>
   isWholeKeyspace === true && !isWrite && partitionCount === 1
@@ -68,7 +68,8 @@ function scanWithPendingWrites({ store, collections }: CommandHost, view: Partit
   const isLive = ({ expiresAt }: Entry) => expiresAt === 0 || expiresAt > view.nowMs
 
   /**
-   * Merges stored and pending records. Reading a pending key also makes the reply wait until that write is committed.
+   * Merges the store's records with the writes that have not been applied to the store yet. If the scan reads such a
+   * write, the command's reply is delayed until that write is committed.
    */
   function* merged(range: ScanOptions): Generator<Entry | undefined> {
     const direction = range.reverse === true ? -1 : 1

@@ -67,8 +67,9 @@ export interface ClientListRequest {
 }
 
 /**
- * When other nodes list this node's clients, each id is increased by the node's number times this constant. CLIENT KILL
- * ID on those nodes then cannot close an unrelated connection.
+ * Size of each node's range of client ids in a cluster-wide CLIENT LIST. A client of another node is shown with the id
+ * `node number * idsPerNode + local id`. Passing that id to CLIENT KILL ID therefore cannot close an unrelated local
+ * connection.
  */
 const idsPerNode = 1e10
 

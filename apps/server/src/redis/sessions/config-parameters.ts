@@ -75,8 +75,8 @@ function ignoredParameter(name: string, first: number): Parameter {
  */
 export class ConfigParameters {
   /**
-   * Set while the node must not serve clients. All commands get this error, except those that describe the node or set
-   * up a connection.
+   * The error reply for clients while the node must not serve data, otherwise `undefined`. Commands that only describe
+   * the node or set up a connection still run.
    */
   refusal: string | undefined
   readonly #parameters: readonly Parameter[]
@@ -171,7 +171,7 @@ export class ConfigParameters {
         get: () => String(slowLog.entriesMax),
         set: {
           min: 0,
-          // The length is capped, because an entry may need several kilobytes.
+          // Cap the number of slow log entries, because each entry may need several kilobytes.
           max: 10_000,
           apply: (value) => {
             slowLog.entriesMax = value

@@ -12,8 +12,8 @@ export class Monitors {
   isOn = false
   readonly #readers = new Set<Receiver>()
   /**
-   * The MONITOR lines of the commands inside a script or an EXEC, buffered while this class's `watch` method runs that
-   * script or EXEC.
+   * While a script or an EXEC is running, buffers the MONITOR lines of the commands inside it. The `watch` method sends
+   * the lines afterwards.
    */
   #held: Buffer[] | undefined
   #heldBytes = 0

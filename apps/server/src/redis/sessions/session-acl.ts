@@ -79,8 +79,9 @@ function exceedsPermissions(session: Session): boolean {
 export function closeForbidden(sessions: Iterable<Session>, locked: ReadonlySet<User>): void {
   for (const session of [...sessions]) {
     const isLocked = session.authenticated && locked.has(session.user)
-    // If a connection disables or deletes its own user, it still gets its reply. After disabling, it also stays open,
-    // so that it can enable the user again.
+    // A connection that has just disabled or deleted its own user still gets the reply to that command. If the user was
+    // deleted, the connection is then closed. If the user was only disabled, the connection stays open, so that it can
+    // enable the user again.
     if (isLocked && session.changesUsers) session.closeAfterReply ||= session.user.isDeleted
     else if (isLocked || exceedsPermissions(session)) session.link.kill()
   }

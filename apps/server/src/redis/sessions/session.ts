@@ -193,8 +193,8 @@ export class Session {
   runningRead: Pick<QueuedCommand, 'command' | 'args'> | undefined
   transaction: Transaction | undefined
   /**
-   * The version of each watched key (as stored, in latin1) at the time of WATCH. A negative value marks a missing key:
-   * see `watchedVersionIn`.
+   * The version of each watched key (as stored, in latin1) at the time of WATCH. For a missing key, `watchedVersionIn`
+   * gives a negative number that changes if the key is written.
    */
   watched = new Map<string, number>()
   watchedBytes = 0
@@ -204,9 +204,9 @@ export class Session {
   replyMode: 'on' | 'off' | 'skipNext' | 'skip' = 'on'
   closeAfterReply = false
   /**
-   * Whether the client connected before the node began to reject the commands of all clients (see
-   * `ConfigParameters.refusal`). As a Sentinel, the node may have told that client that it is the master, so the
-   * connection is closed after its first rejected command.
+   * Whether the client connected before the node began to refuse all clients (see `ConfigParameters.refusal`). Such a
+   * connection is closed after its first refused command. The node also answers Redis Sentinel queries, and may have
+   * told this client earlier that it is the master.
    */
   predatesRefusal = false
   /** Whether the latest command was postponed: it had no effect and no reply, and must run again soon. */
@@ -269,9 +269,9 @@ export class Session {
   }
 
   /**
-   * How durable this connection's writes are known to be in each partition (a `writeState`), for WAIT and WAITAOF. If
-   * the session began on a standalone node, all partitions start as `acknowledged`, because its earlier writes may be
-   * in any of them.
+   * The known durability (a `writeState`) of this connection's writes, by partition, for WAIT and WAITAOF. If the
+   * connection was opened while the node was standalone, its earlier writes may be in any partition. All partitions
+   * then start in the least durable state, `acknowledged`.
    */
   get writeStates(): Uint8Array {
     this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(

@@ -40,7 +40,10 @@ const abandonedMs = 2000
  */
 export class BucketChanges {
   readonly #partitions: Partitions
-  /** The changes that this node is currently finishing, keyed by the epoch in which they began (`since`). */
+  /**
+   * The bucket creations and deletions that this node is currently completing, keyed by the topology epoch in which
+   * each one began (`since`).
+   */
   readonly #finishing = new Map<number, Promise<void>>()
   #cancelTimer: Cancel | undefined
   /**
@@ -75,7 +78,8 @@ export class BucketChanges {
   async delete(prefix: string): Promise<void> {
     const bucket = await this.#finishPendingChange(prefix)
     if (bucket === undefined) throw noSuchBucket(prefix)
-    // Check for keys before blocking requests, so that the usual failure, a non-empty bucket, disturbs no client.
+    // Check that the bucket is empty before starting the deletion, which makes all requests to the bucket fail. The
+    // usual mistake, deleting a non-empty bucket, then disturbs no client.
     if (isMultiMaster(bucket)) await this.#refuseMultiMasterKeys(bucket, true)
     await this.#step({ step: 'delete', prefix })
     if ((await this.#finishPendingChange(prefix)) !== undefined) throw bucketChangingError(bucket)
@@ -161,7 +165,8 @@ export class BucketChanges {
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
       await this.#awaitPropagation()
-      // Report the error, unless another node has committed the bucket's creation or deletion in the meantime.
+      // Creating or deleting the bucket has failed on this node. Throw the error, unless another node has meanwhile
+      // completed that same change.
       if ((this.#bucketWithPrefix(prefix) === undefined) === isNew) throw error
       return
     }
@@ -186,7 +191,7 @@ export class BucketChanges {
   }
 
   /**
-   * Waits until all members have adopted the topology that blocks requests to the bucket. After that, none of them
+   * Waits until all members have adopted the topology that marks the bucket as being deleted. After that, no member
    * acknowledges a write to the bucket.
    */
   #fenceMembers({ since: epoch, multiMaster: bucket }: MultiMasterBucket): Promise<void> {
@@ -213,8 +218,8 @@ export class BucketChanges {
   #hasAdopted({ epoch, bucket }: AdoptionRequest): boolean {
     const { node } = this.#partitions
     if ((node.topology?.epoch ?? 0) < epoch) return false
-    // A node counts as blocking writes to the bucket only once the topology is durable. Otherwise a restart could bring
-    // back the earlier topology, which allows them.
+    // When a bucket is being deleted, confirm only once the topology that forbids writes to it is durable on this node.
+    // Otherwise a restart could bring back the earlier topology, which allows those writes.
     return (
       bucket === undefined || (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
     )

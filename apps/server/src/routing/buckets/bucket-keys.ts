@@ -9,8 +9,8 @@ import type { Partitions } from '../partitions.js'
 interface BucketKeysRequest extends DeferrableRequest {
   readonly about: 'bucket-keys'
   /**
-   * The requester's topology epoch. Only a node with the same epoch responds, because only then does it hold the
-   * expected partitions.
+   * The requester's topology epoch. A node responds only if it has the same epoch, because otherwise it may not hold
+   * the partitions that the requester expects it to hold.
    */
   readonly epoch: number
   readonly prefix: string

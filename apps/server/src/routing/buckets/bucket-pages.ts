@@ -43,8 +43,8 @@ const timeoutMsMin = 1000
 /** Time after a failed request during which a member is queried only if no other replica can be used. */
 const failedMemberBackoffMs = 5000
 /**
- * Maximum factor by which the number of partitions that are scanned together grows from one request to the next, while
- * they yield few keys.
+ * A bucket scan starts with one partition, and covers more partitions per request while it finds too few keys to fill a
+ * page. This is the maximum factor by which that number of partitions grows from one request to the next.
  */
 const widthGrowthFactor = 4
 

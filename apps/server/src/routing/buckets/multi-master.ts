@@ -37,8 +37,8 @@ type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
 /**
- * Size limit for the siblings of one key. They must fit into one message, even after replicas have accepted siblings
- * independently.
+ * Maximum total size of one key's siblings (concurrent values). The limit is low enough for the record to fit into one
+ * peer message, even after merging the siblings that several replicas have accepted independently.
  */
 const valuesBytesMax = 4 << 20
 
@@ -146,18 +146,19 @@ export class MultiMaster {
 
 function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
   const expiresAt = requested || (ttlMs && clock.now() + ttlMs)
-  // Called for its side effect: the store's clock records the expiry, so that it persists its time for the next start.
+  // The result is unused. The call registers the expiry time with the store's clock, which then persists the current
+  // time when needed, so that a restart cannot revive the expired record.
   if (expiresAt) clock.hasExpired(expiresAt)
   return expiresAt
 }
 
 /**
- * Removes the siblings that have expired by the store's clock, which never goes backwards. The replicas check expiry
- * against the machine's clock, which may have been set back.
+ * Removes expired siblings from a read result, using the store's expiry clock, which never goes backwards. The replicas
+ * have already checked expiry, but against the system clock, which may have been set back.
  */
 function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
-  // The key may be missing because it has just expired. Reading the store's clock advances it, and it never goes back,
-  // so the key stays expired even if the machine's clock is set back.
+  // The key may be missing because it has just expired. `clock.now()` makes the store's expiry clock remember the
+  // current time. That clock never goes backwards, so the key stays expired even if the system clock is set back.
   if (result.status === 'notFound') clock.now()
   if (result.status !== 'ok') return result
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)

@@ -33,7 +33,8 @@ export interface QuorumRequest {
   /** Whether a write without a causal context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
   /**
-   * Runs the command on the latest sibling of each key, possibly several times. Returning false discards the writes.
+   * Runs the command against `store`, which holds each key's newest value (the latest of its siblings). It is called
+   * again if the request is retried. Returning false discards the command's writes.
    */
   body(store: CommandStore): boolean
   /** Called when the request has succeeded. Exactly one of `succeeded` and `failed` is called, once. */
@@ -60,12 +61,12 @@ const hasSiblings = failure(
 )
 
 /**
- * Executes one multi-master request: reads its keys at a quorum, runs the command locally, and writes the results at a
- * quorum. `MultiMasterRoute` creates one instance per request.
+ * Executes one request in multi-master (leaderless) buckets: reads its keys at a quorum, runs the command locally, and
+ * writes the results at a quorum. `MultiMasterRoute` creates one instance per request.
  *
- * Blind writes skip the read where possible. Writes that are rejected because of concurrent writers are retried after a
- * new read. Side effects such as keyspace events run only on success. Keys are not written atomically, so a partial
- * failure is reported as `CASKADE_UNCERTAIN`.
+ * A write that does not depend on the old record skips the read where possible. Writes that are rejected because of
+ * concurrent writers are retried after a new read. Side effects such as keyspace events run only on success. The keys
+ * are not written atomically, so a failure after some keys were written is reported as `CASKADE_UNCERTAIN`.
  */
 export class QuorumRun {
   readonly #partitions: Partitions
@@ -87,8 +88,8 @@ export class QuorumRun {
   #hasEnded = false
 
   constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
-    // If this node has not yet learned the cluster's time from its peers, fall back to the system clock, before any TTL
-    // is computed.
+    // Multi-master requests must work without peers. So if this node has not yet learned the cluster's time from its
+    // peers, make it use the system clock. This must happen before any expiry time is computed.
     partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
@@ -114,7 +115,8 @@ export class QuorumRun {
     this.#readBytes = 0
     for (const fetched of keys) {
       const { bucket, key } = fetched
-      // Even a blind write must read if it replaces siblings, because it needs their causal context.
+      // Skip the read for a plain overwrite, unless the write must replace the key's siblings (concurrent values). In
+      // that case, the read supplies the causal context that covers them.
       if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
       this.#pendingCount++
       this.#partitions.multiMaster.submitRead(bucket, key, options, this.#deadlineMs, (result) =>
@@ -135,7 +137,8 @@ export class QuorumRun {
     fetched.isWritten = false
     if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()
-    // Once some keys are written, the command must not run again, so retry only the rejected writes.
+    // This read was for a retry. If some of the command's keys are already written, the command must not run again, so
+    // resend only the writes that were rejected.
     else if (this.#hasWritten) for (const refused of this.#refused!.splice(0)) this.#write(refused)
     else this.#run()
   }
@@ -220,9 +223,9 @@ export class QuorumRun {
   }
 
   /**
-   * Retries an expiry change whose version condition failed, because the replica that accepts the write had a different
-   * record than the read quorum. If failures persist, one retry reads all replicas, so that read repair makes them
-   * agree.
+   * Retries a TTL change, which is a write that is conditional on the version that was read. The condition has failed,
+   * because the replica that checked it had a different version than the read quorum. After repeated failures, one
+   * retry reads all replicas, so that read repair makes them agree.
    */
   #rewrite(): void {
     this.#error = ++this.#rewrites < rewritesMax ? undefined : contended

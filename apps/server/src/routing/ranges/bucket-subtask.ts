@@ -15,8 +15,8 @@ const pageBytesMax = 1 << 20
 /** Maximum number of concurrent deletions. It is limited because client requests queue behind them. */
 const deletionsPerStep = 256
 /**
- * Size of the partition number at the start of a progress cursor. A cursor is the partition (u16, big-endian) followed
- * by the stored key, so that cursors sort in scan order.
+ * Size in bytes of the partition number in a bucket scan's position. A position is the partition (u16, big-endian)
+ * followed by the stored key, so that positions sort in scan order.
  */
 const partitionBytes = 2
 
@@ -83,8 +83,8 @@ export class BucketSubtask {
       lt: lt === undefined ? undefined : keyOf(lt),
       limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
       bytesMax: pageBytesMax,
-      // A bulk deletion queries all live replicas, so that it also finds values that a quorum might miss, as after a
-      // write at the consistency level `one`.
+      // For a bulk deletion, scan all live replicas instead of a quorum. A quorum could miss a value that few replicas
+      // have, such as a value written at the consistency level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
         : { detail: 'metadata', queriesAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
@@ -102,9 +102,9 @@ export class BucketSubtask {
    */
   async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
     for (let remaining = found; remaining.length > 0; ) {
-      // Wait until the job's coordinator has renewed the lease with a new poll. If this node has just resumed from
-      // suspension, its lease only seems valid, and it may have scanned keys that were written after the bulk deletion
-      // ended.
+      // Before deleting, wait for a fresh lease renewal from the node that coordinates the bulk deletion. If this
+      // machine was suspended, the lease may look valid although the bulk deletion has long ended. The scan may then
+      // have found newer keys, which must not be deleted.
       await this.#lease.confirm()
       const changed: ListedKey[] = []
       for (let at = 0; at < remaining.length; at += deletionsPerStep) {

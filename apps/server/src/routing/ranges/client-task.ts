@@ -2,8 +2,8 @@ import type { TaskRound, Tasks } from '@caskade/engine/internal'
 
 /**
  * Runs a client's key count or bulk deletion as a task that is visible in the node's status, and resolves to the number
- * of keys processed. Errors go only to the client, because the task is never retried and would stay in the state
- * `failing`.
+ * of keys processed. An error is thrown to the caller but hidden from the task scheduler. The task is never retried, so
+ * the status would otherwise keep showing it as `failing`.
  */
 export async function asClientTask(
   tasks: Tasks,

@@ -20,11 +20,11 @@ export interface CountedKeys extends KeySelection {
 
 /** Callbacks through which the caller of a key count or bulk deletion follows its progress and cancels it. */
 export interface RangeWatcher {
-  /** Returns false to cancel the work, which then fails with an error. */
+  /** Returns false to cancel the count or bulk deletion, which then fails with an error. */
   readonly isWanted?: () => boolean
   /**
-   * Awaited before a leader starts each piece of the count or deletion, so that `isWanted` then gives an up-to-date
-   * answer. See `RangeJob.confirm`.
+   * Refreshes the state on which `isWanted` bases its answer. It is awaited each time before a leader starts on another
+   * portion of the keys. See `RangeJob.confirm`.
    */
   readonly confirm?: () => Promise<void>
   /** Called with the number of keys processed since the previous call. */

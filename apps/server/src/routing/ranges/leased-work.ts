@@ -2,19 +2,22 @@ import type { Cancel, Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
 /**
- * Time after the last poll response at which the requester can be sure that the remote work's lease has expired. It
- * allows for clock rates that deviate by 10 % in each direction.
+ * How long a requester must wait after a node's last response to a poll, to be sure that the node's lease has expired.
+ * It exceeds the lease duration to allow for clock rates that deviate by 10 % in each direction.
  */
 export const leaseWaitMs = 2500
-/** Time without a poll from the requester after which this node forgets the work and its result. */
+/**
+ * Time after which this node discards a leased task and its result, if the requester has stopped polling for that task.
+ */
 const forgetMs = 10_000
 
 export interface Lease {
   readonly id: string
   readonly isValid: () => boolean
   /**
-   * Waits for proof that the requester still wants the work. The proof is a poll that carries a lease renewal token
-   * (handle) which was issued after this call. Also resolves when the lease has expired.
+   * Waits for proof that the requester still wants this task. Each poll by the requester echoes a token (handle) from
+   * the previous response, so the proof is a poll whose token was issued after this call. Also resolves when the lease
+   * has expired.
    */
   readonly confirm: () => Promise<void>
 }
@@ -25,7 +28,10 @@ interface WorkEntry<Result> {
   result?: Result
   validUntilMs: number
   polledAtMs: number
-  /** The pending `confirm` calls, each with the time at which it began. */
+  /**
+   * The `Lease.confirm` calls that are waiting for the requester's next poll. Maps the callback that resolves each call
+   * to the time at which the call began.
+   */
   readonly unconfirmed: Map<() => void, number>
   endLongPoll?: () => void
 }
@@ -36,21 +42,21 @@ export interface PollResponse<Result> {
    * issued.
    */
   readonly handle: string
-  /** The work's result. Absent while the work is running. */
+  /** The result of the polled task. Absent while that task is still running. */
   readonly result?: Result | undefined
 }
 
 /**
- * Runs work for a remote requester, which keeps the work's lease alive by polling. `RangeJobs` uses it for subtasks,
- * and `StrongRoute` for clients' clears.
+ * Runs tasks for a remote requester, which keeps each task's lease alive by polling. `RangeJobs` uses it for the pieces
+ * of a scatter-gather job, and `StrongRoute` for bulk deletions that clients request.
  *
- * Each response carries a handle with the work's id and this node's monotonic time. A poll extends the lease from the
- * time in its handle, not from its arrival. So a delayed message cannot revive abandoned work, and the requester knows
- * when the lease has expired. An expired lease is never renewed.
+ * Each response carries a token (handle) with the task's id and this node's monotonic time, and the next poll sends it
+ * back. The lease is extended from the time in that token, not from the poll's arrival. So a delayed poll cannot revive
+ * an abandoned task, and the requester knows when the lease has expired. An expired lease is never renewed.
  */
 export class LeasedWork<Result extends object> {
   readonly #runtime: Runtime
-  /** The work by id, least recently polled first. */
+  /** The leased tasks by id, least recently polled first. */
   readonly #entries = new Map<string, WorkEntry<Result>>()
 
   constructor(runtime: Runtime) {
@@ -73,8 +79,9 @@ export class LeasedWork<Result extends object> {
   }
 
   /**
-   * Renews the work's lease, and returns the handle for the next poll and any result. A result is returned only once.
-   * Returns `undefined` if `handle` was issued by another process, or if its work has been forgotten.
+   * Renews the lease of the task that the token `handle` identifies. Returns the token for the next poll and, if the
+   * task has finished, its result. A result is returned only once. Returns `undefined` if another process issued
+   * `handle`, or if the task has been discarded.
    */
   poll(handle: string): PollResponse<Result> | undefined {
     const [id = '', issuedAt] = handle.split(' ')

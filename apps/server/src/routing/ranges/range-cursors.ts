@@ -4,7 +4,7 @@ interface Cursor {
   /** The last key processed in the partition, as a latin1 string. Such strings sort in byte order. */
   after: string
   isRunning: boolean
-  /** Total time that the job has spent on failed attempts in this partition since it last made progress there. */
+  /** Total time spent on failed attempts to process this partition, since the last attempt that made progress in it. */
   failedMs: number
 }
 
@@ -29,9 +29,10 @@ export class RangeCursors {
   }
 
   /**
-   * Starts one subtask (a short piece of the job) per idle leader, covering those of the leader's partitions that are
-   * furthest behind in key order. The subtask ends at the key that the leader's next-slowest partitions have reached.
-   * Partitions taken over from another leader thus catch up, and then share one scan with the rest.
+   * Plans the next piece of work (a subtask) for each idle leader. A subtask covers those of the leader's partitions
+   * that have made the least progress in key order. It stops at the key that the next-slowest of the leader's
+   * partitions has reached. Partitions that were taken over from another leader thus catch up, and can then share one
+   * scan with the others.
    */
   begin(leaderOf: (partition: number) => number, isBusy: (leader: number) => boolean): Map<number, SubtaskBounds> {
     const subtasks = new Map<number, { partitions: number[]; after: string; until: string | undefined }>()

@@ -31,7 +31,10 @@ export interface ClearQuorum {
 
 export interface SubtaskBucket extends ClearQuorum {
   readonly prefix: string
-  /** The epoch of a topology that contains the bucket. */
+  /**
+   * The epoch of a topology that contains the bucket. A node with an older topology fails the request, because it may
+   * not know the bucket yet.
+   */
   readonly epoch: number
 }
 
@@ -68,7 +71,7 @@ export interface SubtaskPoll {
 export interface SubtaskResult {
   /** Number of keys that were counted or written. */
   readonly count: number
-  /** The partitions whose keys have all been processed up to `last`. */
+  /** The partitions in which all requested keys up to the key `last` have been processed. */
   readonly completed: readonly number[]
   /** The last key processed. Absent if the subtask reached the end of the ranges. */
   readonly last?: string | undefined
@@ -77,8 +80,8 @@ export interface SubtaskResult {
 }
 
 /**
- * Wraps a command so that it runs only on the node that holds the subtask `id`, and only while the subtask's lease is
- * valid.
+ * Wraps a command so that it runs only under the lease `id`. The leader rejects the command unless it is itself running
+ * the piece of a scatter-gather job (subtask) with that id, and the lease is still valid.
  */
 export function encodeLeased(id: string, command: Uint8Array): Uint8Array {
   const writer = new ByteWriter(3 + id.length + command.length)

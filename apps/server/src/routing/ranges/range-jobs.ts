@@ -41,8 +41,8 @@ export interface RangeJob {
    */
   readonly isWanted?: (() => boolean) | undefined
   /**
-   * Brings the result of `isWanted` up to date. It is awaited before the first poll of each subtask (a leader's piece
-   * of the job), which starts that subtask.
+   * Refreshes the state on which `isWanted` bases its answer. The coordinating node awaits it each time before it tells
+   * a leader to start another piece of the job.
    */
   readonly confirm?: (() => Promise<void>) | undefined
 }
@@ -50,15 +50,22 @@ export interface RangeJob {
 export interface RangeProgress {
   /** Number of keys processed since the previous report. */
   readonly count: number
-  /** The key, possibly empty, up to which all partitions are complete, or `undefined` if the job is done. */
+  /**
+   * The key up to which the job has processed all partitions. It may be empty at the start, and is `undefined` once the
+   * job is done.
+   */
   readonly last: Uint8Array | undefined
 }
 
-/** The coordinator's state that all subtasks of a job share. */
+/**
+ * The state of one scatter-gather job on the node that coordinates it. All pieces of the job (subtasks) that are sent
+ * to leaders share it.
+ */
 interface JobState extends Pick<RangeJob, 'confirm'> {
   readonly isWanted: () => boolean
   /**
-   * Time until which a leader that returned no result may still hold a valid lease, and so may still be deleting keys.
+   * Time until which a leader may still be deleting keys for this job, although the coordinating node has given up
+   * waiting for its result. By this time, that leader's lease has expired.
    */
   leasedUntilMs: number
 }
@@ -76,13 +83,13 @@ const unresponsiveMsMax = 5000
  */
 const writeTimeouts = 6
 /**
- * A scatter-gather job that has already run for a long time may retry a failing partition for equally long, up to this
- * limit.
+ * Upper limit on the extended retry time of a scatter-gather job. To protect the progress of a long job, a failing
+ * partition may be retried for as long as the job had run before the failure, but for no longer than this.
  */
 const failureTimeoutMsMax = 60_000
 /**
- * Maximum time after a forwarded multi-master write's deadline at which a replica may still accept it, because of clock
- * skew.
+ * A replica may still accept a forwarded multi-master write for this long after the write's deadline, because the
+ * nodes' clocks may differ by this much.
  */
 const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
@@ -91,9 +98,10 @@ const unavailable = (): RequestError => partitionError('unavailable')
  * Runs scatter-gather jobs over key ranges: counts, bulk deletions (clears), garbage collection and index maintenance.
  * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
  *
- * As the coordinator, it hands each leader subtasks of about a second and polls for their results. As a leader, it runs
- * such subtasks under a lease. A deletion in a strong bucket executes only while its lease is valid and the node has
- * led the partition without interruption, so it cannot remove data that is written after the job has ended.
+ * The node that starts a job coordinates it: it sends each leader pieces of about a second of work (subtasks), and
+ * polls for their results. A leader runs each subtask under a lease, which those polls renew. In a strong bucket, a
+ * leader deletes keys only while its lease is valid and it has led the partition without interruption. So a deletion
+ * cannot remove data that is written after the job has ended.
  */
 export class RangeJobs implements SubtaskHost {
   readonly partitions: Partitions
@@ -124,8 +132,9 @@ export class RangeJobs implements SubtaskHost {
   // Coordinator side: splitting a job into subtasks for the leaders, and polling for their results
 
   /**
-   * Maximum time from the start of a key's deletion in a multi-master bucket until it may still take effect. The expiry
-   * of the job's lease cannot stop a deletion that is already waiting at another replica.
+   * Maximum time for which a key's deletion in a multi-master bucket may still take effect after it was sent. A bulk
+   * deletion's lease does not bound this time, because its expiry cannot stop a deletion that is already waiting at
+   * another replica.
    */
   get lateDeletionMs(): number {
     return this.partitions.requestTimeoutMs + lateWriteMs
@@ -142,8 +151,8 @@ export class RangeJobs implements SubtaskHost {
   }
 
   /**
-   * Runs a job, and yields its progress whenever a leader has finished a subtask. Whether a bulk deletion succeeds or
-   * fails, it ends only when no leader holds a lease for it any more.
+   * Runs a scatter-gather job, and yields its progress whenever a leader has finished a piece of it. A bulk deletion
+   * returns or throws only once every leader has finished, or has lost the lease that allows it to delete keys.
    */
   async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
     const { partitions } = this
@@ -177,8 +186,9 @@ export class RangeJobs implements SubtaskHost {
         lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
       count += result.count
-      // Each partition may fail only for a limited time. Count at most one request timeout of this subtask's duration
-      // as failed time, because a long subtask has done useful work for most of its duration.
+      // The job gives up on a partition that has been failing for too long. If this piece of the job (subtask) has
+      // failed, count at most one request timeout towards that limit, because a long subtask did useful work for most
+      // of its duration.
       const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
@@ -238,8 +248,8 @@ export class RangeJobs implements SubtaskHost {
         : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
-      // When polling this node itself, poll again without a pause if the response has a new handle (lease renewal
-      // token). The subtask may be waiting in `Lease.confirm`, which needs a poll with a newly issued handle.
+      // Pause between polls, except when this node is polling itself and has received a new lease renewal token
+      // (handle). The polled work may be blocked in `Lease.confirm` until a poll returns that token.
       const hasSameHandle = response === undefined || response.handle === handle
       if (response !== undefined) [handle, respondedAtMs] = [response.handle, runtime.nowMs()]
       if (!isLocal || hasSameHandle) await runtime.sleep(pauseMs)

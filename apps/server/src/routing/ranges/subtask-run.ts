@@ -22,7 +22,10 @@ export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batch
 export interface SubtaskHost {
   readonly partitions: Partitions
   readonly limits: typeof subtaskLimits
-  /** Removes the B-tree pages that deleted collections have left behind. See `Collector.collect`. */
+  /**
+   * Removes the orphaned B-tree pages of deleted collections. Each of `ownerKeys` is the key of an internal record that
+   * identifies one collection's pages. See `Collector.collect`.
+   */
   collect(ownerKeys: readonly Uint8Array[], round: TaskRound): Promise<void>
   /** Deletes one multi-master key that a scan has found. See `MultiMasterRoute.deleteListed`. */
   deleteListed(
@@ -49,9 +52,9 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
 })
 
 /**
- * Whether a leader's piece of a job (a subtask) may be retried after this error. A bulk deletion with an uncertain
- * outcome may be retried only if it ran under a lease at the leader. Without a lease to stop it, the first try could
- * still delete keys after the client has got its reply.
+ * Whether a piece of a scatter-gather job (a subtask) may be retried after this error. If a bulk deletion's outcome is
+ * unknown, its first attempt may still be running, and could delete keys after the client has got its reply. So it is
+ * retried only if it ran at the leader, where a lease stops the first attempt.
  */
 export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
   code === 'CASKADE_UNCERTAIN'
@@ -97,7 +100,8 @@ export class SubtaskRun {
 
   async run(): Promise<SubtaskResult> {
     try {
-      // Yield first, because the node is still handling the poll request that started this subtask.
+      // Yield first, because this method is started from the handler of a peer message, and commands must not be
+      // submitted while such a handler is running.
       await this.#round.pause(0)
       const last = await this.#walk()
       await this.#writeBatch()
@@ -228,7 +232,8 @@ export class SubtaskRun {
       this.#error = failedSubtask(failure).error
       if (!isRetryable(this.#request, this.#error!.code)) throw failure
     }
-    // Give up after a slow failure, because each later chunk of keys might also wait for a full request timeout.
+    // If a partition has failed and this piece of the job has already run for a whole request timeout, stop here. Each
+    // further chunk of keys might wait for another timeout.
     if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]
   }
 }

@@ -62,8 +62,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect(await admin.last('BLPOP a b c 0.001')).toBe('*2 c job')
     const calls = async () => Number(/cmdstat_brpop:calls=(\d+)/.exec(await admin.last('INFO commandstats'))?.[1] ?? 0)
     const before = await calls()
-    // Repeat until a cluster node has learned that the key is empty. Until then, it sends BRPOP to the leader, which
-    // runs the command and counts the call in its own statistics.
+    // Repeat until the call is counted on the client's node. In a cluster, that happens only once the node knows that
+    // the key is empty. Before that, it forwards BRPOP to the leader, which counts the call in its own statistics.
     await expect
       .poll(async () => [await admin.last('BRPOP b 0.001'), (await calls()) - before], pollOptions)
       .toEqual(['*-1', 1])

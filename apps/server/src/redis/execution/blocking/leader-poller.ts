@@ -84,8 +84,9 @@ export class LeaderPoller {
   }
 
   /**
-   * Tries to pop from the keys in order. The first key that probably has an element is popped without reading it first,
-   * so a busy queue needs only one transaction per element.
+   * Tries to pop an element from the keys, in order. Normally a key is read first, and popped only if it exists. The
+   * first key that is predicted to have an element skips that read, so a busy queue needs only one transaction per
+   * element.
    */
   async #tryPops(): Promise<void> {
     const keys = this.#keys
@@ -104,8 +105,8 @@ export class LeaderPoller {
   }
 
   /**
-   * Whether the command moves an element between partitions, and thus writes a lock to the replicated log even if there
-   * is no element.
+   * Whether the command, such as BLMOVE, moves an element between keys of different partitions. It then runs as a
+   * distributed transaction, which writes a key lock to the replicated log even if there is no element to move.
    */
   get #takesLocks(): boolean {
     const { command, args, database } = this.#waiter
@@ -128,7 +129,8 @@ export class LeaderPoller {
       const read = await reads[i]!.read
       if ('versions' in read && read.versions[reads[i]!.index] === 0) this.#keySubscriptions.expect(key, false)
       else if ('error' in read && isUnavailable(read.error)) unavailable = read.error
-      // Pop if the key exists or its read failed: the command itself reports a wrong type or a store failure.
+      // Run the blocking command if the key exists, or if reading the key failed. If the key has the wrong type or the
+      // store has failed, the command replies with that error.
       else if (await this.#pop(key)) return true
     }
     if (unavailable !== undefined) await this.#retryLater(unavailable)
@@ -158,8 +160,8 @@ export class LeaderPoller {
    * time.
    */
   async #pop(key: string): Promise<boolean> {
-    // If the client has already had to wait, predict that the key will be empty after this pop, because the client
-    // probably gets the only element. If other elements remain, the leader sends a write notification, which corrects
+    // A client that has already had to wait probably takes the key's only element, so predict that the key is empty
+    // after this pop. If elements do remain, the leader notifies this node of the write, and that notification corrects
     // the prediction.
     if (!this.#isFirst) this.#keySubscriptions.expect(key, false)
     const isDone = await this.#attempt(key)

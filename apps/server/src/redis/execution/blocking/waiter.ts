@@ -85,8 +85,9 @@ export class Waiter {
   }
 
   /**
-   * Like `argumentsFor`, but for a retry. A retried XREADGROUP must not recreate a consumer that was deleted meanwhile,
-   * so the retry is marked by a second BLOCK option, which leaders of the previous release also accept.
+   * Returns the arguments with which to retry the blocked command for the key at argument `at`. A retried XREADGROUP
+   * must not recreate a consumer that was deleted meanwhile. A second BLOCK option tells the leader that it is a retry,
+   * in a syntax that the previous release also accepts.
    */
   retryArguments(at: number): CommandArguments {
     if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
@@ -94,7 +95,10 @@ export class Waiter {
     return this.#retryArgs
   }
 
-  /** The XREVRANGE commands that resolve the `$` ids of an XREAD, each with the argument index of its `$`. */
+  /**
+   * For each stream id `$` (meaning "the last entry") in an XREAD, the argument index of the `$`, and an XREVRANGE
+   * command that fetches that entry's id.
+   */
   get lastEntryRequests(): { at: number; args: CommandArguments }[] {
     if (this.command.name !== 'xread') return []
     const streams = keyIndexes(this.command, this.args)
@@ -107,8 +111,9 @@ export class Waiter {
   }
 
   /**
-   * Replaces the `$` at argument `at` with the id in `reply`, the reply to one of `lastEntryRequests`. After an error
-   * reply the `$` stays, and the command itself reports the error.
+   * Replaces the XREAD stream id `$` ("the last entry") at argument `at` with the actual id in `reply`, which is the
+   * reply to an XREVRANGE from `lastEntryRequests`. After an error reply the `$` stays, and XREAD itself reports the
+   * error.
    */
   resolveId(at: number, reply: Uint8Array): void {
     const start = keyName(reply, 0, Math.min(reply.length, 80))
@@ -121,8 +126,9 @@ export class Waiter {
   replyFor(reply: Uint8Array): Uint8Array | undefined {
     if (isNullReply(reply)) return undefined
     if (this.command.name === 'xreadgroup' || this.command.blocking!.keyCount !== undefined) return reply
-    // Treat a key whose type has changed as empty, and keep waiting. Moves such as BLMOVE returned their error above,
-    // because it may concern the destination key, for which they do not wait.
+    // If the awaited key has changed its type, treat it as empty and keep waiting. Commands such as BLMOVE do not reach
+    // this line. Their WRONGTYPE error goes to the client, because it may be about the destination key rather than the
+    // awaited key.
     return keyName(reply, 0, Math.min(reply.length, 10)) === '-WRONGTYPE' ? undefined : reply
   }
 

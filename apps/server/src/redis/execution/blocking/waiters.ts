@@ -41,8 +41,8 @@ export class Waiters implements BlockedClients {
   readonly #keySubscriptions: KeySubscriptions
   #out: ReplyWriter | undefined
   /**
-   * True while a blocked client's command is being retried, so that a retry that finds nothing does not mark its keys
-   * as having new data.
+   * True while a blocked client's command is being retried. `signalKeysAsReady` then does nothing, because a retry that
+   * finds no element must not trigger further retries on the same keys.
    */
   #isAttempting = false
 
@@ -71,8 +71,9 @@ export class Waiters implements BlockedClients {
     }
     const { reply } = waiter.result ?? {}
     return (out) => {
-      // `session.wrote` makes the connection's next replies wait for durability. Set it only when writing this reply,
-      // so that it is this reply that waits until the pop is durable.
+      // `session.wrote` makes the connection wait for durability before it sends its next replies. Set the flag here,
+      // together with the blocked command's reply, so that the client gets the popped element only once the pop is
+      // durable.
       session.wrote ||= command.isWrite
       if (reply === undefined) return out.nullArray()
       if (reply[0] !== 0x2d) return out.raw(reply)
@@ -175,8 +176,8 @@ export class Waiters implements BlockedClients {
   }
 
   /**
-   * Returns the record's value tag, -1 if there is no record, or `undefined` after a store failure, which running the
-   * command will report.
+   * Returns the type code (`valueTag`) of the key's record, or -1 if there is no record. Returns `undefined` if the
+   * store fails. The caller then runs the blocked command, which reports the failure to the client.
    */
   #tagOf(key: Buffer): number | undefined {
     try {
@@ -213,7 +214,8 @@ export class Waiters implements BlockedClients {
       await waiter.sleep(isNext ? retryMs : queuedRetryMs)
       if (!waiter.isDone) await poller.retry()
     }
-    // Leaders count a command's calls when they run it. If this command never ran, count one call here.
+    // A command's call statistics are normally updated by the leader that runs it. If the blocking command was never
+    // sent to a leader, count one call on this node instead.
     if (!poller.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
   }
 

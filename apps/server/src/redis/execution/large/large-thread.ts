@@ -58,7 +58,7 @@ export class LargeThread {
     Atomics.notify(responseFlag, 0)
   }
 
-  /** Call when the job has finished, to start the idle timer. */
+  /** Call when the worker thread has finished its command. Starts the timer that stops the thread if it stays idle. */
   markIdle(): void {
     this.#listener = undefined
     this.#cancelIdle = realRuntime.after(idleMs, () => this.stop())

@@ -11,8 +11,8 @@ import { WorkClock } from './work-clock.js'
  */
 const movedBytesMin = 256 << 10
 /**
- * Extra time that a script gets, beyond its time limit, for each record that it fetches from a leader. Until this
- * worker thread's code is JIT-compiled, a record takes up to this much longer here than on a standalone node.
+ * Time added to a script's time limit for each record that this worker thread fetches from a leader. It compensates for
+ * JIT warm-up, during which a record takes up to this much longer to process than on a standalone node.
  */
 const extraMsPerRecord = 0.2
 

@@ -36,7 +36,10 @@ export class ThreadCursors implements Pick<ScanCursors, 'remember' | 'find' | 'r
     return this.#own.restartsLeft(cursor)
   }
 
-  /** Sends the most recent cursors to the main thread, so that later commands can use them. */
+  /**
+   * Sends the SCAN cursors that this worker thread issued most recently to the main thread, so that later commands can
+   * continue those scans.
+   */
   share(): void {
     if (this.#latest.length > 0) this.#calls.keepCursors(this.#latest)
   }

@@ -56,7 +56,8 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
     },
     run(command, args, out) {
       if (command.runWithoutSession !== undefined) runKeyless(node, command, caller, args, out)
-      // Commands that need the node, such as INFO, run on the main thread.
+      // Commands that need the server's own state, such as INFO, cannot run in this worker thread, so run them on the
+      // main thread.
       else out.raw(calls.run(encodeRedisCommand(out.protocol, caller.database, args)))
     },
   }
@@ -99,8 +100,8 @@ export class ThreadNode {
     const node = this.#newNode(store)
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)
-      // Run as an EXEC, so that a script gets its full time limit immediately, instead of being retried with growing
-      // limits.
+      // Use the script scheduler's EXEC mode, in which a script gets its full time limit immediately. Otherwise the
+      // script would start with a short limit, and be aborted and rerun with longer ones.
       const reply = node.scripts.scheduler.runExec(() => {
         node.scripts.scheduler.admitExec()
         return commandRunner(node).run(view, bytes, partition)
