@@ -25,9 +25,11 @@ const proofsEveryMs = 60_000
  */
 const lastPiecePollMs = 20
 /**
- * Maximum time that a fully scanned base backup waits for its first exact recovery point. A one-off backup (`once`)
- * fails if it is then still waiting for the system clock to catch up with the database's commit timestamps, whereas a
- * continuous backup keeps waiting for the clock. After a power loss, timestamps are up to 10 s ahead of the clock.
+ * Maximum time that a fully scanned base backup waits for a recovery point that can be restored exactly. There is none
+ * while the database's commit timestamps are ahead of the system clock, as they are by up to 10 s after a power loss.
+ *
+ * If the base backup is still waiting for the clock after this time, a one-off backup (`once`) fails, and a continuous
+ * backup keeps waiting.
  */
 const clockAheadWaitMs = 12_000
 /** Delay before a failed prune is retried, as a multiple of `pieceEveryMs`. */
@@ -63,7 +65,10 @@ export class BackupRun {
   #lineage!: SourceLineage
   #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
-  /** The newest complete base backup that the current gapless series of incremental backups covers. */
+  /**
+   * The newest complete base (full) backup whose start and end lie within the current gapless series of incremental
+   * backups.
+   */
   #base: Base | undefined
   /**
    * Start time (`from`) of the latest base backup that was finished by writing its summary. A finished base is never
@@ -102,8 +107,8 @@ export class BackupRun {
     const status = await history.status()
     const isTemporary = async () => hasTemporaryHistory((await this.#source.settings()).catalog)
     if (status.isOn && status.keepMs === temporaryKeepMs) await history.set({ keepMs: temporaryKeepMs - 1 })
-    // For a new backup, call `history.set` even if the change history is already on. That call rejects a read-only
-    // store, whose timestamps never advance.
+    // Turn on the database's change history. A new backup makes this call even if the history is already on, so that it
+    // fails for a read-only store, whose timestamps never advance.
     else if (!status.isOn || repository.databaseId === '' || (await isTemporary())) await history.set({})
     await repository.claim((await history.read({ signal: this.#signal })).id)
     const contents = await repository.contents()
@@ -112,8 +117,8 @@ export class BackupRun {
     const { catalog } = await this.#source.settings()
     if (catalog?.id !== repository.databaseId) throw new RestartRun()
     this.#lineage = new SourceLineage(this.#source, catalog)
-    // Read the database's time after listing the backup objects, so that none that came from this copy of the database
-    // can end later than that time.
+    // Read the database's current time only after listing the backup objects. A listed object that ends later than that
+    // time must then have come from another copy of the database.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#lineage.revalidate()
     this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
@@ -152,8 +157,8 @@ export class BackupRun {
   #chainToContinue(contents: RepositoryContents, { latest }: HistoryPage): Chain | undefined {
     const lineage = this.#lineage
     const chains = chainsOf(contents)
-    // Prefer the chain of incremental backups written since the database's last restart (its current timeline), because
-    // the backup of a clone may have written a later chain.
+    // Prefer the series of incremental backups that this database has written since its last restart. The last series
+    // in the list may instead belong to a clone of the database that was backed up to the same location.
     const chain =
       chains.findLast(({ timeline }) => timeline !== '' && timeline === lineage.newestTimeline.id) ?? chains.at(-1)
     if (chain === undefined) return undefined
@@ -164,8 +169,9 @@ export class BackupRun {
   }
 
   /**
-   * Returns the start time of a first base backup that was interrupted before any incremental backup was written. The
-   * incremental backups must then begin at that time.
+   * Returns the start time of the first base (full) backup if it was interrupted, can be resumed, and no incremental
+   * backup exists yet. Incremental backups must begin at the returned time, so that they hold all changes made during
+   * that base backup.
    */
   async #firstBaseStart(
     { bases, pieces }: RepositoryContents,
@@ -183,8 +189,8 @@ export class BackupRun {
 
   async run(): Promise<void> {
     try {
-      // If this chain has no incremental backup yet, start the base backup first: changes from before the first base
-      // backup cannot be restored.
+      // If the current series of incremental backups is still empty, start the base (full) backup before uploading
+      // changes. Changes from before the first base backup could not be restored.
       if (this.#pieces.written.time === this.#pieces.chainStart) await this.#beginBaseIfDue()
       for (;;) {
         await this.#pieces.catchUp(this.#signal)
@@ -192,8 +198,8 @@ export class BackupRun {
         await this.#checkTarget()
         if (listed !== undefined) this.#reportBase(listed)
         if (this.#runningBase === undefined && !(listed && this.#options.once)) await this.#beginBaseIfDue()
-        // Clear the reported failure only once no base is running, so a failed base stays reported until the next one
-        // completes.
+        // Clear a reported backup failure only when no base (full) backup is running. The failure of a base backup thus
+        // stays reported until its retry has completed.
         if (this.#runningBase === undefined) this.#report.succeed('backup')
         await this.#reportStatus()
         if (listed !== undefined && this.#options.once) return await this.#prune()
@@ -277,8 +283,8 @@ export class BackupRun {
       if (this.#options.once && hasWaited && problem) throw new BackupError('CASKADE_UNAVAILABLE', problem)
       return undefined
     }
-    // The base has no exact recovery point yet. If the clock has caught up with the database's timestamps, one will
-    // follow soon, so wait for it before finishing the base.
+    // Delay committing the base backup while it has no recovery point that can be restored exactly. If the database's
+    // timestamps are no longer ahead of the clock, there will soon be such a point.
     if (!hasWaited && !this.#unsure.isAheadOfClock && this.#restorableFrom(listed.base) === undefined) return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base

@@ -21,8 +21,8 @@ interface ScannedWindow {
   /** Key after which the scan can resume, whether it reads in parallel or through one node. `undefined` at the end. */
   readonly after: Uint8Array | undefined
   /**
-   * Scan progress within a multi-master bucket. While that bucket's partitions are scanned, `after` stays at a key
-   * before the bucket.
+   * Per-partition progress of the scan within a multi-master bucket. The resume key `after` does not advance while that
+   * bucket's partitions are being scanned.
    */
   readonly bucket?: BucketProgress | undefined
 }
@@ -54,8 +54,8 @@ const scannedWindowOf = ({ records, last }: DumpPage): ScannedWindow => ({
 })
 
 /**
- * Reads in flight per leader node. With two, a leader can scan the next page of records while the other replicas
- * compare the previous page with their copies.
+ * Number of concurrent reads of a multi-master bucket per leader node. Each page of records is read from one replica
+ * and then checked against the others. With two reads, the leader can scan one page while another is being checked.
  */
 const readsPerLeader = 2
 
@@ -102,8 +102,8 @@ export async function* scanWindows(
 }
 
 /**
- * Scans a cluster in parallel, alternating between ranges of strongly consistent keys and the multi-master buckets
- * between them.
+ * Scans a cluster, reading from all leaders in parallel. Each multi-master bucket occupies one key prefix, so the scan
+ * alternates between such buckets and the ranges of strongly consistent keys around them.
  */
 class ClusterScan {
   readonly #cluster: NonNullable<Source['cluster']>
@@ -137,8 +137,9 @@ class ClusterScan {
   }
 
   /**
-   * Scans strongly consistent keys up to `limit`, the prefix of the next multi-master bucket, with one stream per
-   * leader. The streams restart when leaders change. Returns the key reached.
+   * Scans the strongly consistent keys up to `limit`, which is the prefix of the next multi-master bucket. It reads
+   * from all leaders in parallel, and restarts those reads from the current key when leaders change. Returns the key
+   * reached.
    */
   async *#scanStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
@@ -153,14 +154,15 @@ class ClusterScan {
         const window = await streams.take(this.#options.windowBytes, limit)
         const { last } = window
         if (last === limit) {
-          // Use the last real key as the resume position, not `limit`. That bucket prefix would be taken for a position
-          // inside the multi-master bucket, whose keys are scanned in hash order.
+          // Resume after the last key that was read, not after `limit`. `limit` is the prefix of a multi-master bucket,
+          // so a resumed scan would mistake it for a position inside that bucket, whose keys are scanned in hash order.
           after = (limit && tallyRecords(mergeWindow(window)).lastKey) ?? after
           yield { window, after: limit && after, bucket: this.#progress }
           return after
         }
-        // Skip a batch that ends under a multi-master bucket's prefix, among deleted strongly consistent keys. As a
-        // resume position, its last key would be taken for a position inside that bucket.
+        // Skip a batch whose last key has the prefix of a multi-master bucket: the batch ends among deleted strongly
+        // consistent keys. If that key were saved as the resume position, a resumed scan would mistake it for a
+        // position inside the bucket.
         if (this.#prefixes.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
         after = last!
         yield { window, after, bucket: this.#progress }
@@ -212,8 +214,8 @@ class ClusterScan {
   }
 
   /**
-   * Fetches a page of records from the leader of hash slot `slot`. If that node's release does not support the
-   * arguments, it asks the other leaders, which then fetch the page from that node.
+   * Fetches a page of records from the leader of hash slot `slot`. If that leader runs an older release that rejects
+   * the arguments, the request goes to the other leaders in turn, which fetch the page on the caller's behalf.
    */
   async #dump(slot: number, leaders: number, ...args: (string | Uint8Array)[]): Promise<DumpPage> {
     let others: number[] | undefined

@@ -30,7 +30,10 @@ export interface BaseProgress {
   /** Key after which the scan resumes, in base64. */
   readonly after: string
   readonly bucket?: BucketProgress | undefined
-  /** Upper bound on the record versions uploaded so far. Absent in progress files from older releases. */
+  /**
+   * The database's latest commit timestamp when this progress was saved. No uploaded record is newer. Absent in
+   * progress files from older releases.
+   */
   readonly latest?: TimelinePoint
 }
 
@@ -130,8 +133,8 @@ function estimator(source: Source, { buckets }: DatabaseSettings): (position: Sc
 }
 
 /**
- * Scans the database and uploads its records as the data objects ("parts") of a base backup. All commits up to
- * `resumeFrom.from` must have been visible before the first record was read.
+ * Scans the database and uploads its records as the data objects ("parts") of a base backup. `resumeFrom.from` is the
+ * base backup's start time. All commits up to that time must have been visible before the first record was read.
  */
 export async function scanBase(
   source: Source,
@@ -193,15 +196,15 @@ export async function scanBase(
     const added = bytesOfWindow(window)
     if (added > 0) windows.push(window)
     bytes += added
-    // Upload once half of `partBytes` has accumulated, because the scan's batches (windows) reach `partBytes` only on
-    // average.
+    // Upload a data object as soon as half of `partBytes` has accumulated. The scan yields batches of about
+    // `partBytes`, so waiting for the full size would often put two batches into one object.
     if (bytes < partBytes / 2 && position.after !== undefined) continue
     await upload(nameOf(number++), windows.splice(0), bytes, position)
     bytes = 0
   }
   await uploads.finish()
-  // End the base at the database's latest timestamp, which can be ahead of the clock. Round up, because recovery points
-  // have millisecond resolution.
+  // The base backup's end time is the database's latest timestamp, which can be ahead of the system clock. Round it up
+  // to the end of a millisecond, because recovery points have millisecond resolution.
   const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))
   const { timeline } = lineage.pointAt(to)
   const name = baseName(from, to, settingsHash, timeline, parts.length)

@@ -58,14 +58,19 @@ export async function proveBuckets(
 const expiryMarginMs = 60_000
 
 /**
- * A digest of multi-master values. It depends on the order of each key's siblings, but not on the order of the keys.
- * Values can expire during a test restore, so it groups them by remaining lifetime, in powers of two, and keeps one
- * hash sum per group.
+ * A digest of multi-master values, for comparing a test restore with its backup. It depends on the order of each key's
+ * siblings, but not on the order of the keys.
+ *
+ * It keeps a separate hash sum for each group of values with a similar TTL (the same power of two). The comparison can
+ * thus skip the values that may have expired during the test restore.
  */
 class SiblingDigest {
   readonly #startMs: number
   readonly #sums = new Map<number, bigint>()
-  /** For each lifetime group in `#sums`, the last key added and how many of that key's siblings have been added. */
+  /**
+   * For each group of values with a similar TTL (the keys of `#sums`): the last key that was added, and how many of its
+   * siblings have been added.
+   */
   readonly #last = new Map<number, { key: Uint8Array; count: number }>()
 
   constructor(startMs: number) {

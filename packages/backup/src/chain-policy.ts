@@ -13,21 +13,22 @@ import type { Piece, RepositoryContents } from './object-name-format.js'
  */
 export interface Chain extends TimeSpan {
   /**
-   * The incremental backups, ordered by `from`. In one marked `isTruncated`, the commits after `to` belong to another
-   * branch of the database's history.
+   * The incremental backups, ordered by `from`. `isTruncated` means that the stored object also holds commits after
+   * `to`, which must be ignored because they belong to a clone or were rolled back.
    */
   readonly pieces: readonly (Piece & { readonly isTruncated?: true })[]
   /** Id of the timeline (the period between two database restarts) that contains the chain's end time, `to`. */
   readonly timeline: string
   /**
-   * Number of the takeover marker written when this branch of the database last became the backup's source, or 0 if
-   * there is none. The chain with the highest number is the current one.
+   * Ranks this chain of incremental backups among those of clones and rollbacks: the highest number is the current
+   * database. It is the number of the marker object that was written when this branch last became the backup's source,
+   * or 0 if there is none.
    */
   readonly takeover: number
   /**
-   * Time spans that cannot be restored exactly, in ascending order. Spans recorded before the chain began are excluded:
-   * they may belong to an abandoned branch of the database's history, and the process that wrote this chain has
-   * recorded its own.
+   * Time spans that cannot be restored exactly, in ascending order. Spans recorded before this chain of incremental
+   * backups began are excluded, because they may belong to a clone or to rolled-back history. The process that wrote
+   * this chain has recorded the spans that apply to it.
    */
   readonly unsure: readonly TimeSpan[]
 }
@@ -41,8 +42,8 @@ interface ChainSegment {
 }
 
 /**
- * Returns all gapless series of incremental backups, ordered by `takeover` and then by end time, so the series of the
- * current database is last.
+ * Returns all gapless series of incremental backups. They are ordered by when their copy of the database became the
+ * backup's source (`takeover`), and then by end time, so the series of the current database is last.
  */
 export function chainsOf({ pieces, takeovers, unsure }: RepositoryContents): Chain[] {
   const segments: ChainSegment[] = []
@@ -116,8 +117,10 @@ export function piecesBetween({ pieces }: Chain, from: number, to: number): Chai
 
 /**
  * Whether another copy of the database, such as the original of this clone, is being backed up to the same location.
- * That is assumed if the other copy wrote there first, kept running after this copy started (`began`), and has since
- * taken the location back.
+ * That is assumed if the other copy:
+ * - wrote to the location before this copy did,
+ * - has uploaded changes from after this copy started (`began`), and
+ * - has marked itself as the backup's source again since this copy did so.
  */
 export function isHeldByOtherCopy({ takeovers, pieces }: RepositoryContents, timeline: string, began: number): boolean {
   const order = takeovers.map((takeover) => takeover.timeline)

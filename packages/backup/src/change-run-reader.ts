@@ -53,8 +53,8 @@ export class ChangeRunReader implements AsyncDisposable {
   }
 
   /**
-   * Returns the next key range to merge, as `SortedStreams.take` does, with each run's range tombstones added to its
-   * layer.
+   * Returns the records of the next key range to merge, as `SortedStreams.take` does. The result has one layer of
+   * records per sorted run file, and each layer also gets the range tombstones of its file.
    */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const window = await this.#streams!.take(bytesMax, limit)

@@ -16,9 +16,9 @@ export interface RunOptions {
   /** AES-256 key for the run files, 32 bytes. */
   readonly key: Uint8Array
   readonly pool: JobPool
-  /** Approximate number of bytes that one job sorts or merges. */
+  /** Approximate number of bytes that one worker thread job sorts or merges. */
   readonly jobBytes: number
-  /** Maximum number of runs that are read in parallel. */
+  /** Maximum number of sorted run files that one merge reads at the same time. */
   readonly fanIn: number
   readonly signal: AbortSignal | undefined
 }

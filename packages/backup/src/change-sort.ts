@@ -34,8 +34,8 @@ export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Ar
     end: lt.length === 0 ? latest.length : lowerBound(bytes, latest, lt),
     start,
   }))
-  // For each change, the offset in `bytes` of the last range deletion that covers its key. A higher offset means a
-  // later write.
+  // For each change, the offset in `bytes` of the last range deletion that covers its key, or 0 if there is none.
+  // `bytes` is in commit order, so a change at a lower offset was deleted by that range deletion.
   const deletedAt = new Uint32Array(latest.length)
   for (const { first, end, start } of spans) deletedAt.fill(start, first, end)
   const sorted = Buffer.allocUnsafe(bytes.length)

@@ -33,7 +33,10 @@ export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
 export const lastCompleteMs = (time: number): number => wallMsOf(time + 1) - 1
 export const isoTimeOf = (time: number): string => new Date(lastCompleteMs(time)).toISOString()
 
-/** Returns the base backups whose start and end times are covered by this chain of incremental backups, newest last. */
+/**
+ * Returns the base (full) backups whose start and end times lie within this gapless series of incremental backups,
+ * newest last.
+ */
 export const basesInChain = ({ bases }: RepositoryContents, chain: Chain): UsableBase[] =>
   bases
     .filter(({ from, to, timeline }) => chain.from <= from && timelineIn(chain, to) === timeline)
@@ -41,8 +44,8 @@ export const basesInChain = ({ bases }: RepositoryContents, chain: Chain): Usabl
     .sort((a, b) => a.from - b.from)
 
 /**
- * Returns the base backups that any chain of incremental backups covers. The last one is the newest base of the current
- * chain.
+ * Returns the base (full) backups whose start and end times lie within a gapless series of incremental backups. The
+ * last entry is the newest base backup of the current series.
  */
 export const usableBases = (contents: RepositoryContents): UsableBase[] =>
   chainsOf(contents).flatMap((chain) => basesInChain(contents, chain))
@@ -123,8 +126,9 @@ export function chooseRecoveryPoint(
 
 function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: readonly UsableBase[]): boolean {
   const isLater = ({ takeover, to, timeline }: Chain) =>
-    // Compare a chain without a timeline id by time. It comes from an older release, which writes no takeover markers
-    // to order the chains.
+    // Older releases write neither timeline ids nor the takeover markers that order the series of incremental backups.
+    // A series without a timeline id therefore also counts as later if it ends more than `liveRunnerSpan` after
+    // `newest`.
     (takeover - newest.takeover || to - newest.to) > 0 || (timeline === '' && to > newest.to + liveRunnerSpan)
   const isStranded = (base: Base) => base.to > newest.to && !usable.some((each) => each.base === base)
   return chainsOf(contents).some(isLater) || contents.bases.some(isStranded)
@@ -152,8 +156,9 @@ export function gapAfter({ pieces }: RepositoryContents, time: number): string {
  */
 export function pruneBefore(contents: RepositoryContents, oldest: number): number {
   const usable = completeBases(contents)
-  // For an abandoned branch of the database's history, ignore the final span that cannot be restored exactly.
-  // Otherwise, timestamps from a clock that was far ahead there would block all pruning.
+  // If a branch of the database's history was abandoned after a clone or rollback, it counts as ending at its last
+  // exactly restorable time. Otherwise a branch whose clock was far ahead would stay within the retention period, and
+  // block all pruning.
   const endOf = (chain: Chain) => (chain === usable.at(-1)!.chain ? chain.to : exactUpTo(chain.unsure, chain.to))
   const isNeeded = ({ chain }: UsableBase, next: UsableBase | undefined) =>
     next === undefined || (endOf(chain) >= oldest && (next.chain !== chain || next.from > oldest))

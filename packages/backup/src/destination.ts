@@ -11,7 +11,9 @@ import type { DatabaseSettings } from './repository.js'
  * be resumed.
  */
 export interface RestorePlan extends RestorePosition {
-  /** Random id, which names the work directory for the sorted changes. */
+  /**
+   * Random id of the restore. It names the temporary directory in which the changes since the base backup are sorted.
+   */
   readonly id: string
   readonly databaseId: string
   /** Name of the base backup's summary object, which lists its data objects. */
@@ -36,8 +38,8 @@ export interface Destination extends AsyncDisposable {
   /** Number of bytes of batches to accumulate for each `write` call. */
   readonly batchBytes: number
   /**
-   * Returns the plan of an interrupted restore, or `undefined` if the destination is empty. Throws
-   * `CASKADE_BAD_DESTINATION` if it holds other data.
+   * Returns the saved parameters and progress of an interrupted restore, or `undefined` if the destination is empty.
+   * Throws `CASKADE_BAD_DESTINATION` if the destination holds other data.
    */
   unfinishedPlan(): Promise<RestorePlan | undefined>
   begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void>

@@ -88,8 +88,8 @@ export class DirectoryDestination implements Destination {
 
   async finish({ catalog }: DatabaseSettings): Promise<void> {
     if (this.#store !== undefined) {
-      // Create the catalog (the store's metadata record), because with one, new writes get hybrid timestamps as
-      // versions, like the restored records.
+      // Create the store's catalog (its metadata record) through a no-op change. A store with a catalog uses hybrid
+      // timestamps as the versions of new writes, which matches the versions of the restored records.
       await this.#store.catalog!.change((own) => own)
       await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
       await this[Symbol.asyncDispose]()

@@ -352,7 +352,8 @@ async function proveStrong(
   await using store = await openStore(directory, { readOnly: true, encryption })
   const damage = await damageIn(store)
   const entries = store.scan()
-  // Ignore records that expire within the next minute, because the scan hides those that had expired when it began.
+  // Leave records that expire within the next minute out of both digests. The store's scan omits records that had
+  // expired when it began, so the digests could otherwise differ.
   const nowMs = Math.max(at.getTime(), store.clock.now()) + 60_000
   const [actual, expected] = [new Digest(nowMs), new Digest(nowMs)]
   for await (const entry of entries) actual.add(entry)

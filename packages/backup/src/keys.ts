@@ -26,8 +26,9 @@ const privateKeyOf = (raw: Buffer): KeyObject =>
   createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, raw]) })
 
 /**
- * Creates an X25519 private key from 32 random bytes. It avoids `generateKeyPairSync`, whose key shares a lock with the
- * job that generated it: Node 20 deadlocks if that job is garbage-collected while the key is exported.
+ * Creates an X25519 private key from 32 random bytes. It avoids `generateKeyPairSync`, which can deadlock in Node 20:
+ * the generated key shares a lock with Node's internal key generation job, and the garbage collector may free that job
+ * while the key is being exported.
  */
 export const newPrivateKey = (): KeyObject => privateKeyOf(randomBytes(32))
 

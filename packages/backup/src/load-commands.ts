@@ -21,8 +21,8 @@ export interface RestoreBatch {
 const commandBytes = 256 << 10
 const recordBytesMin = 256
 /**
- * Minimum size that one multi-master value counts as towards `commandBytes`. It exceeds `recordBytesMin`, because each
- * multi-master key needs a quorum write.
+ * Each multi-master value counts as at least this many bytes towards the size limit of a command (`commandBytes`). This
+ * is more than for other records, so that a command holds fewer multi-master keys, each of which costs a quorum write.
  */
 const siblingBytesMin = 512
 /** Maximum number of bytes that RESP framing adds for each record and for each command header. */

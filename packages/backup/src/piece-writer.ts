@@ -15,7 +15,10 @@ import type { UnsureSpanWriter } from './unsure-span-writer.js'
  */
 const pieceBytes = 8 << 20
 
-/** Values of the first byte of an incremental backup object, which says whether the object continues an earlier one. */
+/**
+ * Values of the first byte of an incremental backup object. The byte says whether the object continues the previous
+ * incremental backup, or begins a new gapless series.
+ */
 export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
 export const gapReasons = {
@@ -59,8 +62,9 @@ export class PieceWriter {
   }
 
   /**
-   * Uploads everything committed before the call, up to the timestamp at or below which no further commit can appear.
-   * The last uploaded object includes the current database settings.
+   * Uploads the changes committed before the call, as far as the database's change history is final: up to the
+   * timestamp at or below which no further commit can appear. The last uploaded object includes the current database
+   * settings.
    */
   async catchUp(signal: AbortSignal): Promise<void> {
     try {
@@ -100,10 +104,11 @@ export class PieceWriter {
   }
 
   /**
-   * Ends the gapless series of incremental backups at a `reset` event of the change history, which means that
-   * acknowledged writes may be lost. A standalone store can lose only writes after its last commit. In a cluster, one
-   * partition may have lost any write after `start` while others kept committing, so that span is recorded as not
-   * exactly restorable.
+   * Ends the gapless series of incremental backups, because the change history has reported that acknowledged writes
+   * may be lost (a `reset` event).
+   *
+   * A standalone store can lose only writes after its last commit. In a cluster, one partition may have lost any write
+   * after `start` while others kept committing, so the time after `start` is recorded as not exactly restorable.
    */
   async #endChain(reset: HistoryChange, start: number): Promise<void> {
     const { lineage, unsure } = this.#deps
@@ -112,14 +117,15 @@ export class PieceWriter {
       if (lineage.isCluster) await unsure.add({ from: start, to })
       await this.#writeUpTo(to)
     }
-    // A reset positioned after all commits of its timestamp was not logged by the database. It is the database's
-    // response to a cursor from a clone or from before a rollback.
+    // `isEndOfTime` identifies a `reset` event that was not logged after lost writes. The database generates such an
+    // event when the reader's cursor comes from a clone or from before a rollback.
     this.#beginChain(reset.time, isEndOfTime(reset) ? gapReasons.otherLineage : gapReasons.reset)
   }
 
   /**
-   * Uploads the buffered changes up to `end` as incremental backups, starting a new object at each database restart.
-   * The last object begins with the records in `first`.
+   * Uploads the buffered changes up to the timestamp `end` as incremental backups, starting a new object at each
+   * database restart. `first` holds extra records, such as the database settings, to put at the start of the last
+   * object.
    */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
     const { lineage, unsure, repository } = this.#deps

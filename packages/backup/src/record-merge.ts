@@ -10,7 +10,7 @@ export interface DeletedRange {
 }
 
 interface Layer {
-  /** Encoded lists of records, in ascending key order except for the values (siblings) of multi-master keys. */
+  /** Encoded lists of records. The records are in ascending key order, except for those of multi-master buckets. */
   readonly lists: readonly Uint8Array[]
   /** Range tombstones, which delete records of earlier layers only. */
   readonly ranges?: readonly DeletedRange[]
@@ -59,7 +59,10 @@ export function mergeRanges(ranges: readonly DeletedRange[]): DeletedRange[] {
 interface MergeHead {
   readonly cursor: RecordCursor
   readonly layer: number
-  /** Range tombstones of newer merge inputs that this input's cursor has not yet passed, in descending order. */
+  /**
+   * The range tombstones of newer merge inputs, which delete records of this input. They are in descending key order,
+   * and each is removed once `cursor` has passed it.
+   */
   readonly deleted: DeletedRange[]
 }
 

@@ -33,7 +33,7 @@ export interface RestoreProgress {
 export interface RestorePosition {
   /** Number of completely restored key ranges, one per data object of the base backup. */
   readonly slices: number
-  /** Key up to which the next, partly restored key range is complete, in base64. */
+  /** If a key range is only partly restored, the key up to which it is complete, in base64. */
   readonly after?: string | undefined
 }
 
@@ -44,7 +44,7 @@ export interface RecoveryPointOptions {
   readonly pool: JobPool
   /** Work directory for the sorted changes. The caller deletes it. */
   readonly directory: string
-  /** Secret from which the encryption key of the work files is derived. */
+  /** Secret from which the restore derives the key that encrypts its temporary sort files. */
   readonly secret: string | Uint8Array | undefined
   /** Prefixes of the multi-master buckets whose records are left out of the restore. */
   readonly omittedBuckets: readonly Uint8Array[]
@@ -55,8 +55,8 @@ export interface RecoveryPointOptions {
 interface RecoveryPointWindow {
   readonly window: MergeWindow
   /**
-   * The position to save, and the `progress` to report, once the records in `window` have been written to the
-   * destination.
+   * The point from which an interrupted restore can resume. Save it, and report `progress`, once this batch of records
+   * (`window`) has been written to the destination.
    */
   readonly position: RestorePosition
   readonly progress: Omit<RestoreProgress, 'records'>
@@ -137,8 +137,9 @@ export async function* recoveryPointWindows(
       if (isSliceDone) done++
       const merged = (done * jobBytes + changes.bytesRead) / (slices.length * jobBytes + changes.bytes)
       yield {
-        // One base backup object may be merged in several windows (key ranges). Emit its multi-master values only with
-        // the last window, so that they are written once.
+        // A data object of the base backup may be merged in several batches, each for a part of its key range. Its
+        // multi-master values are not filtered by key range, so include them only in the last batch, or they would be
+        // written repeatedly.
         window: {
           layers: [{ lists: [records] }, ...layers],
           after,

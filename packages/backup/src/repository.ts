@@ -109,8 +109,8 @@ export class Repository implements Disposable {
   async claim(databaseId: string): Promise<void> {
     let metadata = await this.#readMetadata()
     if (metadata === undefined) {
-      // Base backups without `repository.json` could belong to any database, unless this process has already confirmed
-      // that the location is this database's.
+      // If the location has base backups but no `repository.json`, they could belong to any database. Recreate the file
+      // only if this process has already confirmed that the location belongs to this database.
       if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
         throw damaged(metadataName, 'is missing')
       const initial: RepositoryMetadata = { format: 1, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
@@ -150,8 +150,9 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Throws if the backup location belongs to another database or encryption key. A backup calls it before enabling the
-   * change history, which gives the database an id. Resolves to whether `repository.json` exists.
+   * Throws if the backup location belongs to another database or encryption key. Resolves to whether `repository.json`
+   * exists. A backup calls this before it enables the database's change history, so the database may not have an id
+   * yet.
    */
   async probe(databaseId: () => Promise<string | undefined>): Promise<boolean> {
     const metadata = await this.#readMetadata()
@@ -191,8 +192,8 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Lists the backup's objects. Given the hybrid timestamp `from`, it still lists all base backups, but omits the
-   * `unsure` and `takeovers` markers, and may omit data objects from before that time.
+   * Lists the backup's objects. If the hybrid timestamp `from` is given, the listing is partial: it has all base
+   * backups, but may omit data objects from before `from`, and omits the marker objects in `unsure/` and `takeovers/`.
    */
   async contents(from?: number): Promise<RepositoryContents> {
     const { target } = this

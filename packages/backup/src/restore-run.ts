@@ -84,8 +84,8 @@ export interface Restored {
   /** The restored point in time. All writes acknowledged up to this time are included. */
   readonly at: Date
   /**
-   * Present only after a wrong clock or lost writes. Writes acknowledged after `at` are also included if their
-   * timestamps are not later than this time.
+   * Present only if a wrong clock or lost writes made the restore inexact. The restored data then also includes writes
+   * acknowledged after `at` whose timestamps are at most `inexactUpTo`.
    */
   readonly inexactUpTo?: Date
   /** Number of records restored. */
@@ -230,8 +230,8 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
 }
 
 /**
- * Returns the prefixes of the multi-master buckets that were deleted after the base backup. Each was empty when it was
- * deleted, so its keys in the base must not be restored.
+ * Returns the prefixes of the multi-master buckets that were deleted after the base backup. A bucket is empty when it
+ * is deleted, so the keys that the base backup holds for it were deleted too, and must not be restored.
  */
 export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSettings): Buffer[] {
   return base.buckets
@@ -272,7 +272,8 @@ async function writeRecords(
       () => pool.run('batch', { window, leaders: destination.leaders?.() }, bytesOfWindow(window)),
       async (batch) => {
         pendingBatches.push(batch)
-        // Count the underlying buffers, because a merge that drops most records still holds memory for all of them.
+        // Measure the batches by their allocated buffers, not by their content. A merge allocates room for all its
+        // input records, even if it drops most of them.
         const heldBytes = pendingBatches.reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0)
         if (heldBytes >= destination.batchBytes || progress.done === progress.total)
           await write(pendingBatches.splice(0))

@@ -11,7 +11,10 @@ import { callOptionsWith, clientSource, type RawClient } from './source.js'
 
 /** Maximum number of commands of one batch in flight to each leader. */
 const commandsMax = 2
-/** Errors that are retried, because they end with a leader change, or when a node recovers or is less busy. */
+/**
+ * Codes of transient errors, which are retried. Such errors stop once a new leader is elected, or a node recovers or is
+ * less busy.
+ */
 const transientCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_OVERLOADED']
 /** Maximum time for which one request of a restore to a server is retried. */
 const retryTimeoutMs = 300_000

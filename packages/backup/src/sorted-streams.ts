@@ -17,8 +17,8 @@ interface Stream {
 
 const pagesAhead = 4
 /**
- * After a page of records larger than this, and at its start, a stream prefetches only one page instead of
- * `pagesAhead`.
+ * A stream normally prefetches `pagesAhead` pages of records. It prefetches only one if its last page was larger than
+ * this, or if it has not read a page yet.
  */
 const longPageBytes = 2 << 20
 /** Bytes counted for each page in addition to its records, because empty pages also use memory. */

@@ -19,13 +19,16 @@ export class SourceLineage {
   readonly #source: Source
   readonly #catalog: Catalog
   readonly #timelines: readonly Timeline[]
-  /** Spans in which commit timestamps ran ahead of the clock, as of the last `revalidate`. */
+  /**
+   * Time spans in which the database's commit timestamps were ahead of its wall clock, as the database reported them at
+   * the last `revalidate`.
+   */
   spansAheadOfClock: readonly TimeSpan[] = []
   isCluster = false
 
   /**
-   * The caller must read the change history before it fetches `catalog`, because the current timeline (the period since
-   * the database started) may get its id only at that first read.
+   * Fetch `catalog` (the database's metadata) only after a first read of the database's change history. Until that
+   * read, the catalog may lack the id of the current timeline (the period since the database started).
    */
   constructor(source: Source, catalog: Catalog) {
     this.#source = source

@@ -68,8 +68,8 @@ export interface Source {
   settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
   dump(after: Uint8Array): Promise<DumpPage>
   /**
-   * Estimates the fraction of the strongly consistent (not multi-master) records that a scan has covered at this key.
-   * Resolves to `undefined` if the database gives no estimate.
+   * Estimates the progress, from 0 to 1, of a scan that has reached the key `after`. Multi-master records are not
+   * counted. Resolves to `undefined` if the database gives no estimate.
    */
   fractionAt(after: Uint8Array): Promise<number | undefined>
   /** Calls for reading leaders in parallel. Absent for an embedded database. */

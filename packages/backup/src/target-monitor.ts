@@ -4,8 +4,8 @@ import { type Base, contentsOf, type TimelinePoint } from './object-name-format.
 import type { Repository } from './repository.js'
 
 /**
- * Interval between listings of the backup storage, as a multiple of the upload interval `pieceEveryMs`.
- * `listEveryMsMax` caps it.
+ * The backup storage is listed once per this many upload intervals (`pieceEveryMs`), but at least once per
+ * `listEveryMsMax`.
  */
 const listEveryPieces = 4
 const listEveryMsMax = 20_000
@@ -18,8 +18,8 @@ export class TargetMonitor {
   readonly #repository: Repository
   readonly #listEveryMs: number
   /**
-   * The last listing of the backup storage that found all objects needed for a restore. Those objects begin at the
-   * hybrid timestamp `from`.
+   * The last check that found all objects needed for a restore in the backup storage. `from` is the hybrid timestamp at
+   * which the oldest of those objects begins.
    */
   #listed: { base: Base; atMs: number; from: number } | undefined
 
@@ -29,9 +29,10 @@ export class TargetMonitor {
   }
 
   /**
-   * Checks the backup storage. Resolves to `lost` if objects needed to restore the point `written` are missing, to
-   * `taken` if the newest takeover marker names a source other than `timeline` (this database since its last restart),
-   * and otherwise to `held`.
+   * Checks the backup storage. `timeline` identifies this database since its last restart. Resolves to:
+   * - `lost` if objects needed to restore the point `written` are missing,
+   * - `taken` if the newest takeover marker object names another timeline as the backup's source,
+   * - `held` otherwise.
    */
   async check(timeline: string, base: Base | undefined, written: TimelinePoint): Promise<'held' | 'lost' | 'taken'> {
     const { takeovers } = contentsOf(await this.#repository.target.list('takeovers'))
@@ -40,8 +41,8 @@ export class TargetMonitor {
     const isRecent = listed !== undefined && listed.base === base && performance.now() - listed.atMs < this.#listEveryMs
     if (base !== undefined && (isTakenOver || !isRecent)) {
       const atMs = performance.now()
-      // First list only the objects from the time that sufficed in the previous check. List the entire backup only if
-      // those cannot restore `written`.
+      // First list only the objects since `listed.from`, where the needed objects began in the previous check. List the
+      // entire backup only if those objects cannot restore the point `written`.
       const from = (listed && (await this.#neededFrom(written, listed.from))) ?? (await this.#neededFrom(written))
       if (from === undefined || !(await this.#repository.probe(async () => this.#repository.databaseId))) return 'lost'
       this.#listed = { base, atMs, from }
@@ -51,8 +52,8 @@ export class TargetMonitor {
 
   async #neededFrom({ time, timeline }: TimelinePoint, listedFrom?: number): Promise<number | undefined> {
     const usable = completeBases(await this.#repository.contents(listedFrom)).findLast(
-      // Accept any complete base backup on the same branch of history, because a standby backup process may have
-      // replaced this process's base with a later one.
+      // Accept any complete base backup of the same database history, not only the one that this process wrote. A
+      // standby backup process may have replaced that one with a later base backup.
       ({ chain }) => (time <= chain.from ? chain.timeline : timelineIn(chain, time)) === timeline,
     )
     return usable && piecesBetween(usable.chain, usable.base.from, usable.base.to)[0]!.from

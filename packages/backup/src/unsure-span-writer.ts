@@ -17,11 +17,14 @@ export class UnsureSpanWriter {
   readonly #repository: Repository
   readonly #timeline: string
   /**
-   * The not exactly restorable spans recorded since the database last restarted. They also apply to a new series of
-   * incremental backups.
+   * The time spans that were recorded since the database's last restart as impossible to restore exactly. They stay
+   * valid if a new series of incremental backups begins.
    */
   #written: readonly TimeSpan[]
-  /** Hybrid timestamp up to which the database's timestamps were not ahead of the clock. */
+  /**
+   * The hybrid timestamp at which the database's timestamps were last known not to be ahead of the wall clock. If they
+   * are later found to be ahead, the span that cannot be restored exactly begins here.
+   */
   #clocksAgreedUpTo: number
 
   constructor(
@@ -39,8 +42,9 @@ export class UnsureSpanWriter {
   }
 
   /**
-   * If the database's timestamps are ahead of the clock, records the affected span as not exactly restorable. `latest`
-   * comes from a read of the change history, and `clockMs` must have been taken after that read.
+   * Checks whether the database's latest commit timestamp (`latest`) is ahead of the wall clock (`clockMs`). If so,
+   * records that the time up to `latest` cannot be restored exactly. The caller must read the clock after it has read
+   * `latest`.
    */
   async compareClocks(latest: number, clockMs: number): Promise<void> {
     this.isAheadOfClock = isAheadOfClock(latest, clockMs)

@@ -47,7 +47,8 @@ test('when the store fails, a running compaction rejects with the failure', asyn
   for (const step of steps.splice(0)) step()
   const compaction = store.compactRange()
   while (steps.length === 0) await null
-  // With the first step of the merge pending, make writing the hint file of another data file fail.
+  // The merge is scheduled but has not run yet. Now make the store fail, by failing the creation of the hint file for
+  // another data file.
   storage.rule = ({ operation, kind }) => (operation === 'create' && kind === 'hint' ? 'EIO' : undefined)
   store.putSync(bytes('key 7'), bytes('new'))
   await expect(store.flush()).rejects.toMatchObject({ code: 'CASKADE_IO' })

@@ -11,7 +11,10 @@ import { PowerCutStorage } from './power-cut-storage.js'
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 
-/** A policy under which background merges select only files that are more than half dead. */
+/**
+ * A Bitcask merge policy under which background merges select only files in which more than half of the bytes belong to
+ * dead records.
+ */
 const partial = { smallFiles: 1000, totalDeadRatioMax: 1, deadRatioMax: 0.5 }
 
 function open(disk: PowerCutStorage, options: Partial<BitcaskOptions> = {}, later?: (run: () => void) => void) {
@@ -144,8 +147,8 @@ test('a merge does not read the log, which another job may shorten at the same m
   store.putSync(bytes('later'), bytes('value'))
   await flushed
   await merged(store, 1)
-  // Only one log segment was opened, by the job that finalizes the data file with the `second` values. The merge has
-  // opened none.
+  // The merge must not have opened a log segment. The only one opened belongs to another job, which finalizes the data
+  // file that holds the values `second`.
   expect(opened).toHaveLength(1)
   await store.close()
 })
@@ -245,7 +248,7 @@ test('when the clock goes back, older values of overwritten and of expired recor
   now = 1000
   fill(store, 'dying', 'second')
   await store.flush()
-  // The merge replaces the expired record by a tombstone.
+  // Wait for the background merge, which replaces the expired record of key `a` with a tombstone.
   await merged(store, 1)
   now = 10
   const check = (found: BitcaskStore) => {

@@ -147,12 +147,14 @@ describe.each(cases)('checkpoint, $name, mapped $mapped', ({ backend, mapped }) 
       more = faults.injected.length > 0
       const [call] = faults.injected
       const label = `${call?.operation} ${call?.path}`
-      // The fault may have hit a flush that runs at the same time.
+      // The checkpoint may succeed despite the injected fault, but only if the fault hit a file of the source store, as
+      // in a concurrent flush.
       if (more && error === undefined) expect(label).toMatch(/ \/store(\/|$)/)
       else if (more) {
         expect(error, label).toMatchObject({ code: 'CASKADE_DISK_FULL' })
         if (!disk.makeDirectory(target)) {
-          // The fault may have hit the cleanup itself, in which case a marker file flags the directory as unfinished.
+          // A failed checkpoint normally removes its files. If the injected fault hit that cleanup, a marker file must
+          // flag the directory as unfinished.
           const names = disk.list(target)
           expect(
             names.length === 0 || names.includes('UNFINISHED') || names.join() === 'LOCK',

@@ -58,7 +58,8 @@ test('the tables that a compaction writes are mapped when those that it replaces
     await store.compactRange()
   }
   await fill(200)
-  // The mmap budget fits the old and the new tables, but not three generations.
+  // Check the test's premise: the mmap limit (`mappedBytes`) has room for this data twice, as a compaction's input and
+  // output, but not three times.
   expect(store.stats().diskBytes).toBeGreaterThan(60_000)
   const { open } = storage
   const unmapped: string[] = []

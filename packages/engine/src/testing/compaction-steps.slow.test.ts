@@ -8,7 +8,10 @@ const count = 160
 const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(3, '0')}`)
 const values = Array.from({ length: count }, () => randomBytes(128 << 10))
 
-/** Returns a store in the middle of a compaction: ten tables of 2 MiB are written, but not all of them are open yet. */
+/**
+ * Returns a store in the middle of a compaction. The compaction has written its ten output tables of 2 MiB, but the
+ * store has not yet opened all of them.
+ */
 async function halfInstalled() {
   const disk = new PowerCutStorage({ mapped: true })
   const storage = new FaultStorage(disk)

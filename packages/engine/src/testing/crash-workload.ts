@@ -4,14 +4,14 @@ import { SeededRandom } from './seeded-random.js'
 import { stampOptions } from './stamp-options.js'
 
 /**
- * One step of the deterministic workload for crash and fault tests, which covers every kind of write and maintenance.
- * Each step changes the store's content or follows a write of a step counter, so the content found after a crash shows
- * how far the workload got.
+ * One step (a store operation, such as a write or a flush) of the deterministic workload for crash and fault tests. The
+ * workload covers every kind of write and maintenance. Every second step writes a counter, so the store's content after
+ * a crash shows how far the workload got.
  */
 export interface WorkloadStep {
   name: string
   run(store: Store): Promise<unknown>
-  /** Applies the step to the model of the store's content. */
+  /** Applies this workload operation to `model`, a map of the store's expected content. */
   apply(model: Map<string, string>): void
   /**
    * Whether this step and all earlier ones survive a power loss once `run` has resolved, with any durability setting.
@@ -67,7 +67,10 @@ function deleteRange(random: SeededRandom): WorkloadStep {
 
 const snapshots = new WeakMap<Store, { snapshot: Snapshot; state: string }>()
 
-/** Returns a step that verifies the snapshot opened by the previous snapshot step, and opens a new one. */
+/**
+ * Returns a workload operation that checks that the previously opened snapshot still shows the same content, closes it,
+ * and opens a new one.
+ */
 function useSnapshot(): WorkloadStep {
   return {
     ...step('snapshot', async (store) => {
@@ -86,7 +89,9 @@ function useSnapshot(): WorkloadStep {
   }
 }
 
-/** Returns a step that ingests records over keys that exist both in the memtable and in tables. */
+/**
+ * Returns a workload operation that ingests 15 records, overwriting keys that exist both in the memtable and in tables.
+ */
 function ingest(i: number, random: SeededRandom): WorkloadStep {
   const from = random.below(30)
   const records = Array.from({ length: 15 }, (_, n) => ({ key: `key${from + n}`, value: `${randomValue(i, random)}!` }))
@@ -101,7 +106,10 @@ function ingest(i: number, random: SeededRandom): WorkloadStep {
   }
 }
 
-/** Returns a step that writes the step counter, so that the content identifies the position in the workload. */
+/**
+ * Returns a workload operation that writes the counter `i` to the key `mark`, so that the store's content shows how far
+ * the workload got.
+ */
 function mark(i: number, acknowledged: boolean): WorkloadStep {
   return {
     name: `mark ${i}`,
@@ -121,7 +129,10 @@ async function write(store: Store, acknowledged: boolean, apply: () => unknown):
   if (acknowledged) await store.durable()
 }
 
-/** Returns the write time or version to store with write `i`, or 0 for neither. The three cases alternate. */
+/**
+ * Returns the metadata to store with write `i`: 0 (none) if `i` is even, and otherwise alternately a write time and a
+ * version.
+ */
 function stampFor(i: number): number {
   const writtenAt = 1_790_000_000_000 + 1000 * i
   return i % 2 === 0 ? 0 : i % 4 === 1 ? writtenAt : hybridTimeOf(writtenAt) + i
@@ -193,8 +204,8 @@ export function storeState(store: Store, snapshot?: Snapshot): string {
 }
 
 /**
- * Returns the expected content after each number of steps (`states`), and the step counts that produce each content
- * (`stepsTo`).
+ * Computes the store's expected content throughout the workload. `states[n]` is the content after the first n
+ * operations. `stepsTo` is the reverse: it maps a content to every such n.
  */
 export function workloadStates(workload: readonly WorkloadStep[]): {
   states: string[]

@@ -22,19 +22,24 @@ interface Subject {
   backend: Backend
   durability: Durability
   /**
-   * Cache of recovery results: for each hash of a store's files, the workload step counts that match the recovered
-   * content.
+   * Cache that avoids recovering identical disks twice. The key is a hash of the store's files. The value lists every n
+   * for which the recovered content equals the expected content after the workload's first n operations.
    */
   recovered: Map<string, number[]>
 }
 
-/** The disk after a crash, with the range of workload steps that its content may reflect. */
+/**
+ * The disk after a crash. When recovered, it must hold the result of the workload's first n operations, for some n from
+ * `stepsMin` to `stepsMax`.
+ */
 interface Crash {
   disk: PowerCutStorage
   label: string
   stepsMin: number
   stepsMax: number
-  /** Minimum number of steps that survive if the power is lost as well. */
+  /**
+   * Number of workload operations that were synced before the crash. They must survive even if a power loss follows.
+   */
   syncedSteps: number
 }
 
@@ -52,7 +57,7 @@ async function crashEverywhere(
   let started = 0
   let finished = 0
   let refused = 0
-  /** Number of steps that must survive a power loss. */
+  /** Number of workload operations that are synced so far, and so must survive a power loss. */
   let syncedSteps = 0
   const crashes: Crash[] = []
   // Complete jobs and syncs after random delays, so that they finish in every order.
@@ -96,8 +101,8 @@ async function crashEverywhere(
     for (const crash of crashes.splice(0)) await onCrash(crash)
   }
   /**
-   * Runs a step, sometimes with little disk space, few file descriptors or another open snapshot. A rejected step is
-   * retried without the limits.
+   * Runs one workload operation, sometimes with little disk space, few file descriptors or an extra open snapshot. If
+   * the store rejects the operation, it is retried without the limits.
    */
   const runWithShortages = async (run: WorkloadStep['run']) => {
     if (random.chance(0.3)) storage.totalBytes = storage.usedBytes + random.below(40 << 10)
@@ -170,8 +175,8 @@ function expectNoPlainText(disk: PowerCutStorage): void {
 }
 
 /**
- * Checks that the store opens after the crash, and that its content reflects a prefix of the workload without any
- * partial step.
+ * Checks that the store opens after the crash, and that it holds exactly the result of the workload's first n
+ * operations for some n, with no operation partly applied.
  */
 async function recoverAndCheck(
   { disk, label, stepsMin, stepsMax }: Crash,
@@ -209,9 +214,13 @@ const everyCase: { name: string; backend: Backend; mapped: boolean; durability: 
       (['os', 'sync'] as Durability[]).map((durability) => ({ name: backend.name, backend, mapped, durability })),
     ),
 )
-/** Short runs use four cases, which still cover every pair of settings. */
+/**
+ * Short test runs (`CASKADE_TEST_SHORT`) use only four of the eight cases. These still cover every pair of values of
+ * backend, memory mapping and durability.
+ */
 const cases = everyCase.filter((_, i) => rounds(1, 0) === 1 || [0, 3, 5, 6].includes(i))
-// Add the encrypted cases. With the `node:crypto` cipher instead of the koffi FFI library, files are not memory-mapped.
+// Add cases with encryption at rest. The memory-mapped cases call OpenSSL through the FFI library koffi. The others use
+// `node:crypto`, with which files are not mapped.
 for (const [i, durability] of (['os', 'sync'] as const).entries())
   for (const mapped of rounds(1, 0) === 1 ? [true, false] : [i === 0]) {
     const backend = encryptedLsm(mapped ? 'koffi' : 'node:crypto')
@@ -241,8 +250,8 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
     const seed = Number(process.env.CASKADE_SEED ?? 1)
     const random = new SeededRandom(seed)
     let recoveries = 0
-    // Crash at every `every`-th opportunity. The number is odd, so that the selection rotates through the four kinds of
-    // crash.
+    // Each storage call offers four crashes: a process crash and three kinds of power loss. Simulate only one crash in
+    // `every`. That number is odd, so that all four kinds get selected in turn.
     const every = rounds(249, 25)
     let crashes = random.below(every)
     const shouldCrash = () => recoveries < rounds(Infinity, 1) && ++crashes % every === 0
@@ -264,7 +273,8 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
           })
         }
         const store = await backend.open(disk, { ...small, durability })
-        // The recovered content must reflect a number of steps within the allowed range.
+        // Find after how many workload operations the store should have the recovered content. One such number must lie
+        // between `stepsMin` and `stepsMax`.
         const steps = stepsTo.get(storeState(store))!
         disk.onChange = () => {}
         await store.close()

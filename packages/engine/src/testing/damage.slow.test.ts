@@ -183,7 +183,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
 
   test('a file of another store with the same number is refused', async () => {
     const intact = await makeIntact(backend, mapped)
-    // The other stores get different salts, like the random salts of real stores.
+    // Build two other stores with different salts, because real stores choose their salts at random.
     const others = [
       await makeIntact(backend, mapped, { firstSalt: 100 }),
       await makeIntact(backend, mapped, { firstSalt: 100, word: 'in' }),
@@ -215,7 +215,8 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
     const disk = copyOf(intact)
     const table = [...intact.files.keys()].find((name) => /\.(sst|data)$/.test(name))!
     const content = disk.contentOf(`/store/${table}`)
-    // Corrupt the last data block, because the parts before and after the blocks are already read when the store opens.
+    // Corrupt the file's last data block. Opening the store already reads the metadata at the start and end of the
+    // file, so corruption there would be found before a background job runs.
     const lastBlockEnd = isLsm
       ? Number(viewOf(content).getBigUint64(content.length - footerBytes, true))
       : content.length

@@ -53,8 +53,8 @@ test.for(cases)(
     await overwrite(6 * keys)
     expect(events).toContain('tables-set-aside')
     expect(store.stats().details['lsm.level0.tables']).toBeLessThanOrEqual(4)
-    // The level 0 case allows more growth: no compaction can bypass a damaged table that spans all keys, so the records
-    // below that table remain.
+    // Allow the store to grow more if the damaged table is in level 0. That table spans all keys and no compaction can
+    // move newer records past it, so the obsolete records below it are never removed.
     expect(bytes() / bytesBefore).toBeLessThan(place === 'level 0' ? 2.8 : 1.7)
     expect(() => store.getSync(victim)).toThrow('is damaged')
     const { gte, lte } = (await store.healing.discardDamagedBlocks())!

@@ -75,7 +75,8 @@ test('records under ever newer keys leave no tables behind when they expire', as
     await store.flush()
     if (round >= 8) tablesMax = Math.max(tablesMax, tables())
   }
-  // The records of the last five rounds are unexpired, and each round takes about 40 KiB in tables of 16 KiB.
+  // Only the records of the last five loop iterations are unexpired. Each iteration writes about 40 KiB and a table
+  // holds 16 KiB, so far fewer than 30 tables are needed.
   expect(tablesMax).toBeLessThan(30)
   expect([...store.scan()]).toHaveLength(499)
   // Each record is written by one flush, and by one compaction at most.
@@ -106,7 +107,8 @@ test('a table is dropped without being read when all its records have expired, a
 
 test('a table is rewritten when half of it has expired, and not again before there is more to drop', async () => {
   const { store, clock, count, tableBytes } = await emptyStore({ tableBytes: 1 << 20 })
-  // One of the 512 records never expires. Of the others, half of those remaining expire each day.
+  // Choose expiry times so that the number of live records halves from day to day, until only one of the 512 is left,
+  // which never expires.
   for (let i = 0; i < 512; i++) {
     const days = 10 - Math.floor(Math.log2(Math.max(i, 1)))
     store.putSync(bytes(`key ${1000 + i}`), value, i === 0 ? {} : { expiresAt: clock.now + days * day })
@@ -120,7 +122,8 @@ test('a table is rewritten when half of it has expired, and not again before the
   expect(tableBytes()).toBeLessThan(before / 4)
   await clock.idle(1000 * day)
   expect([...store.scan()]).toHaveLength(1)
-  // Each compaction rewrites only half of the remaining records.
+  // The table is rewritten only when half of its records have expired. Each compaction thus writes half as much as the
+  // one before, and all together write about the original size.
   expect(count('compactions') - compactions).toBeLessThanOrEqual(10)
   expect(count('bytesCompacted') - flushed).toBeLessThan(before * 1.1)
   const last = count('compactions')

@@ -19,7 +19,10 @@ interface Outcome {
   /** Every error that the caller got. */
   errors: CaskadeError[]
   events: StoreEvent[]
-  /** The contents that the store may have, given that a failed step may or may not have taken effect. */
+  /**
+   * Every content that the store may have at the end. There can be several, because an operation that failed may or may
+   * not have taken effect.
+   */
   possible: Set<string>
 }
 
@@ -171,7 +174,7 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
       for (const result of await Promise.allSettled(waiting))
         expect(result).toMatchObject({ status: 'rejected', reason: { code: 'CASKADE_UNCERTAIN' } })
       expect(storage.injected).toHaveLength(1)
-      // The next sync would succeed, but the store does not try.
+      // Only one sync was made to fail, so another would succeed. The store must stay read-only nevertheless.
       expect(() => store.putSync(bytes('after'), bytes('3'))).toThrow(
         expect.objectContaining({ code: 'CASKADE_READ_ONLY' }),
       )
@@ -300,8 +303,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
       const { storage, store, disk } = await faulty()
       const [first] = disk.list('/store').filter((name) => name.endsWith('.log'))
       store.atomic(() => store.putSync(bytes('before'), bytes('1')))
-      // Fail the commit that seals the first segment. An unfinished batch writes nothing else to the segment in which
-      // it began.
+      // Fail the write that seals the first log segment when the batch outgrows it. That is the first `commit` call on
+      // this segment, because a batch commits nothing else there while it is unfinished.
       storage.rule = ({ operation, path }) =>
         operation === 'commit' && path.endsWith(first!) && storage.injected.length === 0 ? 'ENOSPC' : undefined
       const batch = () =>
@@ -349,8 +352,8 @@ describe.each(withEncrypted)('$title', ({ backend }) => {
 
     test('with a flipped bit throws an error that names file and offset', async () => {
       const { storage, store } = await faulty()
-      // Use records that are larger than the first read, so that the flipped bit in the middle of that read lies within
-      // the record.
+      // The injected fault flips a bit in the middle of each disk read. Use records that are larger than a lookup's
+      // first read, so that the flipped bit lies inside the requested record.
       for (let i = 0; i < 300; i++) store.putSync(bytes(`key ${i}`), bytes(`value ${i} `.repeat(600)))
       await store.compactRange()
       storage.rule = ({ operation }) => (operation === 'read' ? 'flip' : undefined)
@@ -398,12 +401,13 @@ describe.each(backends)('without free descriptors, $name', (backend) => {
 
 test('on a full disk a deletion waits for a flush that gives space back', async () => {
   const disk = new PowerCutStorage({ mapped: true })
-  // The no-op scheduler makes jobs run only when the store waits for them.
+  // Pass a scheduler that never calls back, so that background jobs run only when the store blocks to wait for them.
   const store = await lsm.open(disk, { segmentBytes: 12 << 10 }, () => {})
   for (let i = 0; i < 11; i++) store.putSync(bytes('key'), Buffer.alloc(1000))
   const flushed = store.flush()
   disk.remove(`${storeDirectory}/${reserveName}`)
-  // Leave enough space for the flush, but not for a segment that holds the long key.
+  // Leave enough free space for the pending flush, but not for the new log segment that the 13,000-byte key below
+  // needs.
   disk.totalBytes = disk.usedBytes + 8000
   expect(store.deleteSync(new Uint8Array(13_000))).toBe(12)
   await flushed

@@ -128,8 +128,8 @@ describe.each(backends)('$name: uniqueVersions', (backend) => {
       pasts.push({ disk: disk.processCrashClone(), directory, isDamaged: true })
       write()
       await store.close()
-      // Only the wall clock distinguishes the versions issued by two copies of a cleanly closed store, so test such
-      // copies only with an advancing clock.
+      // Also start stores from two copies of this cleanly closed store, but only if the clock advances. Such copies
+      // rely on the wall clock alone to issue different versions.
       if (stepMs > 0 && restart === 0) pasts.push({ disk, directory }, { disk, directory })
     }
   })

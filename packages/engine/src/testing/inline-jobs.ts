@@ -6,8 +6,8 @@ import type { Job, JobCallback, JobRunner } from '../jobs/job-runner.js'
 import type { StoreRunners } from '../log/log-store.js'
 
 /**
- * A deterministic `JobRunner` that runs background jobs on the calling thread, on any storage. A job runs when `later`
- * calls back, or in an earlier `pump` or `wait`.
+ * A deterministic `JobRunner` that runs background jobs on the calling thread, on any storage. Each job is scheduled
+ * through the `later` function, by default as a microtask. `pump` and `wait` run all queued jobs immediately.
  */
 export class InlineJobs implements JobRunner {
   readonly #storage: Storage

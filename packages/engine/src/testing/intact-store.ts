@@ -17,9 +17,10 @@ export interface IntactStore {
 }
 
 /**
- * Builds a small, uncorrupted store in the state that a crash left it. It has files written by maintenance (tables at
- * two levels, or merged and finalized data files), a log segment that was recovered after an earlier crash, and a
- * segment that was not. All files are synced.
+ * Builds a small, uncorrupted store as a crash would leave it, with all files synced. It contains:
+ * - files written by background work (LSM tables at two levels, or merged and finalized Bitcask data files),
+ * - a log segment that was already replayed after an earlier crash,
+ * - a log segment that has not been replayed.
  */
 export async function makeIntact(
   { open }: Backend,

@@ -21,7 +21,7 @@ const retryMs = 1
 /** The resource limits of a run: little disk space, few file descriptors, or many open snapshots. */
 const shortages = fc.record({
   diskBytes: fc.oneof(fc.constant(Infinity), fc.integer({ min: 150_000, max: 500_000 })),
-  /** Number of additional files that can be opened during a quarter of the operations. */
+  /** Number of free file descriptors during the first 10 of every 40 operations. The other operations have no limit. */
   freeFiles: fc.oneof(fc.constant(Infinity), fc.nat(4)),
   manySnapshots: fc.boolean(),
 })

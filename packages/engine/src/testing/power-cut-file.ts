@@ -6,7 +6,10 @@ export const pageBytes = 4096
 export class PowerCutFile {
   /** The content that readers see. A memory mapping of the file is this same array. */
   content: Uint8Array
-  /** Number of leading bytes that occupy disk space. Finite only for segments, which are allocated in steps. */
+  /**
+   * Number of bytes at the start of the file that occupy disk space. Log segments get their space incrementally. For
+   * other files it is Infinity, meaning that the entire file occupies space.
+   */
   allocated = Infinity
   /** Whether the file contains only zeros and is never written, so that its clones can share its bytes. */
   isBlank = false
@@ -39,7 +42,8 @@ export class PowerCutFile {
     const synced = this.content.slice()
     const begun = ++this.#syncsBegun
     return () => {
-      // Do nothing if a later sync has already completed, because it covered newer content.
+      // Syncs may complete out of order. If a sync that began later has already completed, keep its newer content as
+      // the durable state.
       if (begun < this.#lastSynced) return
       this.#lastSynced = begun
       this.#durable = synced

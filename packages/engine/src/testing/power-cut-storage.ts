@@ -53,8 +53,8 @@ export interface PowerCutOptions {
 }
 
 /**
- * Counter for the ids of the simulated shared memory cells (witnesses) that are used to detect lost writes. It is
- * global, so that ids are unique even across cloned disks.
+ * Counter for the ids of simulated "witnesses": shared memory cells in which a log keeps its end position, so that the
+ * next process can detect lost writes. It is global, so that ids are unique even across cloned disks.
  */
 let witnessCount = 0
 
@@ -74,7 +74,10 @@ export class PowerCutStorage implements Storage {
   onChange: (operation: string, path: string) => void
   later: (run: () => void) => void
   readonly #directories: Map<string, Directory>
-  /** The values of the witnesses (numbers kept in shared memory to detect lost writes), by id. */
+  /**
+   * Simulated shared memory, by cell id. Each cell (a "witness") holds a log's end position, so that the next process
+   * can detect lost writes.
+   */
   readonly #witnessed: Map<string, number>
   /** The locked paths, each with its number of shared locks, or 0 for an exclusive lock. */
   readonly #locked = new Map<string, number>()
@@ -116,8 +119,8 @@ export class PowerCutStorage implements Storage {
 
   /**
    * Returns the disk as it would be after a power loss. Each unsynced page and directory change survives with
-   * probability `p`. With `isSameBoot`, only the file system fails and the machine keeps running, so the log end
-   * positions kept in shared memory survive.
+   * probability `p`. With `isSameBoot`, only the file system fails and the machine keeps running. The shared memory in
+   * which each log records its end position then survives.
    */
   crashClone(p: number, seed: number, isSameBoot = false): PowerCutStorage {
     const random = new SeededRandom(seed)
@@ -310,8 +313,8 @@ export class PowerCutStorage implements Storage {
     const file = this.#createFile(path)
     file.allocated = allocated
     file.resize(capacity)
-    // Let cloned disks share the all-zero file that reserves space for a full disk, because it is larger than all other
-    // files of a small store together.
+    // The reserve file, which holds back space for when the disk is full, contains only zeros. Let cloned disks share
+    // its bytes instead of copying them, since it is larger than all other files of a small store together.
     file.isBlank = basename(path) === reserveName
     this.onChange('createSegment', path)
     return new PowerCutSegmentFile(this, path, file, this.mapped ? file.content : new Uint8Array(capacity), allocated)

@@ -13,8 +13,8 @@ import { SeededRandom } from './seeded-random.js'
 const directory = '/store'
 const now = 1_800_000_000_000
 /**
- * Key and value sizes around the implementation's boundaries: the sizes of a SIMD vector, a varint, a window and the
- * longest compression match.
+ * Key and value sizes at which the implementation changes its behavior: around the width of a SIMD vector, the lengths
+ * at which a varint grows, the size of a processing buffer, and the longest compression match.
  */
 const edges = [1, 7, 8, 14, 15, 16, 17, 31, 32, 127, 128, 270, 4096, 16_383, 16_384, keyBytesMax]
 const longValueSizes = [65_536, 70_000, 200_000, (1 << 20) - 1, 1 << 20, (2 << 20) + 1]
@@ -151,7 +151,7 @@ export class RandomJobs {
     ]
   }
 
-  /** Returns the job that builds an ingested table with all keys. */
+  /** Returns a job that builds a table for ingestion, with one random record for each of this generator's keys. */
   build(): BuildJob {
     const { random } = this
     const kinds = [random.below(4), random.below(4)]

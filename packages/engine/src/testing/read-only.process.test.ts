@@ -147,7 +147,8 @@ describe('in files', () => {
             code: 'CASKADE_IO',
             message: expect.stringMatching(/mounted read-only.*readOnly: true/),
           })
-          // The error must not suggest `readOnly` to a caller that explicitly needs to write, or where no store exists.
+          // The error message must not suggest the `readOnly` option if the caller passed `readOnly: false`, or if the
+          // directory holds no store.
           await expect(openStore(at, { store, readOnly: false })).rejects.toThrow(/another directory$/)
           await expect(openStore(directory, { store })).rejects.toThrow(/another directory$/)
         }

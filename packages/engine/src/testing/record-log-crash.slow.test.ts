@@ -21,7 +21,10 @@ const contentOf = (log: RecordLog): Content =>
 interface WorkloadState {
   /** Every record that was appended since the log was created. */
   appended: Content
-  /** Number of records that were committed, or dropped. */
+  /**
+   * Number of records at the start of `appended` that were committed, including those that were later truncated from
+   * the log.
+   */
   committed: number
   /** The record count at the start of each commit: the only counts at which a recovered log may end. */
   commits: Set<number>
@@ -41,8 +44,8 @@ async function runWorkload(
   for (let turn = 0; turn < 60; turn++) {
     for (let i = random.below(8); i > 0; i--) {
       const text = `${state.appended.length} `.repeat(1 + random.below(random.chance(0.1) ? 1200 : 60))
-      // Track the record before `append`, which may crash. `end` is a lower bound for the position that `append` will
-      // return.
+      // Add the record to the model before calling `append`, because a crash may be simulated during that call. Its
+      // position is not known yet, so use `log.end` as a lower bound.
       state.appended.push([log.end, text])
       const position = log.append(Buffer.from(text), 0, text.length)
       state.appended[state.appended.length - 1] = [position, text]
@@ -71,14 +74,14 @@ interface Crash extends WorkloadState {
   label: string
   /** Log position up to which the log was fsynced. Earlier records survive a power loss. */
   syncedEnd: number
-  /** Records before this log position must have survived, unless they were dropped. */
+  /** Committed records before this log position must survive the crash, unless `dropBefore` has truncated them. */
   kept: number
   isPowerCut: boolean
 }
 
 /**
- * Checks that the log holds a gapless sequence of complete commits, including all records that had to survive. If any
- * committed record is missing, the log must report the loss.
+ * Checks the log after a crash. It must hold a gapless sequence of complete commits, including all records that had to
+ * survive the crash. If a power loss has removed a committed record, the log must set `lostUnsynced`.
  */
 async function expectNoHole(
   log: RecordLog,
@@ -151,7 +154,8 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
         const shown = contentOf(opened)
         if (lostUnsynced) losses++
         const place = opened.append(Buffer.from('next'), 0, 4)
-        // New offsets must also exceed those of lost records, because a caller may have stored them.
+        // A new record's position must exceed even the positions of the records lost in the crash, because a caller may
+        // still hold those positions.
         expect(place).toBeGreaterThan(appended.at(-1)?.[0] ?? 0)
         opened.commit()
         await opened.close()
@@ -164,7 +168,8 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
           const log = await openLog(second.disk)
           if (second.isPowerCut) await expectNoHole(log, second)
           else assert.deepEqual(contentOf(log), shown, second.label)
-          // The loss must be reported again, because no record has been committed since.
+          // If the first open reported lost records, the open after the second crash must report them too, because no
+          // record was committed in between.
           if (lostUnsynced) expect(log.lostUnsynced, second.label).toBe(true)
           await log.close()
         }

@@ -86,8 +86,8 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
           const lost = missed(await contentAfter(backend, disk, intact), intact)
           if (report.damage.length > 0) repaired++
           if (isDerived(name)) expect(lost).toEqual([])
-          // In this store, a table block or a checksummed batch of a merged data file holds fewer than 40 records. In
-          // the log, each record has its own checksum.
+          // A flipped bit may lose only the records that share its checksum. In a table or merged data file of this
+          // store, those are fewer than 40. In the log, each record has its own checksum.
           else if (/\.(sst|data)$/.test(name)) expect(lost.length).toBeLessThan(40)
           else expect(lost.length).toBeLessThanOrEqual(1)
           if (report.damage.length > 0 && !isDerived(name)) expect(report.lost).toEqual([`/store/lost/${name}`])
@@ -121,8 +121,8 @@ describe.each(cases)('repair, $name, mapped $mapped', ({ backend, mapped }) => {
             const report = await repair(disk)
             const lost = missed(await contentAfter(backend, disk, intact), intact)
             if (isDerived(name)) expect(lost).toEqual([])
-            // Repair does not count a log segment without its first 4 KiB as damage, because a power loss can cause
-            // that. Opening the store reports the loss instead.
+            // A power loss can leave a log segment without its first 4 KiB, so repair does not report that as damage.
+            // The lost records are reported when the store is opened instead.
             const blank = name.endsWith('.log') && length !== undefined && length < 4096
             if (lost.length > 0 && !blank) expect(report.damage.length).toBeGreaterThan(0)
             expect(await repair(disk)).toMatchObject({ damage: [] })

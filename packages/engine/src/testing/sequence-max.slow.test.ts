@@ -13,7 +13,7 @@ const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const workload = crashWorkload(90)
 const { states } = workloadStates(workload)
 
-/** Returns the store's sequence number after each number of workload steps. */
+/** Runs the workload, and returns a list whose entry n is the store's sequence number after the first n operations. */
 async function sequencesOf(): Promise<number[]> {
   const store = await openInline(new PowerCutStorage({ mapped: true }), small)
   const sequences = [0]
@@ -26,8 +26,8 @@ async function sequencesOf(): Promise<number[]> {
 }
 
 /**
- * Checks that the store accepts writes with consecutive sequence numbers, and that a later open without `sequenceMax`
- * finds those writes and none of the dropped ones.
+ * Checks a store whose writes after `sequenceMax` were discarded when it was opened. New writes must get consecutive
+ * sequence numbers. A later open without `sequenceMax` must find the new writes and none of the discarded ones.
  */
 async function expectToContinue(store: LsmStore, disk: PowerCutStorage, random: SeededRandom, label: string) {
   const state = storeState(store)
@@ -63,11 +63,14 @@ test.each([true, false])(
     let calls = 0
     let started = 0
     /**
-     * Sequence number of the last workload step that is fsynced in the simulated replication log (journal), which
-     * contains every step that was started.
+     * The test simulates a replication log (journal) that records each workload operation as it starts. This is the
+     * store sequence number up to which that log is fsynced.
      */
     let journalSynced = 0
-    /** Sequence number up to which the store has synced all writes. */
+    /**
+     * Sequence number up to which the store itself, as opposed to the simulated replication log, has fsynced all
+     * writes.
+     */
     let storeSynced = 0
     const crashes: { disk: PowerCutStorage; label: string; kept: number; from: number; to: number }[] = []
     const storage = new PowerCutStorage({

@@ -18,8 +18,8 @@ import { SeededRandom } from './seeded-random.js'
 type Options = Partial<LsmOptions & BitcaskOptions>
 type Open = (storage: Storage, options?: Options, later?: (run: () => void) => void) => Promise<Store>
 
-// The default sizes divided by 128. The delay before background work starts (`startDelayMs`) never ends, unless a test
-// supplies its own `wakeLater` timer.
+// These tests use the store's default memtable and file sizes divided by 128. Timers do not fire, so background work
+// that waits for `startDelayMs` never starts, unless a test supplies its own `wakeLater` timer.
 const memtableBytes = 512 << 10
 const lsmSizes = { memtableBytes, policy: policyFor(memtableBytes), tableBytes: 256 << 10, garbageBytesMin: 32 << 10 }
 const lsm: Open = (storage, options, later) =>
@@ -331,8 +331,8 @@ describe.each(both)('%s', (_, open) => {
 
   test('work that is not owed starts after the start delay, and not during close', async () => {
     const sessions = new Sessions(open)
-    // These four short-lived processes leave four tables in level 0 or, in Bitcask, one data file with only dead
-    // records.
+    // Create work for a compaction, by opening the store, writing and closing it four times. This leaves four level 0
+    // tables in an LSM store. In Bitcask, the last writes overwrite the first data file completely.
     for (const [from, to] of [
       [0, 100],
       [100, 200],
@@ -393,7 +393,8 @@ describe('lsm', () => {
       lsm(storage, { ...options, changesBytes: 64 << 10 }, later),
     )
     for (let n = 0; n < 60; n++) await sessions.run('exit at once', (store) => sessions.put(store, 'key', 10))
-    // Each segment takes 8 KiB. Up to four more segments may be waiting for their flush.
+    // The log segments retained for `changes` take 8 KiB each, and must fit into the 64 KiB of `changesBytes`. Up to
+    // four more segments may be waiting for their flush.
     const segments = sessions.disk.list(storeDirectory).filter((name) => name.endsWith('.log'))
     expect(segments.length).toBeLessThanOrEqual(64 / 8 + 4)
   })
@@ -429,8 +430,8 @@ describe('lsm', () => {
   })
 
   /**
-   * Returns a store whose next flush triggers a merge within level 0. `hold` pauses a job runner until the function
-   * that it returns is called.
+   * Returns a store whose next flush triggers a compaction within level 0. The returned `hold(name)` pauses the store's
+   * flush or compaction jobs, and returns a function that resumes them.
    */
   async function beforeMerge() {
     const sessions = new Sessions(lsm)
@@ -477,7 +478,8 @@ describe('lsm', () => {
     const { sessions, store, hold, expectMerged } = await beforeMerge()
     const { background } = store as unknown as { background: { callBeforeFlush(): Promise<void> } }
     const release = hold('flusher')
-    // Write at the last moment at which a write is still ordered before the ingest.
+    // Write from `callBeforeFlush`, which the ingest calls just before it installs its tables. The write is thus still
+    // older than the ingested records.
     background.callBeforeFlush = async () => sessions.put(store, keyOf(1))
     await ingest(sessions, store, keyOf(5))
     await settle()

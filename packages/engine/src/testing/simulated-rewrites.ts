@@ -3,7 +3,10 @@ import { memtableBytesMaxFor, sizesFor } from '../lsm/compaction/growth-policy.j
 import type { PolicyTable } from '../lsm/compaction/policy-tables.js'
 
 const MiB = 2 ** 20
-/** Stored size at each stage of a record with a 20-byte key and a half-compressible 100-byte value. */
+/**
+ * Bytes that one record takes in the log, in a flushed table and in a compacted table. The record has a 20-byte key and
+ * a 100-byte value that compresses to half its size.
+ */
 const recordBytes = { log: 152, flushed: 122, compacted: 82 }
 
 /** A simulated table with `entries` keys, spread evenly over the key range [`from`, `to`). */

@@ -29,8 +29,8 @@ export const epochOfActor = (actor: Actor): number => actor % epochs
 export const foldOf = (actor: Actor): Actor => actor - (actor >>> 0)
 
 /**
- * Whether a version vector entry is a summary of a member's earlier epochs (see `foldOf`) that covers all dots of
- * `actor`.
+ * Whether a version vector entry is a "fold" that covers all dots of `actor`. A fold is a single entry that replaces
+ * the entries of a member's earlier actor ids (see `foldOf`).
  */
 export const folds = (entry: Actor, counter: number, actor: Actor): boolean =>
   entry < actor && entry === foldOf(actor) && actor - entry <= counter

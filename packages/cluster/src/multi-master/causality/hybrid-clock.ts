@@ -76,8 +76,8 @@ export class HybridClock {
   }
 
   /**
-   * Advances the clock to at least `ms`, regardless of the wall clock. Repair uses this, also after a restart, to keep
-   * new timestamps above the write fence, up to which this node rejects writes.
+   * Advances the clock to at least `ms`, regardless of the wall clock. This node rejects writes with timestamps up to
+   * `fencedMs`, so repair calls this, also after a restart, to keep new timestamps above that limit.
    */
   raise(ms: number): void {
     if (ms <= this.ms) return

@@ -124,15 +124,15 @@ export function vectorOrder(
 }
 
 /**
- * Whether the version vector entry before offset `at` is a summary of a member's earlier epochs (see `foldOf`) that
- * covers the actor.
+ * Whether the version vector entry before offset `at` is a "fold" that covers all dots of `actor`. A fold is a single
+ * entry that replaces the entries of a member's earlier actor ids (see `foldOf`).
  */
 const isFolded = (bytes: Uint8Array, at: number, start: number, actor: number) =>
   at > start && folds(readActor(bytes, at - vectorEntryBytes), readCounter(bytes, at - vectorEntryBytes), actor)
 
 /**
- * Returns the actor's counter in an encoded version vector: 0 if it is absent, or Infinity if a summary entry for
- * earlier epochs (see `foldOf`) covers the actor.
+ * Returns the actor's counter in an encoded version vector, or 0 if it is absent. Returns Infinity if the actor's entry
+ * was collapsed into one that covers all dots of its member's earlier actor ids (see `foldOf`).
  */
 export function findCounter(bytes: Uint8Array, at: number, entries: number, actor: number): number {
   for (let entry = at; entries > 0; entries--, entry += vectorEntryBytes) {

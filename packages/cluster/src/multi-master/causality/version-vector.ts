@@ -13,8 +13,8 @@ export type VersionVector = readonly number[]
 export const emptyVector: VersionVector = []
 
 /**
- * Returns the actor's counter in the vector: 0 if it is absent, or Infinity if a summary entry for earlier epochs (see
- * `foldOf`) covers the actor.
+ * Returns the actor's counter in the vector, or 0 if it is absent. Returns Infinity if the actor's entry was collapsed
+ * into one that covers all dots of its member's earlier actor ids (see `foldOf`).
  */
 export function counterOf(vector: VersionVector, actor: Actor): number {
   for (let i = 0; i < vector.length; i += 2) {

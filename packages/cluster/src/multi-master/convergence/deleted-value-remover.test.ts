@@ -22,8 +22,8 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
     of.stores[member]!.remove(0, storedKey(number, text(key)))
 
   /**
-   * Builds a cluster in which the tombstones of `gone` and `again` are purged, and `again` has a new value. `uncover`
-   * resurrects the old records on a member.
+   * Builds a cluster in which the keys `gone` and `again` were deleted and their tombstones purged, and `again` was
+   * then given a new value. The returned `uncover` function brings the deleted records back on one member.
    */
   function deleted(options: SmallClusterOptions = {}) {
     const of = new SmallCluster({ config, ...options })
@@ -35,7 +35,8 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
     for (const each of written.slice(0, 2)) of.resultOf(of.request(1, { type: 'delete', bucket, ...each }))
     of.run(3000)
     expect(of.stored(1, 'gone', number)).toBeUndefined()
-    // Write through another replica, so that the new record's version vector does not cover the old value.
+    // Write through a different replica than the one that wrote the deleted value, so that the new record's version
+    // vector does not cover that value.
     of.put(of.topology.claim[0]!.at(-1)!, 'again', 'new', { bucket, level: 'eventual' })
     of.run(10)
     const uncover = (member: number) => losses[member]!(() => true)

@@ -110,8 +110,8 @@ export class DeletedValueRemover {
     const removed = [...withVerdict('deleted'), ...hidden]
     if (removed.length === 0) {
       const confirmers = responses.filter((response) => values.some((value) => confirmsDeletion(response, value)))
-      // Anti-entropy finds this key once for each replica that confirms the deletion. To count the key only once, count
-      // it when the compared replica (`job.source`) is the one with the lowest member number.
+      // Anti-entropy compares with each replica in turn (`job.source`), so it finds this key once for every replica
+      // that confirms the value's deletion. Count the key only for the lowest-numbered of those replicas.
       if (Math.min(...confirmers.map(({ member }) => member)) === job.source) findings.count('undecided', key)
       return true
     }
@@ -132,9 +132,9 @@ const hasReplaced = (response: ReplicaResponse, value: Siblings[number]): boolea
   !response.state!.siblings.some(({ actor, counter }) => actor === value.actor && counter === value.counter)
 
 /**
- * Builds the version vector for a record from which suspected resurrected values were removed and quarantined. The
- * vector covers the remaining siblings, but not the removed values. Otherwise a merge would also remove those values
- * from a replica that still has them.
+ * Builds the version vector for a record whose suspected resurrected values were quarantined, leaving only `siblings`.
+ * The vector must not cover the quarantined values. If it did, merging this record would delete them from any replica
+ * that still has them, although their deletion is unconfirmed.
  */
 function historyOf(siblings: Siblings, responses: readonly ReplicaResponse[]): RecordState['history'] {
   const isContained = ({ state }: ReplicaResponse): boolean =>

@@ -33,7 +33,8 @@ export class HiddenValues {
   }
 
   /**
-   * Quarantines values of a key until their deletion is confirmed. `record` must have only those values as siblings.
+   * Stores suspected resurrected values of a key in the node's metadata, hidden from reads, until the other replicas
+   * confirm their deletion. `record` must have only those values as siblings.
    *
    * @throws the store's errors
    */

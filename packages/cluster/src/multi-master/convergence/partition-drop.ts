@@ -10,12 +10,12 @@ const retryMs = 1000
 const partitionsPerTurn = 32
 
 /**
- * Drops the records of partitions that this node does not replicate: after a partition move has finished or was
- * aborted, after a bucket's `n` was lowered, and at startup, in case the previous process did not finish. `Repair`
- * drives it.
+ * Drops the records of partitions that this node does not replicate. `Repair` runs it after a partition move has
+ * finished or was aborted, after a bucket's `n` was lowered, and at startup, in case the previous process did not
+ * finish.
  *
  * The current replicas have already copied the records, or get them from `PartitionHandoff`. Before each drop, this
- * node becomes a new version vector actor (`MintingEpoch.raise`), so that no dot is reused.
+ * node takes a new actor id (`MintingEpoch.raise`), so that its later writes cannot reuse a dot of the dropped records.
  */
 export class PartitionDrop {
   wakeAtMs = 0
@@ -44,8 +44,8 @@ export class PartitionDrop {
   }
 
   /**
-   * Checks all partitions again for records to drop. Call it after the store has lost writes, which may include earlier
-   * drops.
+   * Checks all partitions again for records that this node no longer replicates. Call it after the store has lost
+   * writes, because losing a deletion can bring back records that were already dropped.
    */
   checkAll(): void {
     this.#adoptedEpoch = 0

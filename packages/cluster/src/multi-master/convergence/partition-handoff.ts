@@ -11,12 +11,12 @@ const pageSize = 64
 const fullDiskBytesMax = 512 << 10
 
 /**
- * Saves writes that may exist only on this node, before `PartitionDrop` drops a partition. If this node was down for so
- * long that its partitions were re-replicated, the new replicas copied nothing from it. It may thus hold the only copy
- * of a write at the level `one` or `eventual`.
+ * Preserves writes that may exist only on this node, before `PartitionDrop` drops a partition. If this node was down
+ * for so long that its partitions were re-replicated, the new replicas copied nothing from it. It may thus hold the
+ * only copy of a write made at the consistency level `one` or `eventual`.
  *
- * Each record that anti-entropy has not yet confirmed on all replicas becomes a hint for a current replica. No
- * tombstone is purged meanwhile, so the hints cannot resurrect deleted values.
+ * Each record that anti-entropy has not yet confirmed on all replicas is stored as a hint for a current replica. The
+ * replicas purge no tombstone of the partition while such hints exist, so the hints cannot resurrect deleted values.
  */
 export class PartitionHandoff {
   readonly #deps: MultiMasterDeps
@@ -36,14 +36,14 @@ export class PartitionHandoff {
   }
 
   /**
-   * Converts the partition's next batch of records into hints. After `done`, the records may be dropped without an
-   * fsync, because the store makes the hints durable before the drop.
+   * Stores the partition's next batch of records as hints for its current replicas. Once this returns `done`, the
+   * caller may delete the records without an fsync, because the store makes the hints durable before the deletion.
    */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
     const { routes, self, store, local, config, sink } = this.#deps
-    // Records need converting to hints only if this member was ever down long enough for its partitions to be
-    // re-replicated. Such a member may have missed topology changes, so it cannot tell which partitions moved without a
-    // copy of its records.
+    // Hints are needed only if this member was ever down for so long that its partitions were re-replicated without its
+    // records. It may have missed topology changes and cannot tell which partitions those were, so it then creates
+    // hints for all that it drops.
     if (!routes.member(self)?.outages?.times) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`

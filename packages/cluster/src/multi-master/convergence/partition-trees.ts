@@ -13,7 +13,7 @@ const pageSize = 128
  * replicas.
  */
 export class PartitionTree {
-  /** The last key that the scan which builds these hash trees has read. */
+  /** The hash trees are built by a scan of the partition. This is the last key that the scan has read. */
   cursor: Uint8Array = new Uint8Array(0)
   isReady = false
   readonly collectable = new CollectableTimes()
@@ -51,8 +51,9 @@ export class PartitionTrees implements RecordObserver {
   }
 
   /**
-   * Returns whether the store can be scanned without a long pause. A scan first needs the store's newest writes sorted,
-   * and if that is unfinished, later calls of `build` continue it.
+   * Returns whether the store can be scanned without blocking the event loop for long. Before a scan, the store must
+   * sort its newest writes, which it does incrementally. If this returns false, later calls of `build` continue the
+   * sorting.
    */
   prepareScan(): boolean {
     this.#isSorting = this.#store.prepareScan?.() === false

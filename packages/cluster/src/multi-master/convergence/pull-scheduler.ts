@@ -23,9 +23,9 @@ import { unmatchedKeys } from './unmatched-keys.js'
  */
 const passesMax = 4
 /**
- * Concurrency of the anti-entropy exchanges for partition moves and corruption recovery: enough to fetch about
- * `fillBytes` per round trip, but between `fillsMin` and `fillsMax`. A new node needs thousands of exchanges, even if
- * the buckets are almost empty.
+ * Concurrency of the anti-entropy exchanges for partition moves and corruption recovery. It is chosen to fetch about
+ * `fillBytes` per round trip, but stays between `fillsMin` and `fillsMax`. Small responses thus allow more concurrency,
+ * which matters because a new node needs thousands of exchanges even for almost empty buckets.
  */
 const [fillsMin, fillsMax, fillBytes] = [8, 64, 256 << 10]
 /** Burst size of the rate limit: an idle scheduler accumulates at most this much time's allowance. */
@@ -47,9 +47,12 @@ export interface PullSource {
 
 /**
  * Why a partition's records are fetched from other replicas.
- * - `fill` (the partition moves here) and `refetch` (after corruption) are urgent, because this node may be missing
- *   records that all replicas once had.
- * - With `repair` (periodic anti-entropy) and `scrub`, this node has already received those old records.
+ * - `fill`: the partition is moving to this node.
+ * - `refetch`: this node is recovering from corruption.
+ * - `repair` (periodic anti-entropy) and `scrub`: this node has already received every record that all replicas once
+ *   had.
+ *
+ * `fill` and `refetch` are urgent, because this node may be missing even such records.
  */
 type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
 
@@ -62,7 +65,8 @@ interface PassState extends PullSource {
   readonly onDone: (isComplete: boolean) => void
   readonly findings: PullFindings
   /**
-   * Whether this member is the first one that the partition is fetched from, among those for replication factor `n`.
+   * Whether `member` is the first replica from which the partition is fetched. Each replication factor `n` has its own
+   * list of replicas, and so its own first one.
    */
   readonly isFirstSource: boolean
   /**
@@ -179,7 +183,10 @@ export class PullScheduler {
       if (pass.partition === partition) pass.isPartial = true
   }
 
-  /** Returns the partition's other replicas, once for each replication factor at which this node is a replica. */
+  /**
+   * Returns the partition's other replicas. Buckets with different replication factors have different replica sets, so
+   * the result has one entry per factor `n` and member, for each set that includes this node.
+   */
   sourcesOf(partition: number): PullSource[] {
     const { routes, self } = this.#deps
     return [...new Set(routes.topology.buckets.map(({ n }) => n))].flatMap((n) => {
@@ -235,8 +242,8 @@ export class PullScheduler {
     const { partition, replicaEpoch, n, member } = pass
     const { routes } = this.#deps
     pass.deadlineMs ??= nowMs + stallTimeoutMs
-    // For a partition move, fail the exchange as soon as the remote replica is dead. Few exchanges run concurrently, so
-    // the timeouts of hundreds of moves would add up to minutes.
+    // During a partition move, fail the anti-entropy exchange as soon as the remote replica is dead, without waiting
+    // for the timeout. Only a few exchanges run at once, so the timeouts of hundreds of moves would add up to minutes.
     const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#deps, member)
     if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
@@ -272,14 +279,14 @@ export class PullScheduler {
     const { store, local, routes } = this.#deps
     const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
-    // The partition is fetched from several replicas in turn, and earlier ones are not compared again. Keys that a
-    // later replica adds therefore need a separate check for resurrected values.
+    // Resurrected values are found by comparing the local records with each replica's, one replica at a time. Keys
+    // received from a later replica have missed the comparison with the earlier ones, so they need a separate check.
     const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
     for (const each of response.records) {
       const { ticket: lsn } = store
       const status = this.#applyRecord(pass, each, now)
-      // `overloaded` means that the record has a resurrected sibling, which the sending replica must remove itself. Its
-      // other records are still merged.
+      // Here `overloaded` means that the record was rejected because it has a resurrected sibling, which the sending
+      // replica must remove itself. Continue with the other records of the response.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
       else if (status !== replyStatus.ok) {
         this.#end(pass, false)
@@ -303,7 +310,8 @@ export class PullScheduler {
 
   /**
    * Whether to search the local records for values that the queried replica has not seen, which may be resurrected.
-   * Periodic repair removes only values that all other replicas lack, so comparing with one of them is enough.
+   * Periodic repair searches with only one replica: it removes a value only if all other replicas lack it, so any one
+   * of them reveals every candidate.
    */
   #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
     const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
@@ -335,8 +343,8 @@ export class PullScheduler {
       pass.wakeAtMs = Number.POSITIVE_INFINITY
       this.#remover.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
         this.wakeAtMs = pass.wakeAtMs = 0
-        // Periodic repair and partition moves continue after an incomplete check for resurrected values, because they
-        // still receive all records.
+        // If the check for resurrected values was incomplete, fail the exchange only for corruption recovery and
+        // scrubs. Periodic repair and partition moves continue, because they can still fetch all records.
         if (!isComplete && (purpose === 'refetch' || purpose === 'scrub')) this.#end(pass, false)
       })
     }
@@ -354,8 +362,8 @@ export class PullScheduler {
       purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
     if (isMissingOldRecords) return local.mergeAndStore(partition, key, record, bucket)
     const status = local.applyRepair(partition, key, record, bucket)
-    // During a partition move, accept a record even if it has a resurrected sibling. Waiting for the sender to remove
-    // the sibling would not help, because periodic repair skips moving partitions.
+    // During a partition move, merge a record even if it was rejected for a resurrected sibling (`overloaded`). The
+    // sender would normally remove that sibling in periodic repair, but periodic repair skips moving partitions.
     return status === replyStatus.overloaded && purpose === 'fill'
       ? local.mergeAndStore(partition, key, record, bucket)
       : status

@@ -252,7 +252,8 @@ test('two damaged owners refetch from each other the records that they can read'
   const of = cluster()
   const keys = Array.from({ length: 50 }, (_, i) => `key${i}`)
   for (const key of keys) of.put(1, key, `value of ${key}`, { level: 'all' })
-  // Member 3 misses these writes, so that each has only one readable copy after the damage.
+  // Keep these two writes from member 3. Each is corrupted below on one of the other two members, which leaves it with
+  // only one readable copy.
   of.link = (from, to) => from !== 3 && to !== 3
   for (const key of ['only1', 'only2']) of.put(1, key, 'new')
   of.run(2000)

@@ -98,7 +98,8 @@ export class Refetch {
 
   /**
    * Marks all replicated partitions as incomplete, so that they serve no clients until recovered from other replicas.
-   * Call it before the store discards writes, because a lost tombstone may resurrect a value.
+   * Call it before the store discards writes: if a tombstone is discarded, clients could otherwise read the deleted
+   * value.
    *
    * @throws the store's errors
    */
@@ -120,8 +121,8 @@ export class Refetch {
       this.#repair.trees.discard(partition)
       if (!this.#redundancyOf(partition).isReplicated) continue
       if (storeErrorOf(() => this.#markIncomplete(partition)) === undefined) continue
-      // The `incomplete` flag could not be persisted, but the partition must still not be served, so set it in memory.
-      // `#begin` persists the flag before it discards records.
+      // Marking the partition as incomplete on disk has failed. Mark it in memory, so that it still serves no clients.
+      // `#begin` persists the mark before it discards any records.
       this.#deps.local.watermarks.incomplete.add(partition)
       this.#repair.trees.damaged(partition)
     }
@@ -146,13 +147,14 @@ export class Refetch {
     const { trees, pulls, epoch } = this.#repair
     if (!local.watermarks.incomplete.has(partition) && !this.#mayDiscard(partition)) return
     const liveSources = pulls.sourcesOf(partition).filter(({ member }) => this.#isAlive(member))
-    // Before protocol 9, replicas do not report whether they are intact, so the refetch waits for every dead replica.
+    // Before cluster protocol version 9, replicas do not report whether their own records are intact. Recovery from
+    // corruption must then wait for every dead replica.
     const dead =
       protocolOf(routes.topology) >= gates.refetchWithoutDead.protocol
         ? this.#awaitedReplica(partition, liveSources, new Set())
         : this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member
-    // Wait if recovery needs a dead replica. Until recovery begins, only the corrupt keys are unavailable on this node,
-    // not the entire partition.
+    // If recovery from corruption needs a dead replica, do not start it yet. Starting would make the entire partition
+    // unavailable on this node, instead of only the corrupt keys.
     if (dead !== undefined) this.#awaited.set(partition, dead)
     else if (!trees.unreadable.has(partition)) this.#pull(partition, liveSources)
     else
@@ -256,8 +258,9 @@ export class Refetch {
   }
 
   /**
-   * Fetches the records of a replica that was dead during recovery from corruption, as soon as it is alive again. After
-   * a partition move or a restart, hints and periodic anti-entropy deliver its writes instead.
+   * Fetches the records of a replica that was dead during recovery from corruption, as soon as it is alive again. This
+   * is skipped if the partition has moved or this node has restarted meanwhile. Hints and periodic anti-entropy then
+   * deliver that replica's writes.
    */
   #catchUp(partition: number): void {
     const behind = this.#skippedReplicas.get(partition)!

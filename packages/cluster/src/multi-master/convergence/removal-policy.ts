@@ -21,8 +21,9 @@ export const hasSeen = ({ state }: ReplicaResponse, { actor, counter }: Sibling)
   covers(state?.history ?? emptyVector, actor, counter)
 
 /**
- * Whether the response proves that the value was deleted. A replica has received every write up to its repaired
- * watermark, so if it has no trace of such a value, it has purged the tombstone.
+ * Whether a replica's response proves that the value was deleted. The replica has received every write timestamped up
+ * to `repairedMs`. If the value is that old and the replica has no trace of it, the value was deleted and its tombstone
+ * purged.
  */
 export const confirmsDeletion = (response: ReplicaResponse, value: Sibling): boolean =>
   value.stampMs <= response.repairedMs && !hasSeen(response, value)
@@ -38,8 +39,8 @@ export type ValueVerdict = 'live' | 'deleted' | 'unconfirmed' | 'disputed'
 
 /**
  * Decides from the other replicas' responses whether a local value was deleted. `others` is the number of those
- * replicas. `isTarget` means that the partition is still being copied to this node. The one replica that supplied the
- * value then need not confirm the deletion.
+ * replicas, and normally all of them must confirm the deletion. If the partition is still being copied to this node
+ * (`isTarget`), one replica may still hold the value, since this node got it from there.
  */
 export function evaluateValue(
   value: Sibling,

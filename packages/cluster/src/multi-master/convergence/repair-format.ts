@@ -52,9 +52,11 @@ export interface RepairReport {
   readonly wallMs: number
   readonly fencedMs: number
   /**
-   * Partitions for which this report must not advance the receiver's `pulledMs`, the timestamp up to which the receiver
-   * has every write. The sender holds hints for these partitions, may hold their records without being a replica, or is
-   * recovering them from corruption.
+   * Partitions for which the receiver must not conclude from this report that it has every write (advance its
+   * `pulledMs`). A partition is listed if the sender:
+   * - holds hints for it,
+   * - may hold its records without being a replica, or
+   * - is recovering it from corruption.
    */
   readonly blocked: ReadonlySet<number>
   /** For each partition, the timestamp up to which the sender has fetched every write. */

@@ -16,8 +16,8 @@ export interface RoundDeps {
   readonly pulls: PullScheduler
   readonly send: SendCold
   /**
-   * Returns the partitions for which replicas must not yet conclude that they have all writes, for example because this
-   * node still holds hints for them. See `RepairReport.blocked`.
+   * Returns the partitions whose replicas may still be missing writes, for example because this node holds undelivered
+   * hints for them. Those replicas must not yet report that they have every write. See `RepairReport.blocked`.
    */
   blocked(): Iterable<number>
   /**
@@ -63,8 +63,8 @@ export class RepairRounds {
   }
 
   /**
-   * Stops reporting that this node has all writes of a partition (`pulledMs`), because the partition is about to lose
-   * records. Schedules an immediate report to the other members.
+   * Withdraws this node's claim that it has all writes of a partition up to some timestamp (`pulledMs`), because it is
+   * about to lose records of that partition. Schedules an immediate report to the other members.
    */
   invalidate(partition: number): void {
     this.#pulled.delete(partition)
@@ -97,8 +97,9 @@ export class RepairRounds {
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
-    // Persisting `fencedMs` also makes the records fetched so far durable. Otherwise a power loss could undo them after
-    // other members have relied on this node's report that it has them.
+    // Persist `fencedMs` before sending the report, because that write also makes the records fetched so far durable.
+    // The report says that this node has those records, and other members rely on it, so a power loss must not undo
+    // them.
     const reachesDisk =
       storeErrorOf(() => local.watermarks.raiseFence(slowestMs - config.tombstoneGraceMs)) === undefined
     const { fencedMs } = local.watermarks

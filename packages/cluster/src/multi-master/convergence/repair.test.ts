@@ -157,7 +157,8 @@ test('a round scans only the leaves that have something to collect', () => {
   expect(scannedIn(4000)).toBeLessThanOrEqual(129)
   expect(of.stored(1, 'soon', 1)).toBeUndefined()
   expect(scannedIn(2000)).toBe(0)
-  // Records that an earlier scan kept are still purged once they expire.
+  // Let the remaining records expire. They must be purged, although an earlier scan for purgeable records has already
+  // visited and kept them.
   of.wallMs += 1_000_000
   of.run(3000)
   expect(records(of, 1)).toHaveLength(0)

@@ -16,8 +16,8 @@ const retryMs = 250
 export interface ReplicaDifference {
   readonly partition: number
   /**
-   * Number of keys whose resurrected values were removed. `undecided` counts the keys where they were kept. See
-   * `PullFindings`.
+   * Number of keys whose resurrected values were removed. `undecided` is the number of keys with a value that was kept,
+   * because only some replicas confirm its deletion. See `PullFindings`.
    */
   readonly removed: number
   readonly undecided: number
@@ -58,7 +58,8 @@ export class ReplicaScrub {
     if (this.progress.isDone) return
     const from = this.#sources()
     const liveSources = from.filter(({ member }) => isAlive(this.#deps, member))
-    // Reset the count, because a retry finds the undecided keys again.
+    // `undecided` counts the keys with a value whose deletion only some replicas confirm. Reset it, because a retry of
+    // the partition would count the same keys again.
     this.#findings.undecided = 0
     const onDone = (isComplete: boolean): void => {
       if (isComplete || ++this.#tries >= triesMax) this.#next(isComplete && liveSources.length === from.length)

@@ -17,7 +17,7 @@ const pageSize = 128
 export class TombstoneCollection {
   /** Number of tombstones and expired records purged so far. */
   collected = 0
-  /** The pending scans for purgeable records, by partition. Each step of a scan reads one batch of records. */
+  /** The pending scans for purgeable records, by partition. Each `next()` call reads at most one batch of records. */
   readonly cursors = new Map<number, Iterator<void>>()
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -32,8 +32,9 @@ export class TombstoneCollection {
   }
 
   /**
-   * Scans one batch of one partition's records, and purges what it can. After a store error, the partition is not
-   * scanned again until anti-entropy advances its `repairedMs`.
+   * Scans one batch of one partition's records, and purges those that can be purged. After a store error, the scan is
+   * abandoned. The partition is scanned again when the timestamp up to which all replicas have every write
+   * (`repairedMs`) next advances.
    */
   step(): void {
     const [partition, scan] = this.cursors.entries().next().value!
@@ -46,8 +47,8 @@ export class TombstoneCollection {
   *#collect(partition: number): Generator<void> {
     const trees = this.#trees
     while (trees.of(partition) === undefined && !trees.unreadable.has(partition)) yield
-    // A damaged partition has no hash tree, and thus no record of which leaves hold purgeable records, so all its
-    // leaves must be scanned.
+    // Normally only the hash tree leaves (key ranges) that are known to hold purgeable records are scanned. That
+    // knowledge is kept with the hash tree, which a corrupt partition lacks, so all its leaves are scanned.
     const times = trees.of(partition)?.collectable ?? new CollectableTimes().markAllDue()
     const leaves = times.takeDue(this.#deps.local.watermarks.repairedMs[partition]!)
     if (leaves.length === 0) return
@@ -60,8 +61,8 @@ export class TombstoneCollection {
   }
 
   /**
-   * Removes the purgeable tombstones and expired records in these hash tree leaves of a bucket, and registers the
-   * remaining records in `times`. One store read may span many leaves.
+   * Removes the purgeable tombstones and expired records in these hash tree leaves of a bucket. For each remaining
+   * record, it notes in `times` when that record can be purged. One store read may span many leaves.
    */
   *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
     const { store, local } = this.#deps

@@ -8,9 +8,11 @@ import type { PullQuery, PullResponse } from './repair-format.js'
 const pageSize = 128
 
 /**
- * Finds candidates for resurrected values by comparing the local records with those that another replica sent for the
- * same hash tree leaves. Each step reads about `pageSize` records. It yields the keys with a value that is timestamped
- * up to `throughMs` and that the other replica has not seen.
+ * Finds local values that may be resurrected, by comparing the local records with those that another replica sent for
+ * the same hash tree leaves. A value is suspect if its timestamp is at most `throughMs` and the other replica has not
+ * seen it.
+ *
+ * Yields a list of the suspect keys after about every `pageSize` records read.
  *
  * @throws the store's errors
  */

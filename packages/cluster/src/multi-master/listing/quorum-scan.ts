@@ -52,9 +52,9 @@ export interface ScannedKey {
    */
   readonly differs: boolean
   /**
-   * The read quorum that the caller must use for this key, so that the read includes all replicas that responded to the
-   * scan. Set only with `queriesAll`. Absent if the bucket's own r is large enough, or if no valid quorum is large
-   * enough.
+   * The read quorum with which the caller must read this key. It is the number of replicas that responded to the scan,
+   * and is set only for scans of all live replicas (`queriesAll`). Absent if that number does not exceed the bucket's
+   * own r, or is less than a majority.
    */
   readonly r?: number | undefined
   /**
@@ -117,8 +117,8 @@ export class QuorumScan {
   #records: ScannedRecord[] = []
   readonly #differing = new Set<ScannedRecord>()
   /**
-   * Keys for which a second or later replica has a record that matches none of the hashes of the first replica's
-   * records.
+   * Keys on which the replicas disagree: one replica returned its records, and another reported that its own record of
+   * the key matches none of their hashes.
    */
   readonly #extra: Position[] = []
   #last: Position | undefined
@@ -164,7 +164,10 @@ export class QuorumScan {
     return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
   }
 
-  /** Whether enough replicas have responded for a quorum read, and every later read quorum includes one of them. */
+  /**
+   * Whether a read quorum of the partition's replicas has responded. Unless r is 1, the responding replicas must also
+   * overlap every possible later read quorum.
+   */
   #hasQuorum({ route, responded }: PartitionProgress): boolean {
     const r = Math.min(this.#bucket.r, this.#bucket.n)
     return (
@@ -198,8 +201,8 @@ export class QuorumScan {
   }
 
   /**
-   * Picks the next replica to query: this node first, then responsive replicas. Ties are broken differently for each
-   * partition, which spreads the load.
+   * Picks the next replica to query: this node first, then responsive replicas. Among equally good replicas, the choice
+   * rotates with the partition number, which spreads the load.
    */
   #bestReplica(route: Route, candidates: number): MemberNumber | undefined {
     const { self, peers } = this.#deps
@@ -248,8 +251,8 @@ export class QuorumScan {
   }
 
   /**
-   * Records a replica's response. If the replica stopped at an earlier key, the page of results is cut off there.
-   * Returns the partitions that the replica could read.
+   * Records a replica's response. If the response ends at an earlier key than the page of results does so far, the page
+   * is shortened to end at that key. Returns the partitions that the replica could read.
    */
   #recordResponse(
     member: MemberNumber,
@@ -288,8 +291,9 @@ export class QuorumScan {
     const keys: ScannedKey[] = []
     let next = 0
     /**
-     * Appends to the results the keys in `extra` that sort before `record`, without duplicates. `extra` holds the keys
-     * that other replicas reported as differing. Returns whether it also contains the key of `record`.
+     * Adds to the results the keys in `extra` that sort before `record`, each once and flagged as differing. `extra`
+     * holds the keys for which another replica has a different record. Returns whether the key of `record` is among
+     * them.
      */
     const addExtra = (record: Position | undefined): boolean => {
       let hasKey = false

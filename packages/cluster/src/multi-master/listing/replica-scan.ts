@@ -24,8 +24,8 @@ import {
 const scannedMax = 4096
 const scannedBytesMax = 8 << 20
 /**
- * A hash comparison request may read this many times as much as a scan request. It then usually covers the entire key
- * range that the scanning replica returned, even if the replicas differ.
+ * A replica that compares hashes may read this many times as many records and bytes as the replica that returned the
+ * records. With this headroom it usually reaches the end of the same key range, even if it has more records there.
  */
 const compareWorkFactor = 1.5
 /** Maximum total size of the differing keys that a replica returns for one hash comparison request. */
@@ -92,8 +92,8 @@ export function handleCompare(
 }
 
 /**
- * Visits the records in the range that have a value. It also visits all records that are not durable yet, because a
- * crash could undo a deletion.
+ * Visits the records in the range that have a value. It also visits every record that is not durable yet, even a
+ * tombstone: a crash could undo that deletion, so the scan must not treat the key as absent.
  */
 function visitRange(
   { routes, store, local }: MultiMasterDeps,

@@ -43,7 +43,7 @@ export interface CompareRequest extends ScanRange {
   readonly about: 'bucket-compare'
   /** The last stored key to compare. If absent, the comparison runs to the end of the partitions. */
   readonly last?: string | undefined
-  /** The hashes of the scanned records, encoded by `encodeHashes`. */
+  /** The hashes of the records that the first replica returned for this range, encoded by `encodeHashes`. */
   readonly hashes: string
 }
 

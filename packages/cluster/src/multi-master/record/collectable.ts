@@ -21,8 +21,8 @@ import { compareWinners } from './record-state.js'
 export const isCollectable = (record: Uint8Array, throughMs: number): boolean => collectableAtMs(record) <= throughMs
 
 /**
- * Returns the lowest `throughMs` at which `isCollectable` allows purging the record, or Infinity if the record has a
- * value that never expires.
+ * Returns the timestamp up to which all replicas must have every write before the record may be purged (see
+ * `isCollectable`). Returns Infinity if the record has a value that never expires.
  */
 export function collectableAtMs(record: Uint8Array): number {
   let atMs = 0
@@ -36,8 +36,8 @@ export function collectableAtMs(record: Uint8Array): number {
 }
 
 /**
- * Whether `received` has a value that `local` has not seen, and that is timestamped up to `throughMs` and not expired
- * by then.
+ * Whether the record `received` has an old value that the record `local` has not seen. Old means that the value was
+ * written no later than `throughMs`, and had not expired by then.
  */
 export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | undefined, throughMs: number): boolean {
   const history = local === undefined ? emptyVector : decodeRecord(local).history
@@ -47,9 +47,9 @@ export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | und
 }
 
 /**
- * Whether replacing `before` with `record` counts as a deletion, which must be accepted even on a full disk. Only the
- * latest added sibling decides: the result is true if it is a tombstone, even if concurrent values arrive with it, or
- * if no sibling is added.
+ * Whether replacing the record `before` with `record` counts as a deletion, which must be accepted even on a full disk.
+ * This is the case if `record` adds no sibling, or if the latest sibling that it adds is a tombstone, even when it adds
+ * concurrent values too.
  */
 export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): boolean {
   const history = before === undefined ? emptyVector : decodeRecord(before).history

@@ -110,9 +110,11 @@ export function checkContextKey({ keyHash }: Context, key: Uint8Array): void {
 }
 
 /**
- * Whether a record is recent enough for a session read: it covers each of the session's contexts. Contexts timestamped
- * up to `repairedMs` are exempt: every replica has received their writes, so a missing write was deleted or expired,
- * and then purged.
+ * Whether a record is recent enough for a session read, that is, whether it has seen the writes in each of the
+ * session's causal contexts.
+ *
+ * Contexts with a timestamp up to `repairedMs` are not checked. Every replica has received their writes, so if the
+ * record lacks such a write, that write was deleted or expired, and then purged.
  */
 export function coversSession(
   record: Uint8Array | undefined,
@@ -126,11 +128,11 @@ export function coversSession(
 /**
  * Joins two causal contexts of a session, whose operations may run on nodes that have not seen each other's writes.
  *
- * The result is for reads only. A write with it could overwrite values that the client has never seen together.
+ * Use the result only for reads. A write with it could overwrite values that the client has never seen together.
  *
- * The result keeps two contexts separate if neither covers the other. This happens when a key is deleted, purged and
- * written again during the session, because the new record lacks the old version vector. The old context must then keep
- * its own timestamp, which shows whether a node may have purged the writes that it covers.
+ * If neither context covers the other, both are kept. For example, a key may be deleted, purged and written again
+ * during the session, so that the new record lacks the old version vector. The old context then needs its own
+ * timestamp, because reads use that timestamp to tell whether the old writes may have been purged.
  */
 export function joinContexts(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a

@@ -5,9 +5,9 @@ import { joinVectors } from '../causality/version-vector.js'
 import { decodeRecord, encodeRecord, historyAt, siblingsAt } from './record-format.js'
 
 /**
- * Prunes the record's version vector. `actor` is a member in one epoch, and all entries for that member's earlier
- * epochs are replaced by one summary entry (see `foldOf`). The record must have seen every write to its key from those
- * epochs.
+ * Shortens the record's version vector. A member has a new actor id in each of its epochs, and `actor` is the current
+ * one. The entries for the member's earlier actor ids are replaced by a single entry that covers them all (see
+ * `foldOf`). The record must have seen every write to its key by those earlier actors.
  */
 export function foldEpochs(record: Uint8Array, actor: Actor): Uint8Array {
   const fold = foldOf(actor)

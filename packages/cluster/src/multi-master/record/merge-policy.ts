@@ -13,8 +13,9 @@ export function mergeByRule(
   counters?: ResolutionCounters,
 ): RecordState {
   const siblings = resolution.rule === 'lww' ? [] : concurrentSiblings(a, b, counters)
-  // Under `lww`, keep the latest write. Under other rules, the merge leaves no sibling only after a forged causal
-  // context. Keep the latest write then too, because a record must not be empty.
+  // Under last-write-wins (`lww`), the list is always empty here, and gets the latest write. Under other rules, only a
+  // forged causal context can leave it empty. It then gets the latest write too, because a record needs at least one
+  // sibling.
   if (siblings.length === 0) siblings.push(lastWriter(a, b, counters))
   return { history: joinVectors(a.history, b.history), siblings }
 }
@@ -34,10 +35,12 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
 }
 
 /**
- * Returns the sibling with the latest timestamp, even if the other state's version vector covers it, so that every
- * merge order gives the same record. Checking causality first would be order-dependent: after one merge has dropped the
- * loser, another could treat the winner as overwritten, leaving no sibling. An overwritten value never wins, because a
- * write's timestamp is later than those of all writes that it has seen.
+ * Returns the sibling with the latest timestamp. Version vectors are deliberately ignored, so that every merge order
+ * gives the same record. If they were checked first, one merge could drop the loser and a later merge could drop the
+ * winner as overwritten, leaving no sibling.
+ *
+ * An overwritten value still never wins, because a write's timestamp is later than those of all writes that it has
+ * seen.
  */
 function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling {
   const left = winnerOf(a.siblings)

@@ -34,8 +34,8 @@ export function mergeRecords(
 }
 
 /**
- * Fast path of a merge, without decoding. Returns true if each record has one sibling, and the sibling of `next` is a
- * later write that has seen all of `old`.
+ * Fast path of a merge, without decoding: returns true if `next` simply replaces `old`. That is the case if each record
+ * has one sibling, and `next` has a later timestamp and has seen every write that `old` has.
  */
 function replaces(next: Uint8Array, old: Uint8Array): boolean {
   if (siblingCountOf(next) !== 1 || siblingCountOf(old) !== 1) return false

@@ -10,25 +10,25 @@ import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './recor
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /**
- * Sibling and size limits for a record that a restore or import writes. Merges can make a record large: 15 replicas may
- * each have accepted 255 siblings and 4 MiB independently. The limits leave room for the merge of all of these.
+ * Limits on the sibling count and size of a record that a restore or import writes. They must fit the largest record
+ * that a merge can produce: up to 15 replicas may each have independently accepted 255 siblings and 4 MiB for one key.
  */
 export const restoredSiblingsMax = 4096
 export const restoredBytesMax: number = 64 << 20
 const replicasMax = 15
 /**
- * Size limit of an existing record after a restore has added values to it. It leaves room for the 20 MiB that result
- * from merging five replicas' records, each with 4 MiB of different values.
+ * Size limit of an existing record after a restore has added values to it. It is large enough for a 20 MiB record,
+ * which results if five replicas each accept 4 MiB of different values for a key and then merge their records.
  */
 const addedBytesMax = 24 << 20
 
 /**
- * Returns the record after a restore or import has written all values of a key, each with its own dot. `siblingsMax`
- * does not apply, because merges can exceed it. The caller must have reserved a counter above `counterFloor` for each
- * value.
+ * Returns the record after a restore or import has written all values of a key, each with its own dot. The bucket's
+ * `siblingsMax` does not apply, because a merged record can have more siblings. The caller must have reserved a counter
+ * above `counterFloor` for each value.
  *
- * Two replicas may apply the same restore, if it is retried after UNCERTAIN. A restore that replaces the record
- * therefore derives request ids from its values, so that reads return each value once.
+ * If the restore is retried after an UNCERTAIN result, two replicas may both apply it. When it replaces the record,
+ * each value therefore gets a request id derived from its content, by which reads remove the duplicates.
  */
 export function mintRestored(
   existing: Uint8Array | undefined,
@@ -39,8 +39,8 @@ export function mintRestored(
 ): Uint8Array {
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
   const seen = context && acceptContext(decodeContext(context), before, params, wallMs)
-  // Apply a placeholder write to obtain the new version vector, the first dot and timestamp, and the siblings that the
-  // causal context does not cover.
+  // Run an ordinary write with a placeholder value. Its result supplies the new version vector, the dot and timestamp
+  // of the first restored value, and the existing siblings that the causal context does not overwrite.
   const unlimited = { ...params, resolution: { rule: 'siblings', siblingsMax: Number.POSITIVE_INFINITY } as const }
   const { history, siblings } = mintState(before, seen, placeholder, unlimited, wallMs)
   const first = siblings.find(({ value }) => value === placeholder.value)!
@@ -68,9 +68,9 @@ export function mintRestored(
 }
 
 /**
- * Whether a record with these values would have too many siblings or bytes. Repeated restores that add values could
- * grow a record without bound, so the record is limited to roughly the size that merging the replicas' records can
- * produce.
+ * Whether a record with these values would have too many siblings or bytes. The limits are roughly the largest record
+ * that merging the replicas' records can produce. Without them, repeated restores that add values could grow a record
+ * without bound.
  */
 function exceedsMergeLimits(values: RestoredRecord['values'], resolution: Resolution): boolean {
   const siblingsMax = resolution.rule === 'lww' ? 1 : resolution.siblingsMax

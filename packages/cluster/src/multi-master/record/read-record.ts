@@ -47,8 +47,9 @@ export function hasVisibleSibling(record: Uint8Array, wallMs: number): boolean {
 }
 
 /**
- * Returns the `version` that clients see: a 48-bit hash of the dots and timestamps of the visible siblings, or 0 if
- * there are none. It shows whether two responses contain the same writes, but not which is newer.
+ * Returns the `version` that clients see: a 48-bit hash of the dots and timestamps of the siblings that are neither
+ * deleted nor expired, or 0 if there are none. Versions can be compared for equality, but do not show which record is
+ * newer.
  */
 export function recordVersion(record: Uint8Array, wallMs: number): number {
   let high = 0

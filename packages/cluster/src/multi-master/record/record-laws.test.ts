@@ -173,7 +173,10 @@ const rules: [string, Resolution][] = [
 
 describe.each(rules)('%s', (_, resolution) => {
   const join = (a: Uint8Array, b: Uint8Array) => mergeRecords(a, b, resolution)
-  /** Generates three records, each held by some replica at some point of one history. */
+  /**
+   * Generates a random sequence of writes and merges of one key, and picks three of the records that the replicas held
+   * along the way.
+   */
   const threeRecords = fc
     .tuple(steps, fc.nat(), fc.nat(), fc.nat())
     .map(([script, ...picks]) => ({ records: new KeyWorld(resolution).run(script).records, picks }))

@@ -24,8 +24,8 @@ const mintOf = (member: number, resolution: Resolution): MintParams => ({
 })
 
 /**
- * Returns a record that two replicas have written alternately, its predecessor, and a concurrent record from a third
- * replica.
+ * Returns three records of one key: `newer` overwrites `older`, and `other` is a concurrent overwrite of `older` by a
+ * different replica.
  */
 function threeRecords(resolution: Resolution): [newer: Uint8Array, older: Uint8Array, other: Uint8Array] {
   const first = mintRecord(undefined, undefined, write, mintOf(1, resolution), wallMs)

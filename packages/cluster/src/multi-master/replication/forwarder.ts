@@ -27,8 +27,8 @@ interface ForwardedWrite extends PendingRequest {
   minter: Peer | undefined
   sentAtMs: number
   /**
-   * The number of network frames sent to the chosen replica (`minter.queue.frames`) when the write was queued. Once the
-   * count is higher, the write has been sent.
+   * How many network frames had been sent to the coordinating replica when this write was queued for it. Once
+   * `minter.queue.frames` exceeds this number, the write has left the queue.
    */
   frames: number
 }

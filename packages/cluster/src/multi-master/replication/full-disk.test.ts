@@ -28,7 +28,8 @@ describe.each([defaultBucket, siblingsBucket])('with $resolution.rule', (bucket)
     const of = new SmallCluster({ nodes: n, replicas, config, buckets: [{ ...bucket, n, r: quorum, w: quorum }] })
     succeeded(of.put(1, 'key', 'value', { bucket: name, level: 'all' }))
     fill(of, 'reserve')
-    // Crash all replicas, so that the next write must first persist a new `MintingEpoch` on the full disk.
+    // Crash all replicas. A crashed node must persist a new actor id (`MintingEpoch`) before its next write, and this
+    // has to work on the full disk.
     for (const member of replicas) of.crash(member)
     expect(of.put(n, 'other', 'value', { bucket: name })).toMatchObject({ code: 'CASKADE_DISK_FULL' })
     expect(remove(of, n, name).status).not.toBe('error')
@@ -58,7 +59,8 @@ describe.each([defaultBucket, siblingsBucket])('with $resolution.rule', (bucket)
     for (const through of [1, 2, 3]) expect(valuesOf(of.get(through, 'key', { bucket: name }))).toEqual(['old'])
     fill(of, 'reserve', [1])
     expect(remove(of, 1, name).status).not.toBe('error')
-    // The deletion has not seen the uncertain write, which stays as a sibling.
+    // In a bucket that keeps siblings, the value `new` from the UNCERTAIN write survives the first deletion, which had
+    // not seen it. Delete again to remove it.
     if (bucket === siblingsBucket) expect(remove(of, 1, name).status).not.toBe('error')
     expect(of.get(2, 'key', { bucket: name }).status).toBe('notFound')
   })

@@ -68,7 +68,8 @@ test('a reply that arrives after the deadline does not count, even if no timer h
   cluster.nodes[2]!.receive(idOf(1), query!.frame, cluster.now())
   cluster.nodes[2]!.tick(cluster.now())
   const [response] = cluster.sent.splice(0)
-  // The process is paused while the reply arrives.
+  // Advance the clock past the read's deadline without running timers, as if the process had been paused, and then
+  // deliver the reply.
   cluster.nowMs += 60
   cluster.nodes[1]!.receive(idOf(2), response!.frame, cluster.now())
   expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })

@@ -23,7 +23,10 @@ export interface ClientRead {
   readonly key: Uint8Array
   /** The read quorum, or 0 for the bucket's default. */
   readonly r: number
-  /** The causal contexts that the result must cover, at the level `session`. */
+  /**
+   * For a read at the consistency level `session`: the causal contexts of the writes that the client has seen, which
+   * the result must cover.
+   */
   readonly session: readonly Context[] | undefined
   readonly deadlineMs: number
 }
@@ -37,7 +40,10 @@ interface PendingRead extends PendingRequest {
   readonly beganAtMs: number
   readonly avoided: number
   queried: number
-  /** Replicas from the initial round of queries that have not responded yet. Only their latency is measured. */
+  /**
+   * Bit mask of the replicas that were queried when the read began, and have not responded yet. Latency is measured
+   * only for these replicas, not for those queried later.
+   */
   queriedFirst: number
   responded: number
   /** Replicas that were queried, but cannot currently serve the read. */
@@ -49,8 +55,8 @@ interface PendingRead extends PendingRequest {
   /** Replicas known to have `merged` durably. */
   holders: number
   /**
-   * The timestamp up to which all replicas have every write of the partition, as the maximum that any responding
-   * replica has reported.
+   * The timestamp up to which all replicas have every write of the partition. Each responding replica reports such a
+   * timestamp, and this is the highest so far.
    */
   repairedMs: number
   isRepairing: boolean
@@ -274,9 +280,11 @@ export class GetCoordinator {
   }
 
   /**
-   * Restarts a read, at most once, if its read repair cannot succeed: the replicas that rejected the repair for a full
-   * disk could form a read quorum by themselves. The retry avoids the replicas that hold the newest record, so it has
-   * nothing to repair. Without the retry, the key could be neither read nor deleted.
+   * Restarts a read, at most once, if full disks block its read repair. That is the case if the replicas that rejected
+   * the repair could form a read quorum by themselves.
+   *
+   * The restarted read avoids the replicas that hold the newest record, so it finds nothing to repair. Without this,
+   * the key could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
     const { route, holders, diskFull, r } = request
@@ -286,8 +294,8 @@ export class GetCoordinator {
   }
 
   /**
-   * Sends the merged record to the replicas that responded with a stale one. If too few replicas responded to intersect
-   * every read quorum, it also goes to the others.
+   * Sends the merged record to the replicas that responded with a stale one. If a later read quorum could miss all the
+   * replicas that responded, the record is sent to the remaining replicas too.
    */
   #readRepair(request: PendingRead, now: Now): void {
     const { route, r, responded, holders } = request

@@ -115,9 +115,9 @@ export class HintReplay {
 }
 
 /**
- * Returns the member to deliver a hint to, or `undefined` to wait. A hint may be the last copy of an `eventual` write,
- * so it must reach a member that remains a replica. If the intended member is losing the partition, the hint goes to
- * the first replica once the partition has moved.
+ * Returns the member to deliver a hint to, or `undefined` to wait. A hint may be the last copy of a write at the
+ * consistency level `eventual`, so it must reach a member that will remain a replica. If its `target` will not, the
+ * hint waits for any partition move to finish, and then goes to the partition's first replica.
  */
 function receiverOf({ target }: Hint, route: Route): MemberNumber | undefined {
   if (route.retainedSets.every((set) => set & bitOf(route, target))) return target

@@ -45,8 +45,9 @@ export class HintStore {
   }
 
   /**
-   * Stores a hint, merged with any existing one for the target and key. `freesSpace` means that the caller will drop
-   * the original record, so even a nearly full disk accepts the hint.
+   * Stores a hint, merged with any existing one for the same target and key. A nearly full disk normally accepts only
+   * hints for deletions. Set `freesSpace` to store the hint anyway, if the caller will then delete its own copy of the
+   * record.
    */
   add(
     target: MemberNumber,

@@ -26,7 +26,8 @@ test('writes that an owner missed are kept as hints and sent when it is back', (
   cluster.run(1000)
   expect(missing(cluster)).toBe(0)
   expect(cluster.nodes[1]!.hints.bytes).toBe(0)
-  // The node keeps its actor id, because removing the delivered hints loses no record, so no dot can be reused.
+  // The node must keep its actor id. A new id is needed only after losing records, to avoid reusing their dots, and
+  // removing delivered hints loses none.
   expect(cluster.nodes[1]!.epoch.actor).toBe(actor)
 })
 
@@ -135,7 +136,8 @@ test.each([4, 5])('the last copy of a write, in a hint for a former owner, reach
   const moves = [{ partition: 0, to: [replica], phase: 'readOld' } as const]
   cluster.adopt({ ...cluster.topology, epoch: 2, moves, changedAt: [2] })
   cluster.run(500)
-  // The hint is kept during the move, because either replica set may end up dropping its records.
+  // Member 4 must not deliver its hint during the partition move. Until the move finishes or is aborted, either the old
+  // or the new replicas may still drop their records.
   expect(cluster.nodes[4]!.hints.bytes).toBeGreaterThan(0)
   cluster.adopt({ ...cluster.topology, epoch: 3, claim: [[replica]], target: [[replica]], moves: [], changedAt: [3] })
   cluster.run(500)

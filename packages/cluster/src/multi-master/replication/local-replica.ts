@@ -127,9 +127,11 @@ export class LocalReplica {
   }
 
   /**
-   * Merges a record from read repair, a hint or anti-entropy, which may have been delayed indefinitely. If the record
-   * predates the repaired watermark and this replica has no trace of it, it was deleted and purged. It is then ignored,
-   * because storing it would resurrect the value, possibly as a sibling of a newer one.
+   * Merges a record from read repair, a hint or anti-entropy, which may have been delayed indefinitely.
+   *
+   * The record is ignored if anti-entropy has proved that every replica once received it, but this replica has no trace
+   * of it. It was then deleted and purged, and storing it would resurrect the value, possibly as a sibling of a newer
+   * one.
    */
   applyRepair(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const isObsolete =

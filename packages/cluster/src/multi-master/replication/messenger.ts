@@ -53,11 +53,12 @@ export class Messenger {
   }
 
   /**
-   * Sends a record to a replica once this node's `MintingEpoch` is durable. The epoch is part of each dot (write id),
-   * so a node that lost the epoch in a crash could reuse the record's dot.
+   * Sends a record to a replica. The message waits until this node's current epoch (`MintingEpoch`) is durable. The
+   * epoch is part of each dot (write id), so if a crash lost the epoch, this node could give the same dot to another
+   * write.
    *
-   * A replayed hint also waits until the hint itself is durable, because the receiver exempts hints from its check that
-   * rejects writes with old timestamps (`fencedMs`).
+   * A replayed hint also waits until the hint itself is durable. Receivers reject new writes with timestamps up to
+   * `fencedMs`, but do not apply that check to hints.
    */
   replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch

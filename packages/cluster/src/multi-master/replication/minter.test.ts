@@ -121,7 +121,8 @@ test('after a crash the dots of lost writes are not reused', () => {
   cluster.put(1, 'warm', 'up', { deadlineMs: cluster.nowMs + 5 })
   for (const store of cluster.stores) store?.becomeDurable()
   cluster.run(3)
-  // Member 1 coordinates this write, and is the only replica that loses it in the crash.
+  // Member 1 coordinates this write but never syncs it, so it loses the write in the crash below. Members 2 and 3 keep
+  // it.
   cluster.request(1, { type: 'put', bucket: 's', key: text('k'), value: text('lost here') })
   for (const member of [2, 3]) cluster.stores[member]!.slow = false
   cluster.run(5)
@@ -147,7 +148,8 @@ test('a record is not sent before its minting epoch is durable', () => {
 test('messages are ignored if the sender is not the member that the frame names', () => {
   const cluster = new SmallCluster({ nodes: 4, replicas: [1, 2, 3] })
   const id = cluster.request(1, { type: 'put', key: text('k'), value: text('v') })
-  // Deliver member 1's frames as if they came from node 4, which is not the sender that they name.
+  // Deliver member 1's messages as if they had arrived from node 4. Their headers still name member 1 as the sender, so
+  // they must be ignored.
   for (const { to, frame } of cluster.sent.splice(0)) cluster.nodes[to]!.receive(idOf(4), frame, cluster.now())
   cluster.run(5)
   expect(cluster.stored(2, 'k')).toBeUndefined()

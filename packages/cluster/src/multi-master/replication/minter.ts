@@ -80,8 +80,8 @@ export class Minter {
   onForward(from: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite, now: Now): void {
     const { routes, config, loads } = this.#deps
     let status = checkTopology(this.#deps, message, true)
-    // Reject a write whose deadline has long passed. It would get a current timestamp, and so overwrite everything
-    // written since.
+    // Reject a forwarded write whose deadline has long passed. Applying it now would give it a current timestamp, so it
+    // would overwrite all writes to the key that were made while it was delayed.
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
     if (status === replyStatus.ok && loads.mustWait(message.partition, message.key)) {
       this.#postpone(from, message, now.monotonicMs + remainingMs, write)
@@ -247,8 +247,8 @@ export class Minter {
     } else if (isTopologyMismatch(status)) {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     } else {
-      // `overloaded` is not a final failure: the replica rejects new writes with such an old timestamp (`fencedMs`),
-      // but will accept this record once it arrives as a hint.
+      // Do not count `overloaded` as a failed replica. The replica rejects new writes whose timestamp is too old (up to
+      // its `fencedMs`), but will accept this record when it is delivered as a hint.
       if (status !== replyStatus.overloaded && !request.write.sloppy) request.failed |= 1 << index
       this.#handOff(request, index)
     }
@@ -281,17 +281,18 @@ export class Minter {
   }
 
   /**
-   * Reissues a last-write-wins write with a later timestamp, because a replica has kept a competing write with a later
-   * one. The competing write may have been acknowledged before this write began, so this write must win.
+   * Reissues a last-write-wins write with a later timestamp, because it lost to a competing write at some replica. The
+   * competing write may have been acknowledged before this write began, in which case this write must win.
    *
-   * One retry is enough. w replicas have reported their timestamps, and if write quorums overlap, any write that none
-   * of these replicas had is concurrent with this write.
+   * One retry is enough. If write quorums overlap, every write acknowledged before this one began is on one of the w
+   * replicas that have responded. Any other write is concurrent, and may win or lose.
    */
   #remint(request: MintedWrite, now: Now): void {
     const { local } = this.#deps
     const { partition, key, bucket, route, laterRecord } = request
     const write = { ...request.write, ifVersion: -1, context: undefined }
-    // A conditional deletion must not remove a value that its condition has not seen.
+    // Do not reissue a conditional deletion. Its condition was not checked against the competing value, which the
+    // reissued deletion would remove.
     const isConditionalDeletion = request.write.tombstone && request.write.ifVersion >= 0
     if (
       isConditionalDeletion ||

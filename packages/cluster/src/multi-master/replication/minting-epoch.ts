@@ -9,13 +9,15 @@ const metaName = 'minting-epoch'
 const reservedCounters = 1 << 20
 
 /**
- * Guarantees that this node never reuses a dot (a write id: actor and counter). It persists the node's minting epoch,
- * which is part of its actor id, and a counter floor (docs/cluster/multi-master.md). `LocalReplica` raises the floor
- * with every write to any key, so a key whose tombstone was purged never gets an old dot again.
+ * Guarantees that this node never reuses a dot (a write id: actor and counter). It persists two numbers
+ * (docs/cluster/multi-master.md):
+ * - The counter floor. `LocalReplica` raises it with every write to any key, so a key whose tombstone was purged never
+ *   gets an old dot again.
+ * - The epoch, which is part of the node's actor id. A new dot claims that its record has seen all earlier dots of this
+ *   actor for the key. A node that discards records that may still exist elsewhere cannot claim that, so it must first
+ *   raise its epoch.
  *
- * A new dot implies that its record has seen all earlier dots of this actor for the key. A node that loses records that
- * may still exist elsewhere must therefore become a new actor by raising its epoch. The store makes writes durable in
- * order, so a crash that loses the new epoch also restores the discarded records.
+ * The store makes writes durable in order, so a crash that loses the new epoch also brings back the discarded records.
  */
 export class MintingEpoch {
   /**
@@ -24,19 +26,26 @@ export class MintingEpoch {
    */
   ticket = 0
   actor: Actor
-  /** Floor for dot counters, which rises with every reserved dot. The next dot gets a greater counter. */
+  /**
+   * A node-wide lower bound for the counters of new dots (write ids), across all keys. `reserve` raises it by one for
+   * each dot.
+   */
   counterFloor: number
   readonly #store: ReplicaStore
   readonly #member: MemberNumber
   #epoch: number
   /**
-   * The persisted upper bound of `counterFloor`. Writes need not wait for its fsync, because a node that loses unsynced
-   * writes starts a new epoch, whose dots cannot collide with earlier ones.
+   * The limit up to which `counterFloor` may rise before a new limit must be written to the store. Client writes need
+   * not wait for the fsync of this limit: a node that loses unsynced writes takes a new actor id, so its new dots
+   * cannot collide with earlier ones.
    */
   #reservedFloor: number
   /** Whether a new epoch must be started before the next write is assigned a dot. */
   #isStale: boolean
-  /** A timestamp by which all of this node's earlier epochs had ended. The first `mayFold` call of an epoch sets it. */
+  /**
+   * A timestamp after which this node has made no write under any of its earlier actor ids (epochs). The first
+   * `mayFold` call under the current actor id sets it.
+   */
   #earlierEpochsEndMs: number | undefined
 
   /** @throws CASKADE_CORRUPTION or CASKADE_IO if the epoch is unreadable. The node must then join as a new member. */
@@ -50,8 +59,9 @@ export class MintingEpoch {
     this.#reservedFloor = this.counterFloor = readU48(stored, 4)
     this.actor = actorOf(member, this.#epoch)
     this.#isStale = this.#epoch === 0 || store.lostUnsynced
-    // Start a new epoch immediately, because after a clean shutdown the next start would not know that unsynced writes
-    // were lost. Errors are ignored, because a full disk cannot record a clean shutdown either.
+    // If unsynced writes were lost, persist a new epoch now rather than at the first write. Otherwise, after a clean
+    // shutdown, the next start would no longer know of the loss. A failure can be ignored: a full disk cannot record a
+    // clean shutdown either, so the next start sees the loss again.
     if (store.lostUnsynced) storeErrorOf(() => this.raise())
   }
 
@@ -67,9 +77,10 @@ export class MintingEpoch {
   }
 
   /**
-   * Starts a new epoch, so that this node's later writes appear under a new actor id in version vectors.
+   * Starts a new epoch, so that this node's later writes appear under a new actor id in version vectors. Call it before
+   * discarding records.
    *
-   * @throws the store's errors, in which case no records may be discarded
+   * @throws the store's errors, in which case the caller must not discard any records
    */
   raise(): void {
     this.#persist(this.#epoch + 1, reservedCounters)
@@ -81,9 +92,9 @@ export class MintingEpoch {
   }
 
   /**
-   * Whether the version vector entries of this node's earlier epochs may be collapsed into one, because all replicas
-   * have all writes from those epochs. `repairedMs` is the timestamp up to which all replicas of the partition have
-   * every write.
+   * Whether the version vector entries of this node's earlier actor ids (epochs) may be collapsed into one entry. That
+   * is safe once all replicas have every write made under those ids. `repairedMs` is the timestamp up to which all
+   * replicas of the partition have every write.
    */
   mayFold(repairedMs: number, clockMs: number): boolean {
     this.#earlierEpochsEndMs ??= clockMs

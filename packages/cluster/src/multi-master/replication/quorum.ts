@@ -33,9 +33,9 @@ export function canReachQuorum(sets: readonly number[], failed: number, needed: 
 }
 
 /**
- * Returns how many replicas a read must query. Before it responds, its result must be on n - r + 1 replicas, so that
- * every later read finds it. If that exceeds r, querying that many up front saves a read repair. Reads with r = 1 are
- * exempt.
+ * Returns how many replicas a read must query. Before a read responds, its result must be on n - r + 1 replicas, so
+ * that every later read finds it. If that number exceeds r, querying that many at the start avoids a read repair. A
+ * read with r = 1 gives no such guarantee, and queries one replica.
  */
 export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
 

@@ -33,8 +33,10 @@ export class RepairWatermarks {
   }
 
   /**
-   * Raises `fencedMs`, the timestamp up to which new writes are rejected, to at least `throughMs`. It is written even
-   * if unchanged, because a metadata write makes all earlier writes durable, regardless of the durability setting.
+   * Raises `fencedMs`, the timestamp up to which new writes are rejected, to at least `throughMs`.
+   *
+   * It writes to the store even if the value is unchanged, because the caller relies on a side effect: a metadata write
+   * makes all earlier writes durable, regardless of the durability setting.
    */
   raiseFence(throughMs: number): void {
     const fencedMs = Math.max(this.fencedMs, throughMs)
@@ -49,8 +51,8 @@ export class RepairWatermarks {
 
   /**
    * Returns the timestamp up to which all replicas have received every write of this partition and bucket. If a replica
-   * lacks such a record, the record was deleted and purged. Returns 0 while the bucket's `n` changes, because added
-   * replicas may lack live records.
+   * lacks a record that is this old, the record was deleted and purged. Returns 0 while the bucket's `n` is being
+   * changed, because added replicas may lack records that were never deleted.
    */
   repairedMsFor(partition: number, { n, change }: Bucket): number {
     return change === undefined || change.ownersMin === n ? this.repairedMs[partition]! : 0

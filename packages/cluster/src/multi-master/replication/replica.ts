@@ -87,8 +87,8 @@ export class Replica {
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
     if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
-    // Reject new writes with a timestamp up to `fencedMs`. Anti-entropy relies on no such write arriving when it
-    // decides which tombstones can be purged (docs/cluster/repair.md).
+    // Reject a new write whose timestamp is at most `fencedMs`. Anti-entropy assumes that no more writes this old will
+    // appear when it decides which tombstones can be purged (docs/cluster/repair.md).
     if (stampMs <= local.watermarks.fencedMs) {
       const stored = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
       return stored !== undefined && local.merge(stored, record, bucket) === stored

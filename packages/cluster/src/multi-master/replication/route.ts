@@ -24,12 +24,17 @@ export interface Route {
    */
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
-  /** `writeSets` without the replicas that will drop their records because the bucket's n is being lowered. */
+  /**
+   * The write sets as bit masks, limited to the replicas that will keep their records. They differ from `writeSets`
+   * only while the bucket's replication factor is being lowered.
+   */
   readonly retainedSets: readonly number[]
   /**
-   * Indexes in `members` of the replicas that may coordinate writes: those that serve reads, because they hold the
-   * entire partition. The preferred replica comes first. If possible, that is the leader of the strongly consistent
-   * partition with the same number, because clients send their requests there.
+   * Indexes in `members` of the replicas that may coordinate writes. Only replicas that serve reads qualify, because
+   * they hold the entire partition.
+   *
+   * The preferred replica comes first. If possible, that is the leader of the same partition number for strongly
+   * consistent keys, because clients send their requests to that node.
    */
   readonly minters: readonly number[]
   /** The members that store hints for unreachable replicas, in order of preference. */
@@ -104,8 +109,9 @@ export class RoutingTable {
   }
 
   /**
-   * Returns the partition's preference list for writes to a bucket. It differs from `route` only while the bucket's
-   * settings are being changed, and only in `minters` and `retainedSets`.
+   * Returns the partition's preference list for writes to a bucket. It equals the result of `route`, unless the
+   * bucket's settings are being changed. It may then have fewer replicas that can coordinate writes (`minters`) or will
+   * keep their records (`retainedSets`).
    */
   writeRoute(partition: number, { number, n, change }: Bucket): Route {
     if (change === undefined) return this.route(partition, n)

@@ -36,7 +36,8 @@ test('reads do not go backwards where r is half of n', () => {
   cluster.put(1, 'k', 'old', { level: 'all' })
   cluster.link = (from, to) => from <= 2 === to <= 2
   expect(cluster.put(1, 'k', 'new')).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
-  // Members 1 and 2 agree, but a later read of 3 and 4 would not find their value.
+  // The read must fail although members 1 and 2 agree on the new value, because a later read from members 3 and 4 would
+  // return the old one.
   expect(cluster.get(1, 'k')).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
   cluster.isolate(4)
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['new'])

@@ -138,8 +138,8 @@ export function changesSuite(fixture: SuiteStore): void {
       await new Promise((resolve) => setImmediate(resolve))
       controller.abort(new Error('enough'))
       await expect(following).rejects.toThrow('enough')
-      // Closing wakes every waiting reader, which then removes its abort listener. A call here would thus reveal a
-      // leftover reader.
+      // Closing the store wakes every waiting reader of changes, which then removes its abort listener. So if `close`
+      // causes a call of `removeEventListener`, the aborted reader was still waiting.
       const removeListener = vi.spyOn(controller.signal, 'removeEventListener')
       await fixture.store.close()
       expect(removeListener).not.toHaveBeenCalled()
@@ -159,8 +159,8 @@ export function changesSuite(fixture: SuiteStore): void {
         if (i % 10 === 9) await fixture.store.flush()
       }
       await fixture.store.flush()
-      // Merge first, because an unordered store retains the changes of all unmerged files, which may exceed
-      // `changesBytes`.
+      // An unordered store (Bitcask) keeps the changes in all its unmerged files, even beyond the `changesBytes` limit.
+      // Merge the files, so that the oldest changes are dropped.
       if (!fixture.store.capabilities.ordered) await fixture.store.compactRange()
       const error = (() => {
         try {

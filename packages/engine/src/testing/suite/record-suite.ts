@@ -31,8 +31,8 @@ export function recordSuite(fixture: SuiteStore): void {
 
     test('getMany returns values in the order of the keys, which may be absent or repeated', async () => {
       const { store } = fixture
-      // A shared hash tag puts all keys in one hash table of Bitcask's keydir, where some of their short hashes
-      // (fingerprints) collide.
+      // Give all keys the same Redis hash tag, which puts them in one hash table of Bitcask's keydir. That table
+      // compares short hashes of the keys, so with this many keys the test also covers collisions.
       const key = (i: number) => bytes(`{tag}${i}`)
       for (let i = 0; i < 20_000; i++) store.putSync(key(i), bytes(`value ${i}`))
       const snapshot = store.snapshot()
