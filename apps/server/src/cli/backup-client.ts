@@ -7,8 +7,8 @@ import { nodeAccess } from './node-address.js'
 import { NodeClient } from './node-client.js'
 
 /**
- * Connections per address. If no partition leader is directly reachable, the commands for all leaders share the
- * connection pool of one address.
+ * Connections per address in the backup client. One pool may have to carry the commands for all partition leaders,
+ * which happens if no leader is directly reachable.
  */
 const poolSize = 12
 

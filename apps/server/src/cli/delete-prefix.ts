@@ -89,8 +89,8 @@ async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: D
     client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
   for (let page = await list(undefined), deleted = 0; ; ) {
     const cursor = page.headers['caskade-cursor'] as string | undefined
-    // Fetch the next page of keys before deleting this one, because a cursor that refers to a long key is valid only
-    // while that key exists.
+    // Fetch the next page of keys before deleting the current page. If the current page ends with a long key, its
+    // cursor is valid only while that key exists.
     const next = cursor === undefined ? undefined : await list(cursor)
     const lines = linesOf(page.body)
     while (lines.length > 0) {

@@ -152,8 +152,8 @@ export const convert: Command = async ({ config, args, out, err }) => {
     readOnly: true,
     encryption: isEncrypted ? keys : undefined,
   })
-  // Open and close the new store once, because reopening a store skips a range of sequence numbers. Sequence numbers
-  // serve as record versions, so the new store would otherwise reuse versions from the old one.
+  // Open and close the new store once, because reopening a store makes its sequence numbers jump ahead. Sequence
+  // numbers serve as record versions, so without the jump the new store would reuse versions of the source store.
   await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
   await using target = await openStore(to, { store, uniqueVersions: true, encryption })
   const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'

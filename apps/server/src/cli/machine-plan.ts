@@ -97,8 +97,8 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
 }
 
 /**
- * Whether the first node's `--join` names the peer port of the node at `index`. If so, the first node may be unable to
- * bootstrap the cluster until that node has started too.
+ * Whether the `--join` list of this machine's first node includes the peer port of the node at `index`. If so, the
+ * first node may be unable to bootstrap the cluster until the node at `index` is running too.
  */
 export const isInJoinList = (plan: readonly ChildSettings[], index: number): boolean =>
   joinList(String(plan[0]!.join ?? '')).some((text) => addressFrom(text)?.port === plan[index]!['peer-port'])

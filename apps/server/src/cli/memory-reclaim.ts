@@ -25,8 +25,8 @@ export function reclaimMemory(limitBytes: number): void {
     const reclaim = policy.next(sample())
     if (reclaim === 'trim') allocator?.trim()
     if (reclaim !== 'collect') return
-    // Trim malloc's free memory once the GC has finished. The `FinalizationRegistry` callback does that, and runs only
-    // after a full GC.
+    // Register a throwaway object. When the full GC has collected it, the registry's callback returns malloc's free
+    // memory to the operating system.
     collections.register({}, undefined)
     startGarbageCollection()
   }, sampleEveryMs).unref()

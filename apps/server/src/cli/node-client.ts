@@ -37,7 +37,10 @@ export class NodeClient {
   readonly #timeoutMs: number
   readonly access: NodeAccess
   #password: string | undefined
-  /** Authorization header to try after a 401. A new node does not know the cluster's users until it has joined. */
+  /**
+   * Authorization header for the user `default`, to try after a 401. It is for a node that is about to join a cluster,
+   * and so does not know the cluster's users yet.
+   */
   readonly #newNodeAuthorization: string | undefined
   #hasResponded = false
 
@@ -88,8 +91,9 @@ export class NodeClient {
           this.#hasResponded = true
           const chunks: Buffer[] = []
           let joined = 0
-          // Merge every 256 chunks, because a proxy may split the response into tiny ones. Importing the engine's
-          // `pushChunk` for this would slow every command's startup.
+          // Concatenate every 256 chunks into one buffer, because a proxy may split the response into tiny chunks. The
+          // engine has a helper for this (`pushChunk`), but importing the engine would slow every CLI command's
+          // startup.
           const onChunk = (chunk: Buffer): void => {
             if (chunks.push(chunk) - joined === 256) chunks.push(Buffer.concat(chunks.splice(joined++)))
           }

@@ -30,8 +30,8 @@ class RateEstimator {
   #samples: Sample[] = []
 
   add(sample: Sample): void {
-    // Discard the samples when the record count drops or leaves 0, which shows that a new phase or full backup has
-    // begun.
+    // Restart the rate estimate when a new phase or a new full backup begins. The record count shows this: it either
+    // decreases, or rises from 0.
     const last = this.#samples.at(-1) ?? sample
     if (sample.records < last.records || (last.records === 0 && sample.records > 0)) this.#samples = []
     const samples = this.#samples
@@ -62,8 +62,8 @@ export function lineProgress(verb: string, err: Output, clock: () => number): Pr
       rate.add(sample)
       if (sample.atMs - last < plainEveryMs) return
       last = sample.atMs
-      // Omit the percentage if `done` exceeds `total`. The total may be an estimate that covers only one node's keys,
-      // without those of multi-master buckets.
+      // Omit the percentage if `done` exceeds `total`. That can happen because `total` may be an estimate of just one
+      // node's keys, which also leaves out multi-master buckets.
       const percentText = total === 0 || done > total ? '' : ` ${Math.floor((100 * done) / total)} %,`
       err.write(`${verb}:${percentText} ${rate.stats(sample, total).join(', ')}\n`)
     },

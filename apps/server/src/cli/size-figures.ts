@@ -41,7 +41,7 @@ export const measured = {
   bucketPipeline16Times: 3.38,
   bucketPipeline64Times: 4.23,
   /**
-   * CPU time when requests go to any of three nodes, relative to sending them to the leaders.
+   * CPU time per operation when clients send requests to any of three nodes, relative to sending them to the leaders.
    * Written by `npm run -s bench -- cluster --save`.
    */
   anyNodePipeline1Times: 1.42,

@@ -11,8 +11,8 @@ test.each(simulated.slice(0, rounds(simulated.length, 6)))(
 )
 
 test.for([5e6, 1e7, 2e7, 5e7, 3e8])('with the recommended memory, all tables of %i records stay mapped', (records) => {
-  // The simulation compresses each record of `simulatedRecordBytes` to 82 bytes in compacted tables. Size the memory
-  // for those 82 bytes, so that compression leaves no slack.
+  // The simulation compresses each record of `simulatedRecordBytes` to 82 bytes in compacted tables. Compute the
+  // recommended memory from the compressed size, so that the test does not pass merely because of compression.
   const dataBytes = 82 * records
   const memoryBytes = memoryOfNode(dataBytes)
   expect(simulatedCompactions(records, memoryBytes).space * dataBytes).toBeLessThan(mappedBytesFor(memoryBytes))

@@ -34,7 +34,8 @@ test('the replication factor sets the fewest machines, the copies, the traffic a
   const needs = factors.map((replicas) =>
     machineRequirements({ ...small, keys: 1e9, opsPerSecond: 1000, backlog, replicas }, 10),
   )
-  // 120 GB per replica, spread over the 10, 9 or 8 surviving machines.
+  // Each copy of the data takes 120 GB. The 1, 3 or 5 copies are spread over the 10, 9 or 8 machines that remain after
+  // the tolerated failures.
   const dataOf = ({ diskBytes, backlogDiskBytes }: MachineRequirements) =>
     Math.round((diskBytes - backlogDiskBytes - 2 ** 30) / 2.25e9)
   expect(needs.map(dataOf)).toEqual([12, 40, 75])

@@ -24,14 +24,17 @@ export const simulated: readonly (readonly [records: number, rewrites: number])[
 export const simulatedRecordBytes = 120
 
 /**
- * The model assumes that CPU time per operation falls as a node holds fewer records, but only down to this number of
- * records.
+ * Lower limit on a node's record count in CPU time estimates. An operation is cheaper on a node with fewer records, but
+ * is assumed to get no cheaper below this count.
  */
 const recordsMin = 300_000
 const writeShare = 0.3
 /** The replication factor of the benchmarks. */
 export const measuredReplicas = 3
-/** Fraction of the benchmarked main-thread CPU time per operation that each follower replica accounts for. */
+/**
+ * Main-thread CPU time that one follower replica adds to an operation, as a fraction of the operation's total in the
+ * benchmarks.
+ */
 const followerShare = 0.18
 /** Fraction of requests that miss the leader when they are sent to any of three nodes. */
 const measuredForwardedShare = 2 / 3
@@ -89,7 +92,7 @@ export interface MachineRequirements {
   readonly cores: number
   readonly memoryBytes: number
   readonly diskBytes: number
-  /** The part of `diskBytes` reserved for the writes that an absent machine misses. */
+  /** The part of `diskBytes` reserved for retaining writes while another machine is down, so that it can catch up. */
   readonly backlogDiskBytes: number
   /** Sum of sent and received traffic. */
   readonly networkBytesPerSecond: number
@@ -113,22 +116,25 @@ interface Clients {
   readonly forwardedShare?: number
 }
 
-/** Returns the main-thread CPU time per key, on nodes that hold as many records as the benchmarked one. */
+/**
+ * Returns the main-thread CPU time per key, in microseconds. It assumes that each node holds as many records as in the
+ * benchmark (`measured.nodeRecords`).
+ */
 function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], clients: Clients): number {
   const { isHttp = false, forwardedShare = 0 } = clients
   const isBucket = kind === 'multi-master'
   /**
-   * Returns the CPU time per key at one of the benchmarked pipeline depths. `httpTimes` is the benchmarked CPU time of
-   * HTTP requests relative to Redis requests, with both sent to any node.
+   * Returns the CPU time per key at one of the benchmarked pipeline depths. `httpTimes` is the measured ratio of HTTP
+   * to Redis protocol CPU time, for clients that send requests to any node rather than to the leader.
    */
   function usAt(measuredPipeline: 1 | 16 | 64, httpTimes = 1): number {
     const kindTimes = isBucket ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
     const anyNodeTimes = measured[`anyNodePipeline${measuredPipeline}Times`]
     const replication = kindTimes * (1 + (replicas - measuredReplicas) * followerShare)
     const forwarding = ((anyNodeTimes - 1) * forwardedShare) / measuredForwardedShare
-    // Scale HTTP's extra cost by the cost of the Redis requests that it was benchmarked against. For a multi-master
-    // bucket, that excludes the forwarding factor `anyNodeTimes`, because each of the benchmark's three nodes holds all
-    // keys and so forwards little.
+    // HTTP's extra cost was measured relative to Redis requests sent to any node, so multiply it by the cost of those
+    // requests. That includes forwarding (`anyNodeTimes`), except in a multi-master bucket. There, each of the
+    // benchmark's three nodes held all keys, and so forwarded little.
     const http = Math.max(0, httpTimes - 1) * (isBucket ? kindTimes : anyNodeTimes)
     return measured[`pipeline${measuredPipeline}Us`] * (replication + forwarding + http)
   }
@@ -157,7 +163,8 @@ export function cpuUsPerOp(
 }
 
 /**
- * Returns the operations per second that a node can lead with p99 below 10 ms: the measured rate, scaled by CPU time.
+ * Returns the operations per second that a node can serve as leader with p99 below 10 ms. It scales the benchmarked
+ * rate by the ratio of the benchmark's CPU time per operation to this workload's.
  */
 export const rateOfNode = (...load: Parameters<typeof cpuUsPerOp>): number =>
   (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) / cpuUsPerOp(...load)
@@ -196,9 +203,9 @@ export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number
   cpuUsPerOp(...loadAt(workload, machines, cores))
 
 /**
- * Returns the disk space that a machine needs to retain the writes that an absent machine misses in the partitions that
- * both replicate. The size is doubled, because this backlog may grow only while as much disk space remains free as it
- * uses.
+ * Returns the disk space that a machine needs to retain writes for another machine that is down. Only partitions that
+ * both machines replicate count. The result is twice the size of those writes, because a node retains more of them only
+ * while its free disk space is at least their size.
  */
 function backlogDiskBytesOf(
   { opsPerSecond, recordBytes, replicas, kind, backlog }: Workload,
@@ -220,8 +227,8 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
   for (; cores <= coresMax && machines * cores <= nodesMax; cores++) {
     const rate = rateOfNode(...loadAt(workload, machines, cores))
     const headroom = (machines * cores * rate) / workload.opsPerSecond
-    // `takeoverFactor` (the busiest surviving node's load relative to the average) is slow to compute, so check a cheap
-    // lower bound first. The bound follows from rounding up to whole partitions per node.
+    // `takeoverFactor` (the busiest surviving node's load relative to the average) is slow to compute, so first check a
+    // cheap lower bound: some survivor must lead at least its even share of the partitions, rounded up.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
     if (headroom >= least && headroom >= takeoverFactor(machines, cores, nodesMax, replicas).balanced) break
   }
@@ -240,7 +247,8 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   // For each replica besides the first, a write crosses the network once, and counts at both its sender and its
   // receiver.
   const replications = writeShare * (replicas - 1) * 2
-  // A quorum read fetches the record from the other replicas in a majority.
+  // A quorum read fetches the record from enough other replicas to form a majority. Each fetch counts at both its
+  // sender and its receiver.
   const fetches = workload.kind === 'multi-master' ? (1 - writeShare) * (replicas >> 1) * 2 : 0
   // A forwarded request crosses the network once more, and counts at both its sender and its receiver.
   const forwards = workload.routing === 'any' ? 2 * (1 - 1 / machines) : 0

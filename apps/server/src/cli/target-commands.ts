@@ -69,7 +69,7 @@ async function withProgress<T>(
 
 /**
  * Reports the progress of a full (base) backup in plain lines, because a progress bar would clash with the command's
- * other output. Each multi-master bucket has its own estimate.
+ * other output. The rate and remaining time are estimated separately for each multi-master bucket.
  */
 function baseProgress({ config, err }: CommandContext): (event: Extract<BackupEvent, { type: 'progress' }>) => void {
   let shown: { readonly verb: string; readonly progress: Progress } | undefined

@@ -21,8 +21,8 @@ async function run(
     if (status === 404) throw oldReleaseError(client)
     const report: UpgradeReport = JSON.parse(body.toString())
     out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
-    // A node of an older release considers its own cluster protocol version the latest, so its success response does
-    // not mean that the upgrade is finished.
+    // A node of an older release does not know this release's cluster protocol version. It may therefore report success
+    // although the cluster has not been upgraded to that version.
     if (request.method === 'POST' && report.highest < highestProtocol) throw oldReleaseError(client)
     return exitCode.ok
   } finally {

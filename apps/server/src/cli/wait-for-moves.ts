@@ -14,7 +14,9 @@ const [pauseMinMs, pauseMaxMs] = [250, 1000]
 /** Interval between progress lines in a file or pipe. On a terminal, one line is overwritten instead. */
 const lineEveryMs = 2000
 
-/** Shows progress until rebalancing is complete, and returns the cluster's summary. */
+/**
+ * Shows progress until rebalancing is complete. Returns a text with the elapsed time and the cluster's health summary.
+ */
 export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext): Promise<string> {
   const startedAtMs = performance.now()
   let total = 0

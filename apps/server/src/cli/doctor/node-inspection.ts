@@ -24,8 +24,8 @@ export interface NodeInspection {
 }
 
 /**
- * Probes a node's advertised addresses, and fetches its self-check report (`Checkup`). `isSeed` marks the node that has
- * already responded at the address in `access`. That address is used if the node's advertised HTTP address fails.
+ * Probes a node's advertised addresses, and fetches its self-check report (`Checkup`). `isSeed` means that the CLI has
+ * already reached this node at `access.url`. That URL is then the fallback if the advertised HTTP address fails.
  */
 export async function inspectNode(member: Member, access: NodeAccess, isSeed: boolean): Promise<NodeInspection> {
   const { tls } = access

@@ -10,8 +10,8 @@ export interface SenderOptions extends RequestLimits {
   failover: Failover
   nodeClockMs: number
   /**
-   * Key prefixes, as latin1, of the multi-master buckets that keep concurrent values as siblings. In these buckets, a
-   * retried put can leave a second value.
+   * Key prefixes, as latin1, of the multi-master buckets that keep concurrent values as siblings. In these buckets,
+   * retrying a put can store its value twice, as two siblings.
    */
   siblingPrefixes: readonly string[]
   /** Maximum request body size that the node accepts. */
@@ -23,8 +23,8 @@ export interface SenderOptions extends RequestLimits {
   /** Called for each line that the node rejects. If `undefined`, a rejected line ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
   /**
-   * Called after each successful request, with the request's last NDJSON line. All input up to the position `before`
-   * was already stored when the request was sent.
+   * Called after each successful request, with the request's last NDJSON line. `before` is the position in the input
+   * file up to which all records were already stored when the request was sent.
    */
   onStored(line: Buffer, before: InputPosition): void
 }
@@ -37,17 +37,17 @@ export class RefusedError extends CliError {
 }
 
 /**
- * How an import request may be handled:
+ * The kinds of import request, which determine how `BatchSender` may send one:
  * - `plain`: its writes have no conditions, causal contexts or siblings, so it may be split.
  * - `repeatable`: like `plain`, and its writes are also regrouped by partition leader and retried.
  * - `conditional`: a write has a condition, causal context or siblings, so the request is sent once, unchanged.
- * - `continued`: adds further siblings to the key that the preceding request wrote.
+ * - `continued`: carries more siblings of the preceding request's key, because they did not all fit in one request.
  */
 type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable'
 
 /**
- * Number of batches that are buffered as one round and then regrouped by partition leader. By default, this gives about
- * 60 records for each of 1,024 partitions.
+ * Number of import batches that are buffered together (a "round"), so that their writes can be regrouped by partition
+ * leader. With the default batch size, a round has about 60 records for each of 1,024 partitions.
  */
 const roundBatches = 64
 const roundRecordsMax = 128_000
@@ -70,8 +70,8 @@ export class BatchSender {
   #bytes = 0
   #siblings = 0
   /**
-   * Keys of the first `#keyed` writes in the current batch, as latin1. The set is filled only when a conditional write
-   * needs to look up its key.
+   * Keys of the writes in the current batch, as latin1. The set is updated lazily, when a conditional write looks up
+   * its key. `#keyed` counts the writes whose keys have been added so far.
    */
   readonly #keys = new Set<string>()
   #keyed = 0
@@ -226,9 +226,9 @@ export class BatchSender {
     const [, line, operation] = /^line (\d+) of the body: |the key of operation (\d+)/.exec(message) ?? []
     const refused = writes.length === 1 ? writes[0] : writes[line === undefined ? Number(operation) : Number(line) - 1]
     const cause = message.replace(/^line \d+ of the body: /, '').replace(/the key of operation \d+/, 'the key')
-    // If the error names no line, retry the request in halves. Its secondary index entries may have made it too large.
-    // Also, lines that were regrouped by leader are not consecutive in the input, so they cannot be reported as a
-    // range.
+    // If the error names no line, split the request and send each half, for two reasons. The request may have been too
+    // large once its secondary index entries were added. And after regrouping by leader, its lines are not consecutive
+    // in the input, so the error cannot be reported for a range of lines.
     if (refused === undefined && (kind === 'repeatable' || (kind === 'plain' && response.status === 413))) {
       await this.#send(writes.slice(0, writes.length >> 1), kind)
       return this.#send(writes.slice(writes.length >> 1), kind)

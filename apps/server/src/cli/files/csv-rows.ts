@@ -30,8 +30,8 @@ const cellsMax = 100_000
 /** Scanner state of the current row. Offsets are relative to the row's first byte. */
 class PartialRow {
   /**
-   * `closed`: after a quote that ends the cell, unless a second quote follows. `broken`: the row is malformed, and its
-   * first line is being skipped.
+   * The scanner's state. In `closed`, it has just read a quote inside a quoted cell, which ends the cell unless a
+   * second quote follows. In `broken`, the row is malformed, and the scanner is skipping the row's first line.
    */
   state: 'plain' | 'quoted' | 'closed' | 'broken' = 'plain'
   scanned = 0

@@ -51,7 +51,10 @@ export class ExportPages {
   readonly #failover: Failover
   readonly #prefix: string | undefined
   readonly #remaining: (() => number) | undefined
-  /** Prefixes of the multi-master buckets for which a parallel read has not been tried yet. Fetched on first use. */
+  /**
+   * Prefixes of the multi-master buckets, fetched on first use. A prefix is removed once the export has tried to read
+   * that bucket's hash slot ranges in parallel.
+   */
   #buckets: string[] | undefined
 
   /** `remaining` returns how many records may still be exported. With such a limit, pages are read one at a time. */
@@ -121,8 +124,8 @@ export class ExportPages {
     if (index < 0) return undefined
     const [bucket] = this.#buckets.splice(index, 1) as [string]
     const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket
-    // Try one slot range read first. A cluster rejects the `slots` parameter until it is upgraded, and the user may not
-    // have permission to list the entire bucket.
+    // Test whether the bucket can be read by hash slot range, by requesting one record. A cluster rejects the `slots`
+    // parameter until it is upgraded (400), and the user may lack permission to list the entire bucket (403).
     const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
     const ranges = Array.from({ length: rangeCount }, () => ({ cursor, isDone: false }))
     return status === 200 ? { prefix, ranges, turn: 0 } : undefined

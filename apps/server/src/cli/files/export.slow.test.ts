@@ -175,7 +175,8 @@ test('no formula begins where a spreadsheet splits a cell at semicolons, tabs or
   )
   const { out } = await server.caskade('export', '--format', 'csv')
   expect(out).toContain(`\r\n"a;'=1+1;b","a;'=1+1;b",text-guarded,,text-guarded\r\n`)
-  // The pattern exempts three leading quotes, which open a cell whose text begins with a quote and so is not a formula.
+  // No cell may begin like a formula. The regular expression exempts a cell that starts with three quotes: in CSV, its
+  // text then begins with a literal quote, so it is not a formula.
   expect(out.split(/[;\t\r\n]/).filter((cell) => /^(?!"{3})[ "]*[=+\-@]|^007$/.test(cell))).toEqual([])
   await expectRoundTrips(server, () => nodeWith([]), ['csv'])
 })

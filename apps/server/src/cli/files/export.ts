@@ -83,8 +83,8 @@ async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes:
   else await truncate(partial, keptBytes)
   const file = await open(partial, 'a', 0o600)
   try {
-    // Write each chunk before pulling the next, because pulling a chunk saves a resume position that covers all earlier
-    // chunks.
+    // Write each chunk before requesting the next. When the producer is asked for a chunk, it saves the export's
+    // progress, and assumes that all earlier chunks are in the file.
     const append = async (source: AsyncIterable<Buffer>) => {
       for await (const chunk of source) await file.appendFile(chunk)
     }

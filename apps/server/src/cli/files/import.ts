@@ -27,8 +27,8 @@ import { RedisError } from './redis-connection.js'
 import { fetchServerInfo, type ServerInfo, siblingPrefixes } from './server-info.js'
 
 /**
- * The saved state of an interrupted import. `witness` identifies a record that was written after all records up to
- * `position`, so a node that still has that record has the earlier ones too.
+ * The saved state of an interrupted import. `witness` is a sample record that was written after all input up to
+ * `position`. If the node still has the sample on resume, it also has that earlier input.
  */
 interface ImportProgress {
   position: InputPosition
@@ -112,13 +112,13 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   const serverInfo = await serverInfoOf(context, client)
   const infoAtMs = performance.now()
   const { valueBytesMax = storeValueBytesMax } = serverInfo
-  // Allow at least 64 MiB, because exports write text with JSON escapes up to that size. Escapes can make a value six
-  // times as long.
+  // Accept records of at least 64 MiB, because an export may write that much JSON-escaped text for one value. Escaping
+  // can make a value six times as long.
   const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
   const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
 
-  // `job` identifies this import, and the progress file's encryption key is derived from it. It includes the start of
-  // the input, so the progress file cannot be read without the input file.
+  // `job` identifies this import, and the progress file's encryption key is derived from it. `job` includes the first
+  // 64 KiB of the input, so the progress file cannot be decrypted without the input file.
   const job = [
     serverInfo.identity,
     text.stamp,
@@ -177,8 +177,8 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   let collections = 0
 
   /**
-   * Stores one input line of a collection. The saved resume position does not count such lines, so a resumed import
-   * always starts a collection at its first line.
+   * Stores one input line that holds all or part of a hash, list or other collection. The saved progress never counts
+   * these lines, so a resumed import cannot begin in the middle of a collection.
    */
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })

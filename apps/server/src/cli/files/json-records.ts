@@ -57,8 +57,9 @@ export function membersOf(bytes: Buffer): JsonMember[] {
 }
 
 /**
- * Returns those members of a JSON document whose name is a prefix of one of `fields`. Other members are included by
- * name only, up to `membersMax` in total, for use in error messages.
+ * Returns the top-level members of a JSON document. A member's value is included only if one of `fields` begins with
+ * the member's name, as `a.b` does for `a`. Other members serve only for error messages: they have no value, and are
+ * omitted once there are `membersMax` members.
  */
 function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
   const members = new Map<string, JsonMember>()
@@ -211,8 +212,8 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
     })
     scanner.finish()
   } catch (error) {
-    // Report a syntax error rather than the size, because a missing bracket or line end would explain the size. Ignore
-    // an error in the last token, which is caused by scanning only the start of the object.
+    // Report a syntax error in preference to "too large", because a missing bracket or line end may be why the object
+    // seems so large. But only the start of the object was scanned, so ignore an error in the last, truncated token.
     if (!(error instanceof JsonSyntaxError) || error.offset < end - 'false'.length) throw error
   }
   // A collection's line holds many values, so it may exceed the limit for one value.

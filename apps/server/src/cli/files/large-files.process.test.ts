@@ -10,7 +10,7 @@ import { temporaryDirectory } from '../../testing/test-node.js'
 interface Input {
   start: string
   repeated: string
-  /** Text that ends the input after 60 MiB. Without it, the input continues to 500 MiB. */
+  /** Text that is appended after 60 MiB of input, and ends it. If this is not set, the input continues to 500 MiB. */
   end?: string
   isPackedUtf16?: boolean
 }

@@ -87,8 +87,8 @@ export class LeaderWriter {
 
   #onDeadlineMissed({ headers }: HttpResponse, transitMs: number, deadlineMs: number): void {
     const nowMs = performance.now()
-    // The node reported a missed deadline. If the deadline has not passed locally, the node's clock is further ahead
-    // than `#clockOffsetMs`, for example after this machine was suspended.
+    // The node says that the request arrived after its deadline. If the deadline has not passed locally, the estimated
+    // offset of the node's clock is too low, for example because this machine was suspended. Correct the estimate.
     if (nowMs < deadlineMs && headers.date !== undefined) this.#clockOffsetMs = Date.parse(headers.date) - nowMs
     this.#transitMs = Math.max(this.#transitMs, nowMs < deadlineMs ? transitMs + 1000 : 2 * transitMs)
   }

@@ -37,7 +37,10 @@ export interface BadLine {
 /** Yields the records of a file, grouped by input chunk. */
 export type RecordReader<Other = never> = AsyncIterable<Iterable<ImportWrite | BadLine | Other>>
 
-/** An invalid record. `at` is a byte offset in its JSON, or a cell index in its CSV row. */
+/**
+ * The error for an invalid input record. `at` locates the problem: a byte offset in a JSON record, or a cell index in a
+ * CSV row.
+ */
 export class RecordError extends Error {
   readonly at: number
 
@@ -130,8 +133,8 @@ function compactMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
 }
 
 /**
- * Re-encodes an oversized write as lines that each fit in a request. Text uses base64 instead of escapes, and siblings
- * are split into groups, oldest first.
+ * Re-encodes an oversized write as NDJSON lines that each fit in a request. Text is encoded as base64 instead of with
+ * JSON escapes. A key's siblings (concurrent values) are spread over several lines, with the oldest on the first line.
  */
 export function splitIntoLines({ operation }: ImportWrite, bytesMax: number): Buffer[] {
   const { type, key, conditions, context, siblings } = operation

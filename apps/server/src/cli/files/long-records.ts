@@ -5,15 +5,15 @@ import { RecordError } from './line-writes.js'
 export const recordOverheadBytes: number = 1 << 20
 
 /**
- * Upper bound on a record's text, not counting whitespace and escapes. Base64, or the apostrophes that a CSV export
- * adds for spreadsheets, enlarge a value by at most half.
+ * Returns the maximum length of one record in an import file, ignoring whitespace and JSON escapes. A value can be up
+ * to 1.5 times as long in the file, due to base64 or to the apostrophes that a CSV export adds for spreadsheets.
  */
 export const recordTextBytesMax = (valueBytesMax: number): number =>
   Math.ceil(1.5 * Math.max(valueBytesMax, 4 << 20)) + recordOverheadBytes
 
 /**
- * Upper bound on the text of a record with siblings. Each of up to five replicas can accept 4 MiB of siblings, and the
- * record's line also repeats the latest value.
+ * Returns the maximum length in an import file of a record with siblings (concurrent values). The 24 MiB allow for 4
+ * MiB of siblings from each of up to five replicas, plus the latest value, which appears twice on the record's line.
  */
 export const siblingsTextBytesMax = (valueBytesMax: number): number =>
   recordTextBytesMax(Math.max(valueBytesMax, 24 << 20))

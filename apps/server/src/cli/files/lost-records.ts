@@ -19,8 +19,8 @@ export class LostRecords {
   readonly #clockMs: number
 
   /**
-   * With `hasUniqueKeys`, duplicate keys are reported, because they suggest a wrong `--key` rather than a newer version
-   * of the record.
+   * `hasUniqueKeys` enables warnings about duplicate keys. It is set if `--key` names the key fields, because a
+   * duplicate then suggests that the wrong fields were chosen, rather than a newer version of the record.
    */
   constructor(clockMs: number, hasUniqueKeys: boolean) {
     this.#clockMs = clockMs

@@ -22,19 +22,24 @@ const needsGuard = (text: string) => activeStart.test(text) || constant.test(tex
 export const guarded = (text: string): string => (needsGuard(text) ? `'${text}` : text)
 
 /**
- * Strips the leading apostrophe that `guarded` adds. Some spreadsheets drop it on saving, so an apostrophe is kept as
- * data if `guarded` would not have added one before the remaining text.
+ * Strips the leading apostrophe that `guarded` adds to keep a spreadsheet from interpreting a cell. Some spreadsheets
+ * drop that apostrophe on saving, so a leading one may instead be part of the data. It is therefore stripped only if
+ * the rest of the cell needs one.
  */
 export const unguarded = (cell: string): string =>
   cell.startsWith("'") && needsGuard(cell.slice(1)) ? cell.slice(1) : cell
 
-/** Appended to a cell's encoding name if `guardedInside` has added apostrophes to the cell. */
+/**
+ * Appended to the encoding name in a CSV export (as in `text-guarded`) if apostrophes were inserted inside the cell to
+ * keep spreadsheets from interpreting it. See `guardedInside`.
+ */
 export const guardedSuffix = '-guarded'
 
 /**
- * Inserts a protective apostrophe, where needed, after each semicolon, tab and line break inside a cell. A spreadsheet
- * that uses semicolons or tabs as the delimiter ignores a quote that follows a comma, so it starts a new cell at these
- * characters. It may also drop quotes and spaces at the start of that new cell.
+ * Inserts an apostrophe after each semicolon, tab or line break in a cell, if a spreadsheet would misread the text that
+ * follows. A spreadsheet whose delimiter is a semicolon or tab does not recognise the quoting of comma-separated cells,
+ * so it starts a new cell at these characters. It may drop the new cell's leading quotes and spaces, so the check skips
+ * those.
  */
 export const guardedInside = (text: string): string =>
   text.replace(/(?<=[;\t\r\n])[^;\t\r\n]+/g, (part) => (needsGuard(part.replace(/^[\s"]+/, '')) ? `'${part}` : part))

@@ -170,7 +170,8 @@ async function differencesOf(
     if (values[i] instanceof RedisError) throw values[i]
     return isSameString(values[i]!, nodeValues[i]!) ? undefined : 'its value differs'
   }
-  // A key may expire between two reads, so errors and differences are ignored for keys that have expired meanwhile.
+  // A key may expire between its read on the source Redis and its read on the Caskade node. So ignore errors and
+  // differences for keys whose expiry time has passed.
   const results = await Promise.allSettled(keys.map(differenceOf))
   return results.map((result, i) => {
     if (result.status === 'fulfilled' && result.value === undefined) return undefined

@@ -50,8 +50,8 @@ export class FollowRun {
   #hasBegun = false
   #mustLoad: boolean
   /**
-   * Whether this import is emptying the node. FLUSHALL may delete the keys that store the replication positions before
-   * other keys, so a retry must accept a non-empty node that has no positions.
+   * Whether this import is emptying the Caskade node with FLUSHALL. An interrupted FLUSHALL may have deleted the stored
+   * replication positions but not all other keys. A retry must then continue, although the node is not empty.
    */
   #isEmptying = false
   #stopped: Promise<void> | undefined

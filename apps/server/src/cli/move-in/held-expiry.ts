@@ -38,14 +38,14 @@ function heldExpiryOf(unit: string, amount: Argument): string {
 }
 
 /**
- * Rewrites a command from the source Redis so that its expiry time is shifted `holdOffsetMs` into the future, which
- * keeps the key from expiring during the import. The node rejects the command if the shifted time is out of range.
+ * Rewrites a command from the source Redis so that its key does not expire during the import, by adding `holdOffsetMs`
+ * to the expiry time. The Caskade node rejects the command if the resulting time is out of range.
  */
 export function withHeldExpiry(argv: readonly Argument[]): readonly Argument[] {
   const name = lower(argv[0])
   const [, key, second, ...rest] = argv as [Argument, Argument, Argument, ...Argument[]]
   const unit = unitOfCommand[name]
-  // Conditions such as NX are dropped, because the source has already checked them.
+  // Drop conditions such as NX, because the source Redis has already checked them.
   if (unit !== undefined)
     return name.endsWith('setex')
       ? ['SET', key, rest[0]!, 'PXAT', heldExpiryOf(unit, second)]

@@ -69,8 +69,8 @@ export class KeyLoader {
   readonly #rules: LoadRules
   #database = -1
   /**
-   * Number of commands generated so far, including those that are not sent because their key has expired or is only
-   * validated.
+   * Number of Redis commands generated from the source's keys so far. It includes commands that are never sent, because
+   * the key has expired or the loader is only validating.
    */
   #read = 0
   #batch: Argument[][] = []

@@ -59,13 +59,14 @@ function streamLine(random: SeededRandom): string {
   const [group, mode] = [() => random.pick(['g', 'h']), () => random.pick(['KEEPREF', 'DELREF', 'ACKED', 'ACKED'])]
   const ids = () => `IDS 3 ${id()} ${id()} ${id()}`
   const bound = () => random.pick([`MAXLEN ${random.below(10)}`, `MAXLEN ~ ${random.below(10)}`, `MINID ${id()}`])
-  // Make MAXLEN approximate with ACKED, because where an exact trim stops depends on how Redis has packed the entries.
+  // Combine ACKED only with approximate MAXLEN (`~`). Where an exact trim with ACKED stops depends on how Redis has
+  // packed the entries internally.
   const trim = () => `${bound()} ${mode()}`.replace(/MAXLEN (?=\d ACKED)/, 'MAXLEN ~ ')
   const changes = [
     () => `XTRIM # ${trim()}`,
     () => `XADD # ${trim()} 20-* a 1`,
-    // Always include an existing entry, because Redis replicates nothing if DELREF finds only consumer group references
-    // to deleted entries.
+    // Always delete one entry that exists. Otherwise XDELEX with DELREF might only remove consumer group references to
+    // entries that are already deleted, and Redis does not replicate such a command.
     () => `XADD # 20-* a 1; XDELEX # ${mode()} IDS 3 ${id()} ${id()} 20-0`,
     () => `XACKDEL # ${group()} ${ids()} ${mode()}`,
     () =>

@@ -24,8 +24,8 @@ export const isPositionKey = (database: number, key: Buffer): boolean =>
  */
 export const incompleteMarker = 'incomplete'
 /**
- * Stored instead of the first master's replication position once the import is finishing and applies no more writes,
- * even if `--finish` has left some unapplied. Clients may already have switched to the Caskade node.
+ * Replaces the first source master's stored replication position when the import begins to finish. From then on, no
+ * more source writes are applied, even if `--finish` has skipped some. Clients may already be using the Caskade node.
  */
 export const endingMarker = 'ending'
 

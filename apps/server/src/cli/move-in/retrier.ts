@@ -43,7 +43,7 @@ export class Retrier {
     }
   }
 
-  /** Registers a resource to be closed when the current attempt ends. */
+  /** Registers a connection or other resource, to be closed when the current try of the import succeeds or fails. */
   track<T extends { close(): void }>(opened: T): T {
     this.#open.push(opened)
     return opened

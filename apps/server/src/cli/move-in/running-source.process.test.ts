@@ -115,12 +115,13 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const replica = await startSource()
     await replica.link.run(`REPLICAOF 127.0.0.1 ${redis.port}`)
     await until(async () => expect(`${await replica.link.call('INFO')}`).toContain('master_link_status:up'))
-    // After a replica's snapshot, the replication stream does not repeat SELECT.
+    // Select database 3 before the import starts. The import's source is a Redis replica, which does not send this
+    // SELECT again after its snapshot.
     await link.run('SELECT 3', 'SET first 1', 'WAIT 1 60000')
     const node = await nodeWithCommands()
     const run = follow(replica.url, node.url)
     await run.waitForOutput('in step with the source')
-    // The key's first expiry time passes before the node receives the command that extends it.
+    // The 50 ms expiry of `renewed` passes before the Caskade node receives the PEXPIREAT that extends it.
     await link.run(
       'DEBUG SET-ACTIVE-EXPIRE 0',
       'MULTI',

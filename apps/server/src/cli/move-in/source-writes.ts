@@ -108,8 +108,8 @@ function splitBetweenItems(write: SourceWrite): Halves | undefined {
     argv: argv.slice(0, first).concat(argv.slice(first + start * step, first + end * step)),
     keys: areKeys ? keys.slice(start, end) : keys,
   })
-  // If the import is interrupted between the two halves, it replays the entire command. That is harmless except for a
-  // list push, which is not idempotent, so an interruption there forces a full reload.
+  // An import that is interrupted between the two halves replays the entire command when it resumes. A list push is not
+  // idempotent, so it gets no resume position (`from`), and such an interruption reloads all data instead.
   const from = name.includes('push') ? undefined : write.from
   return [[part(0, count >> 1)], [{ ...part(count >> 1, count), from }]]
 }

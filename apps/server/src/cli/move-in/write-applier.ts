@@ -77,9 +77,10 @@ export class WriteApplier {
   }
 
   /**
-   * Applies FLUSHALL or FLUSHDB. These cannot share a transaction with a position update, so the caller must first
-   * store `incompleteMarker` as the replication position. A flush that covers database 0 deletes keys individually and
-   * spares `positionKey`, without which an interrupted import could be neither resumed nor finished.
+   * Applies FLUSHALL or FLUSHDB. A flush cannot be atomic with the update of the stored replication position, so the
+   * caller must first replace that position with `incompleteMarker`. The position is itself a key in database 0, and an
+   * interrupted import needs it to resume or finish. A flush of that database therefore deletes the other keys one by
+   * one.
    */
   async flush(name: string, database: number): Promise<void> {
     const node = this.#node
@@ -118,9 +119,9 @@ export class WriteApplier {
   }
 
   /**
-   * Runs the writes and the update of the stored replication position in one transaction. Returns the error if the
-   * entire transaction failed. The position's key is under WATCH, so this transaction and one still in flight from an
-   * earlier connection cannot both commit.
+   * Runs the writes in one transaction, which also updates the key that stores the replication position. Returns the
+   * error if the entire transaction failed. An earlier connection may still have a transaction in flight. WATCH on that
+   * key ensures that only one of the two commits.
    */
   async #commit(writes: readonly SourceWrite[], end: ReplicationPosition | undefined): Promise<RedisError | undefined> {
     const [node, master] = [this.#node, this.#master]

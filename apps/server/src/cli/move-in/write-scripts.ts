@@ -33,8 +33,9 @@ if operator == 'andor' then return call('bitop', 'or', KEYS[1], both) end
 call('bitop', 'xor', KEYS[1], both, operator == 'diff' and first or any)`)
 
 /**
- * Emulates AGGREGATE COUNT as a sum over plain sets, whose members have the score 1. KEYS: the destination, the sources
- * and the scratch keys. From ARGV[2]: the command and its weights.
+ * Emulates the AGGREGATE COUNT option of sorted set commands. It copies each source to a plain set, whose members count
+ * as score 1, so the sum of a member's scores is its count. KEYS: the destination, the sources and the scratch keys.
+ * From ARGV[2]: the command and its weights.
  */
 export const countScript: string = withScratchKeys(`
 local sorted, words = KEYS[last + 1], {ARGV[2], KEYS[1], last - 1}

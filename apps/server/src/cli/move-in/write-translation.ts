@@ -124,8 +124,8 @@ const combineSorted: Rule = (argv, name) => {
 const ackedTrim = 'Redis does not send all that decides a trim with ACKED, so acknowledged entries may differ'
 
 /**
- * Translates XADD and XTRIM. LIMIT is dropped: a master replicates the exact bound to which it trimmed, but leaves the
- * approximate form's LIMIT in the command.
+ * Translates XADD and XTRIM, and drops their LIMIT option. A Redis master replicates an approximate trim (`~`) with the
+ * exact bound at which it stopped, but leaves LIMIT in the command, although only an approximate trim takes one.
  */
 const addOrTrim: Rule = (argv, name) => {
   const { options, pick, rest } = parseOptions(argv, 2, trimOptions)

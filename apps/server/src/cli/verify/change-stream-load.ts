@@ -16,8 +16,8 @@ interface Change {
 }
 
 /**
- * Between this many and twice this many recent changes are kept, so that a second reader can reread them for
- * comparison. It rereads at most a tenth of this number at a time.
+ * Number of recent changes to keep, so that they can be compared with a second read of the change stream. The buffer
+ * may grow to twice this number. One comparison covers at most a tenth of this number.
  */
 const retainedMax = 5000
 const violationsMax = 10
@@ -39,8 +39,8 @@ export class ChangeStreamLoad implements Load {
   #sum = 0
   #count = 0
   /**
-   * Number of `reset` and `clear` events seen in the change stream. After such an event, the two readers may
-   * legitimately differ, because one may have seen writes that were then lost.
+   * Number of `reset` and `clear` events seen in the change stream. After such an event, two reads of the same part of
+   * the stream may legitimately differ, because the earlier read may have seen writes that were then lost.
    */
   #resets = 0
   readonly #violations: string[] = []

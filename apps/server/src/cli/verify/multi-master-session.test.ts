@@ -6,7 +6,10 @@ import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 import { MultiMasterSession } from './multi-master-session.js'
 
-/** Reads a key whose causal context has this timestamp, then writes with that context to a node that rejects it. */
+/**
+ * Reads a key from a fake node, which returns a causal context with the timestamp `stampMs`. Then writes the key with
+ * that context, which the node rejects.
+ */
 async function refusedWrite(stampMs: number) {
   const context = Buffer.alloc(15)
   context[0] = 0xc2

@@ -15,7 +15,10 @@ export const fullKey = ({ bucket, key }: BucketKey): string => `${bucket.name}/$
 
 /** What one client remembers about one key. */
 interface KeyState {
-  /** Causal context of the last response. `values` are the values that it covers. */
+  /**
+   * Causal context (version vector) from the last response for this key. `values` are the key's values that this
+   * context has seen.
+   */
   context: string | undefined
   values: readonly string[]
   /** The causal contexts that this client's next read at the `session` consistency level must reflect. */
@@ -31,8 +34,8 @@ interface Body {
 }
 
 /**
- * A node may reject a causal context whose timestamp is further in the future than this, because it accepts only up to
- * 5 seconds ahead of its own clock. See docs/cluster/multi-master-formats.md.
+ * If a causal context's timestamp is further in the future than this, a node's rejection of it is not an error. A node
+ * accepts timestamps only up to 5 seconds ahead of its own clock. See docs/cluster/multi-master-formats.md.
  */
 const contextAheadMsMax = 4000
 

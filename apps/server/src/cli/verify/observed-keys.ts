@@ -125,9 +125,9 @@ export class ObservedKeys {
 }
 
 /**
- * Condenses a counter's operation history to an equivalent one: a single increment to the current value, plus those
- * increments by 1 whose outcome is unknown and which have not taken effect yet. Returns `undefined` if the key is not a
- * counter, or if its current value is unknown.
+ * Shortens a counter's operation history for the linearizability check. All increments that have taken effect are
+ * replaced by one increment to the current value. Increments by 1 that got no response and may still take effect are
+ * kept. Returns `undefined` if the key is not a counter, or if its current value is unknown.
  */
 function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
   const last = operations.at(-1)!

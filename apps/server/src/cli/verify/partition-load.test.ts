@@ -26,8 +26,8 @@ test('a partition is writable at its first new write through the given nodes, ev
   vi.advanceTimersByTime(1000)
   const writableMs = load.untilWritable([nodes[1]!])
   const [earlier, probe] = pipelines
-  // Two writes to partition 0 do not count as proof that it is writable: one was sent before `untilWritable` was
-  // called, and one goes through node 0.
+  // `untilWritable` must ignore two of the following acknowledged writes to partition 0. One was sent before the call,
+  // and the other goes through node 0, which the call does not include.
   vi.advanceTimersByTime(1)
   earlier!(1, { result: 1 })
   for (const node of [1, 0, 1, 1, 1, 1]) await respondToNext(node)

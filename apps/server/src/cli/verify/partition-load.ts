@@ -10,8 +10,8 @@ import { ObservedKeys } from './observed-keys.js'
 export interface Availability {
   readonly requests: number
   /**
-   * Requests that got no result at the first attempt. `failedTwice` counts those that also failed a retry through
-   * another node.
+   * Number of requests that got no result when first sent. `failedTwice` counts those that also got none when retried
+   * through another node.
    */
   readonly failedOnce: number
   readonly failedTwice: number
@@ -80,8 +80,9 @@ export class PartitionLoad implements Load {
 
   /**
    * Writes to all partitions through the given nodes. Returns the milliseconds until every partition had acknowledged a
-   * write, or until the timeout. The workload's periodic writes through those nodes count too, because a busy node is
-   * slow to run this method's long pipeline even when all partitions work.
+   * write, or until the timeout. Acknowledgements of the workload's periodic writes through those nodes count too.
+   * Otherwise a busy node, which is slow to run this method's long pipeline, would make working partitions seem
+   * unavailable.
    */
   async untilWritable(nodes: readonly TargetNode[]): Promise<number> {
     const beganAt = performance.now()

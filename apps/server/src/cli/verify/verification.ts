@@ -25,7 +25,10 @@ export interface VerificationOptions {
    * different seeds.
    */
   readonly seed: number
-  /** Multiplies the request rate. The default of 1 gives one request per partition per second, plus about 200 more. */
+  /**
+   * Factor for the request rate. At the default of 1, the clients send one request per second to each partition, plus
+   * about 200 other requests per second in total.
+   */
   readonly speed?: number
 }
 

@@ -285,7 +285,8 @@ export const bitsCommands: readonly KeyCommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) where N is the length of all values.',
     summary: 'Combine values bit by bit, and store the result',
-    // The key flags match Redis's, but BITOP is not a blind write: it checks whether the destination exists.
+    // Redis's key flag `OW` would imply that BITOP overwrites its destination without reading it. In Caskade, BITOP
+    // does read the destination, to check whether it exists.
     overwrites: () => false,
     runOnKeys: bitop,
   },

@@ -33,8 +33,8 @@ const entryBytes = 200
 const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'reset' } as const
 
 /**
- * Converts the change stream name in argument `at` to a request for the retained changes of its database and key
- * prefix.
+ * Builds the request that reads the change stream named in argument `at`. The name `__changes__:PREFIX` selects the
+ * changes to keys with that prefix in the session's database.
  */
 function selectionOf({ database }: Session, args: CommandArguments, at: number): HistoryRequest {
   if (!args.text(at).startsWith(streamName))
@@ -119,8 +119,8 @@ async function latestCursor(session: Session, selection: HistoryRequest): Promis
 }
 
 /**
- * Converts an XRANGE bound to a full stream id: the highest id before the range for a start, or the highest id within
- * the range for an end.
+ * Converts an XRANGE bound to a full stream id (`ms-sequence`). A start bound becomes exclusive, so the range begins
+ * after the returned id. An end bound becomes inclusive.
  */
 function boundOf(text: string, isStart: boolean): string {
   const [, open, ms, given] = /^(\(?)(\d{1,20})(?:-(\d{1,20}))?$/.exec(text) ?? []
@@ -138,9 +138,9 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const { id, latest } = await readHistory(session, selection)
   const last = end === '+' ? endOfTime(latest) : positionOfStreamId(id, boundOf(end, false))!
   const after = /^(-|0|0-0)$/.test(start) ? undefined : positionOfStreamId(id, boundOf(start, true))!
-  // The start may be a cursor: a stream id whose check digits identify this change history. Only with a cursor can the
-  // read detect that the id comes from a diverged copy of the history. For any other id, read from the start of the
-  // id's millisecond and skip the changes before the id.
+  // The start id may be a cursor, which is a stream id with check digits that identify this database's change history.
+  // Resume from a cursor directly, so that the read can detect one from a diverged copy of the history. For any other
+  // id, read from the start of the id's millisecond, and skip the changes before the id.
   const from = start.replace('(', '')
   const isCursor = isCursorOf(id, from)
   let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]

@@ -23,8 +23,8 @@ export interface Variant
 }
 
 /**
- * The definition of any command. A command with keys sets `runInCluster` only to fetch its script from other nodes
- * first.
+ * The definition of any command. A command with keys normally has no `runInCluster` handler. Script commands are the
+ * exception, because they may first have to fetch the script from other nodes.
  */
 export type CommandSpec =
   | SessionCommandSpec

@@ -130,8 +130,9 @@ const restoreCommand = (commands: () => Commands) => (call: CollectionCall) => {
     if (value === undefined) throw new RangeError('DUMP payload version or checksum are wrong')
     if (old !== undefined) run(['del', key])
     for (const argv of value.commands()) {
-      // RESTORE rebuilds the value by running write commands. Charge each of their arguments to the leader's work
-      // budget, because a compressed payload can be far more work than its length suggests.
+      // RESTORE rebuilds the value by running write commands. A leader limits the work of one command, so count each
+      // argument as one B-tree page access. The payload's length would understate the work, because it may be
+      // compressed.
       for (const _ of argv) call.onPage()
       run(argv)
     }

@@ -46,7 +46,7 @@ function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   if (name === 'wait') return theirs === ':0\r\n' && ours === ':1\r\n'
   if (name === 'randomkey') return theirs[0] === ours[0]
   if (name === 'config' && sub === 'get') return theirs.split('\r\n').length === ours.split('\r\n').length
-  // These commands describe the server, its commands and its clients, so compare only the reply type.
+  // COMMAND, CLIENT and SLOWLOG describe the server itself, which differs from Redis, so compare only the reply type.
   const itself = ['list', 'info', 'docs', ''].includes(sub) && ['command', 'client'].includes(name)
   if (itself || (name === 'slowlog' && /^(len|get)$/.test(sub))) return theirs[0] === ours[0]
   if (name === 'config' && sub === 'set' && /immutable/.test(ours)) return theirs[0] === '-'
@@ -240,7 +240,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     const [theirs, ours] = [await RespClient.connect(redis.port), await RespClient.connect(port)]
     const names = (await ours.call('COMMAND', 'LIST')).split('\r\n').filter((line) => /^[a-z]/.test(line))
     expect(names.length).toBeGreaterThan(100)
-    // In Redis, the key specs of these commands have notes, or describe shard channels.
+    // Skip these commands. Redis's COMMAND INFO adds free-text notes to their key specs, or lists shard channels there.
     const others = ['set', 'getex', 'eval', 'eval_ro', 'spublish', 'ssubscribe', 'sunsubscribe']
     others.push('bitfield', 'pfcount', 'xadd', 'sort', 'sort_ro')
     // Caskade reports the key positions of these commands as "unknown", so clients use COMMAND GETKEYS.

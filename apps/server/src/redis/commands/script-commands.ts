@@ -24,7 +24,10 @@ function evaluate(kind: ScriptKind, context: CommandContext, args: CommandArgume
   context.scripts.evaluate(kind, context, args, keyCount, out)
 }
 
-/** Runs EVALSHA in a cluster when this node does not know the script, by fetching it from peers first. */
+/**
+ * Runs EVALSHA in a cluster when the script is not in this node's cache. Fetches the script from other nodes, and then
+ * runs it as a transaction.
+ */
 async function fetchAndEvaluate(session: Session, args: CommandArguments): Promise<Reply> {
   const { node, database, lastCommand } = session
   const command = lastCommand!

@@ -217,7 +217,10 @@ function getex(context: CommandContext, args: CommandArguments, out: ReplyWriter
   }
 }
 
-/** Reply size at which MGET checks whether the remaining values will fit the reply limit. */
+/**
+ * Once MGET's reply exceeds this size, MGET adds up the sizes of the remaining values, and fails early if the reply
+ * would be too large.
+ */
 const measuredBytes = 1024 * 1024
 
 function mget(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {

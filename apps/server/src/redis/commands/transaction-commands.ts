@@ -101,9 +101,9 @@ async function watchAtLeaders(session: Session, args: CommandArguments, indexes:
 }
 
 /**
- * Checks the keys that were missing when they were watched, while this node was still standalone. Returns true if any
- * may have been written since. Leaders cannot check this: only the local store tracks writes to these keys, and it sees
- * them only while this node is a replica of their partitions.
+ * Handles keys that did not exist when they were watched, at a time when this node had not yet joined a cluster.
+ * Returns true if any of them may have been written since. Only the local store tracks writes to such keys, so their
+ * leaders cannot check them. A key counts as written if this node is not a replica of its partition.
  */
 function resolveLocalMarks({ watched, node }: Session): boolean {
   for (const [name, version] of watched) {
@@ -136,8 +136,8 @@ function exec(session: Session, _: CommandArguments, out: ReplyWriter): void {
   if (!isAborted && queue.some(({ command }) => command.script !== undefined))
     session.node.scripts.scheduler.admitExec()
   const changed = !isAborted && watchedChanged(session)
-  // If EXEC has to wait for a collection's B-tree page from disk, it is rerun. Connection and server commands must not
-  // run twice, so a queue with any of them reads the pages synchronously instead.
+  // EXEC normally loads an uncached B-tree page of a collection asynchronously, and then runs again from the start.
+  // Connection and server commands must not run twice, so a transaction with any of them reads pages synchronously.
   const mayRunAgain = !isAborted && !changed && queue.every(({ command }) => command.runOnKeys !== undefined)
   if (!mayRunAgain) {
     void session.node.collections.cache.loads.end()
@@ -195,7 +195,8 @@ function runQueue(
 
 function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): string | undefined {
   for (const { command, args } of queue) {
-    // A whole-keyspace command can be in the queue only if it was queued while this node was standalone.
+    // A command that uses all keys, such as KEYS, is normally rejected when it is queued. It can only be here if it was
+    // queued before this node joined a cluster.
     if (command.isWholeKeyspace === true && !isForwarded(session.node, command))
       return wholeKeyspaceInMultiError(command)
     // A leader that predates HyperLogLog support would skip this command but run the others.
@@ -233,8 +234,8 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
 }
 
 /**
- * Encodes the queued commands for the leader. The first EVALSHA of each script carries its source, so the result may be
- * much larger than the queue, and the size limit is checked again.
+ * Encodes a transaction's commands for sending to the leader. The first EVALSHA of each script is sent with the
+ * script's source, which can make the transaction much larger. `transactionBytesMax` is therefore checked again.
  */
 function encodeCommands(session: Session, commands: readonly QueuedCommand[]): Uint8Array[] {
   const sent = new Set<string>()

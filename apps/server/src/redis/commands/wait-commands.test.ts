@@ -26,8 +26,8 @@ test('in a cluster, WAIT and WAITAOF count the nodes that have the writes of the
   expect(await last('SET a 3', 'WAITAOF 1 2 0')).toBe('*2 :1 :2')
   for (const journal of journals) expect(journal).toHaveLastReturnedWith(expect.objectContaining({ isSynced: true }))
 
-  // The keys are in different partitions, so the second key's partition stays fully replicated until that key is
-  // written.
+  // `a` and `b` are in different partitions. After a node stops, the write to `a` below therefore leaves the partition
+  // of `b` fully replicated, until `b` is written too.
   await last('MSET a 4 b 4', 'SET a 5', 'SET b 5', 'WAITAOF 1 2 0')
   await nodes[2]!.close()
   for (const key of ['a', 'b']) {

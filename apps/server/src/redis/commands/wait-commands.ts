@@ -88,7 +88,8 @@ async function waitForReplicas(session: Session, request: WaitRequest): Promise<
   const { writeStates, node } = session
   const reached = request.onDisk ? writeState.synced : writeState.replicated
   const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
-  // If there are no writes to wait for, track partition 0: any partition gives the number of replicas.
+  // If this connection has no writes to wait for, the reply must still give a number of replicas. Any partition will do
+  // for that, so use partition 0.
   const acks = new ReplicationTracker(node.partitions!, written.length > 0 ? written : [0], request.onDisk)
   const isEnough = ([numLocal, numReplicas]: [number, number]) =>
     numLocal >= request.numLocal && numReplicas >= request.numReplicas

@@ -41,7 +41,9 @@ export class Channels {
   readonly #globs = new Map<string, Glob>()
   readonly #out = new ReplyWriter(Number.POSITIVE_INFINITY)
 
-  /** Adds a subscription. The caller must have checked that `Glob` accepts a pattern. */
+  /**
+   * Adds a subscription. For a pattern subscription, the caller must have checked that `Glob.compile` accepts `name`.
+   */
   add(kind: SubscriptionKind, name: string, subscriber: Receiver): void {
     const others = this.subscribers[kind].get(name) ?? new Set()
     this.subscribers[kind].set(name, others.add(subscriber))
@@ -100,8 +102,8 @@ export class Channels {
     for (const [pattern, glob] of this.#globs) {
       const isMatch = glob.matches(channel, 0, channel.length, stepsMax)
       steps += glob.steps
-      // Count pattern-matching steps per subscriber only once the total exceeds `stepsMax`, which ordinary messages
-      // never reach.
+      // To find subscribers whose patterns are too expensive, count the glob matching steps per subscriber. Start only
+      // once this message has taken `stepsMax` steps in total, which an ordinary message never does.
       if (steps > stepsMax) {
         stepsOf ??= new Map()
         this.#countSteps(pattern, glob.steps, stepsOf)

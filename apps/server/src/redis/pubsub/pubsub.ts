@@ -12,7 +12,7 @@ import { MessageRelay } from './message-relay.js'
  */
 export class PubSub {
   readonly channels = new Channels()
-  /** Number of published messages that were relayed to a peer without being acknowledged. */
+  /** Number of times that a published message was forwarded to another node, and that node did not acknowledge it. */
   unconfirmed = 0
   readonly #partitions: Partitions | undefined
   /** The relay to each peer, by node number. */

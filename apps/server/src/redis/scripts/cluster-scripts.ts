@@ -10,9 +10,10 @@ import { type Script, scriptOf, shaLength } from './script-cache.js'
 import type { Scripts } from './scripts.js'
 
 /*
- * Script distribution in a cluster. Nodes broadcast new scripts. A node that has missed a script fetches it from its
- * peers, whether it receives the EVALSHA from a client or runs it as the leader. Under cluster protocol 5, each
- * forwarded command carries the source instead. In an EXEC, the first call of each script always carries it.
+ * Script distribution in a cluster. Nodes broadcast new scripts. A node that lacks the script of an EVALSHA fetches it
+ * from its peers, whether a client sent the command or another node forwarded it. While the cluster still runs protocol
+ * version 5, EVALSHA is always forwarded with the script's source. Inside an EXEC, the first call of each script is
+ * forwarded with its source under any version.
  */
 
 interface ScriptNode {
@@ -99,8 +100,8 @@ export class ScriptFetches {
     this.#states.set(sha, 'asked')
     const [source] = await broadcastRequest<string>(node, { to: 'send', sha })
     if (source !== undefined) node.scripts.cache.add(scriptIn(source), false)
-    // Mark the script as unknown only if all live peers confirm it, because a slow peer may be the only one that has
-    // it.
+    // Record that no node has the script only if all live peers confirm that they lack it. A peer that was too slow to
+    // respond may be the only one that has the script.
     const responses =
       source === undefined ? await broadcastRequest<string[]>(node, { to: 'find', shas: [sha] }) : undefined
     if (responses?.length !== node.partitions!.livingOthers.length || responses.flat().length > 0)
@@ -131,8 +132,8 @@ export function encodeForLeader(
 ): Buffer {
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   const { topology } = node.partitions!.node
-  // In an EXEC, send the source with a script's first call. Otherwise a SCRIPT FLUSH could make the script fail with
-  // NOSCRIPT while the other commands take effect.
+  // Inside an EXEC, send a script's source instead of its SHA the first time that it is called. Otherwise a concurrent
+  // SCRIPT FLUSH could make the script fail with NOSCRIPT while the transaction's other commands take effect.
   const sendsSha =
     command.script.bySha &&
     sentInExec?.has(shaOf(args)) !== false &&

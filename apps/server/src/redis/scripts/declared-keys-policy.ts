@@ -127,8 +127,8 @@ function getsKey(tokens: Tokens, at: number, use: KeyUse): boolean {
 }
 
 /**
- * Returns whether a Lua expression that consists of a declared key and then the tokens `rest` is allowed as a key.
- * `rest` must be empty or, if `use` is `suffixed`, a concatenation.
+ * Checks the tokens `rest` that follow a declared key such as `KEYS[1]` in a Lua expression. Returns true if there are
+ * none. If `use` is `suffixed`, it also accepts tokens that only append to the key, such as `.. ':a'`.
  */
 const keepsKey = (rest: Tokens, use: KeyUse): boolean =>
   rest.length === 0 || (use === 'suffixed' && rest[0] === '..' && !rest.includes('and') && !rest.includes('or'))

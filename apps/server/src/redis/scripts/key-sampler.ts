@@ -13,8 +13,8 @@ const firstRuns = 16
 const thenEvery = 251
 
 /**
- * Samples the keys that scripts use. If a script's keys span partitions, records their prefixes in `PartitionNotes`,
- * which warns the operator.
+ * Samples the keys that scripts use. If a script uses keys of several partitions, the sampler records their prefixes as
+ * a warning for the operator (see `PartitionNotes`).
  */
 export class KeySampler {
   /** Whether the running script is being sampled, so that its commands must be passed to `observe`. */

@@ -10,19 +10,20 @@ import type { ScriptClient } from './script-client.js'
 
 const logLevels = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3 }
 /**
- * Work, in Lua interpreter loop iterations, that is charged for each command that a script calls, and for each
- * millisecond that the command takes. The sum is capped at `workPerCheck` per command.
+ * The interpreter checks a script's time limit every `workPerCheck` loop iterations. A Redis command that the script
+ * calls counts as `commandWork` iterations, plus `workPerCommandMs` for each millisecond that it takes. One command
+ * counts as at most `workPerCheck`.
  */
 const commandWork = 200
 const workPerCommandMs = workPerCheck / 2
 /**
- * Minimum number of Lua interpreter loop iterations between two of a script's commands for which the clock is read
- * again. Fewer iterations take only a few microseconds, which are counted in the next command's run time.
+ * Before timing a script's next command, the clock is read again only if the interpreter has run more than this many
+ * loop iterations since the previous command. Fewer take only microseconds, which count as the next command's time.
  */
 const untimedWork = 2000
 /**
- * Number of leading command arguments that have a scratch slot for the digits of an integer, which avoids allocating a
- * Lua string.
+ * Integers among the first `integerSlots` arguments of `redis.call` are formatted into a preallocated buffer, which
+ * avoids allocating a Lua string for each.
  */
 const integerSlots = 64
 const integerBytes = 17
@@ -85,12 +86,12 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
     if (lua.workDone - workAtClockRead > untimedWork) node.lastMonotonicMs = node.monotonic()
     const started = node.lastMonotonicMs
     client.call(args)
-    // Most commands update `lastMonotonicMs` when they end. Rejected commands and scans at a leader do not, so read the
-    // clock for them.
+    // Most commands store their end time in `lastMonotonicMs`. Rejected commands do not, nor do key scans that run on a
+    // partition leader, so read the clock here.
     if (node.lastMonotonicMs === started) node.lastMonotonicMs = node.monotonic()
-    // Count the command's duration as interpreter work, which triggers the checks of the script's time limit. Cap the
-    // amount: a slow command looks the same as a process stall, and a few stalls must not get a short script
-    // interrupted.
+    // The interpreter checks the script's time limit after a fixed number of loop iterations, so count the command's
+    // duration as iterations. Cap that number, because the command may only seem slow if the process was paused. A few
+    // such pauses must not cause a short script to be interrupted.
     lua.addWork(Math.min(commandWork + workPerCommandMs * (node.lastMonotonicMs - started), workPerCheck) | 0)
     workAtClockRead = lua.workDone
     lua.top = 0

@@ -11,7 +11,10 @@ export interface Script {
   readonly body: string
   /** The flags in the shebang line, or `undefined` if there is no shebang. */
   readonly flags: readonly string[] | undefined
-  /** Cached result of `keyUseOf`, computed when a cluster first needs it. */
+  /**
+   * Whether the script uses only its declared keys, according to static analysis (`keyUseOf`). Computed on first use,
+   * and only in a cluster.
+   */
   keyUse?: KeyUse
   /** The number of runs in the current second, for `KeySampler`. */
   readonly runs: { sinceMs: number; count: number }

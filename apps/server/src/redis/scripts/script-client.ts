@@ -26,7 +26,10 @@ export interface ScriptRequest {
   readonly mayWrite: boolean
 }
 
-/** Recorders of script usage that a cluster with several partitions would reject or slow down. */
+/**
+ * Objects that record warnings for the operator about scripts that a cluster with several partitions would reject or
+ * run more slowly.
+ */
 export interface KeyRecorders {
   readonly notes: PartitionNotes | undefined
   readonly sampler: KeySampler | undefined
@@ -52,8 +55,8 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
 }
 
 /**
- * Writes the collection changes buffered in the `WriteGroup` that this command may read, because it does not join the
- * group and would not see them.
+ * Flushes the buffered collection changes that `command` may read from `group` to the store. This is needed for a
+ * command that does not use the `WriteGroup` itself, and so cannot see its buffered changes.
  */
 function flushUsedCollections(group: WriteGroup, command: Command, args: CommandArguments): void {
   if (!group.hasUnwritten() || command.publishes === true) return
@@ -114,8 +117,8 @@ export class ScriptClient {
     const { node, out } = this
     const command = findCommand(node, args)
     const { group, cache } = node.collections
-    // Abort if the script has caught the error of an earlier command that needs another partition or is waiting for the
-    // disk.
+    // An earlier command may have needed another partition, or a B-tree page that is still being read from disk. If the
+    // script caught that command's error and continued, throw again to abort the script.
     if (this.needsTransaction) throw undeclaredKey(this.#request.context.store)
     cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
@@ -144,8 +147,8 @@ export class ScriptClient {
   }
 
   /**
-   * Returns the error reply if the command must be rejected. If Redis would have run it but a Caskade limit forbids it,
-   * throws instead, to roll back the script.
+   * Returns the error reply if a command that the script calls must be rejected. If only a Caskade limit forbids the
+   * command, and Redis would have run it, this method throws instead, so that the script is rolled back.
    */
   #refusal(command: Command, args: CommandArguments): string | undefined {
     if (!hasArity(command, args.count)) return 'ERR Wrong number of args calling Redis command from script'
@@ -156,9 +159,9 @@ export class ScriptClient {
     if (refusal !== undefined && !refusedKey.test(refusal)) return refusal
     if (refusal === undefined) this.#recordKeys(command, args)
     const limit = refusal ?? sizeError(this.node, args) ?? this.#refusalInCluster(command, args)
-    // A Caskade limit normally aborts the script and rolls it back. But if RANDOMKEY is rejected before the script's
-    // first write, the script may catch the error: there is nothing to roll back, and no script can rely on getting a
-    // particular key.
+    // A command that Caskade rejects but Redis would run normally aborts the script and rolls it back. The exception is
+    // RANDOMKEY before the script's first write, whose error the script may catch. Nothing needs rolling back then, and
+    // no script can rely on getting a particular key.
     const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
     if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
@@ -178,7 +181,7 @@ export class ScriptClient {
     }
     const { count, node } = this.node.partitions!
     if (count === 1) return undefined
-    // Nodes with protocol 5 cannot fetch undeclared keys for a script.
+    // While the cluster still runs protocol version 5, a script cannot fetch undeclared keys from other partitions.
     const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
     if (fetchesKeys && (baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
     const missing = this.#missingKey(command, args)
@@ -196,14 +199,17 @@ export class ScriptClient {
     return undefined
   }
 
-  /** Returns whether a script in a cluster can access the key without fetching it. */
+  /**
+   * Returns whether a script in a cluster already has access to the key in argument `index`. That is so if the key is
+   * in the partition that runs the script, or was fetched from another partition before the script started.
+   */
   #hasKey(command: Command, called: CommandArguments, index: number): boolean {
     const { context, args, keyCount } = this.#request
     if (keyCount === 0) return false
     if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
       return true
-    // The key is in another partition. Such a key has been fetched only if the script declared it, and only from the
-    // database that the client has selected.
+    // The key is in another partition. Before the script started, only its declared keys were fetched from other
+    // partitions, and only those in the database that the client has selected.
     const database = databaseOf(context.store)
     if (this.#caller.database !== database || (command.targetDatabase?.(called) ?? database) !== database) return false
     this.#declaredKeys ??= new Set(Array.from({ length: keyCount }, (_, i) => args.text(firstScriptKey + i)))

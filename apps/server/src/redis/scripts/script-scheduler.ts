@@ -32,7 +32,7 @@ interface ExecBudget {
   readonly startedAt: number
   /** CPU time of the process when the EXEC started. */
   readonly cpuMs: number
-  /** Time that has counted towards the EXEC's time limit, as of the time `chargedAt`. */
+  /** Milliseconds of the EXEC's time limit that were used up by the monotonic time `chargedAt`. */
   chargedMs: number
   chargedAt: number
 }
@@ -40,16 +40,16 @@ interface ExecBudget {
 /** Maximum time that scripts may run in one event loop turn before further scripts are postponed. */
 const turnMsMax = 50
 /**
- * Extra time per event loop turn for short scripts, once long ones have used up `turnMsMax`. Each short script gets at
- * most `shortMs` of it.
+ * Extra time per event loop turn that keeps short scripts running after long ones have used up the turn's allowance
+ * (`turnMsMax`). Each script gets at most `shortMs` of the extra time.
  */
 const reserveMs = 20
 const shortMs = 2
 /** Factor by which an interrupted script's time allowance grows each time it is retried. */
 const growth = 4
 /**
- * Maximum fraction of a shared time limit, such as that of an EXEC's scripts, that is charged for one process stall (a
- * period in which the process does not run), however long the stall lasts.
+ * Several scripts may share one time limit, as in an EXEC. A period in which the process does not run (a stall) uses up
+ * at most this fraction of that limit, however long it lasts.
  */
 const stallShareMax = 1 / 10
 /**
@@ -69,8 +69,9 @@ const attemptTimeout = Symbol('the time of the attempt is over')
  * A running script blocks the node. A long script is therefore interrupted and rolled back. After a pause for other
  * clients and SCRIPT KILL, it is retried with more time.
  *
- * The process may stall at any moment, so elapsed time alone only postpones scripts. A script is interrupted only in
- * `check`, which a script that does little work never calls.
+ * The process may be paused at any moment, which makes even a short script seem slow. Elapsed time alone therefore only
+ * postpones scripts. A script is interrupted only by `check`, which the interpreter does not call until the script has
+ * done a minimum amount of work.
  */
 export class ScriptScheduler {
   readonly #options: ScriptSchedulerOptions
@@ -90,16 +91,16 @@ export class ScriptScheduler {
   /** Time that the latest script execution spent on a CPU (`#ranMs`) and waiting for one (`#stalledMs`). */
   #ranMs = 0
   #stalledMs = 0
-  /** Whether the latest script execution did enough work for the interpreter to call `check`. */
+  /** Whether the latest script execution did enough work for the interpreter to check its deadline (see `check`). */
   #calledCheck = false
   /**
-   * End of the pause in which other clients are served after a long script execution. Until then, no interrupted script
-   * is retried.
+   * After a long script execution, the scheduler leaves some time for other clients. This is the monotonic time at
+   * which that period ends. Until then, no interrupted script is retried.
    */
   #pauseEndsAt = 0
   #deadline = 0
   #extensions = 0
-  /** Time of the latest CPU time reading, whose value is `#cpuMs`. */
+  /** Monotonic time at which the process's CPU time was last read into `#cpuMs`. */
   #readAt = Number.NEGATIVE_INFINITY
   #cpuMs = 0
   #isInExec = false
@@ -142,8 +143,9 @@ export class ScriptScheduler {
   }
 
   /**
-   * Returns how much of `elapsedMs`, which includes the latest script execution, counts against a time limit that
-   * several scripts share. Time lost in process stalls is capped.
+   * Returns how much of `elapsedMs` to deduct from a time limit that several scripts share. The latest script's CPU
+   * time counts in full, if it ran long enough to reach a deadline check. The rest is capped, because the process may
+   * have been paused.
    */
   #chargeFor(elapsedMs: number): number {
     const workedMs = this.#calledCheck ? this.#ranMs : 0
@@ -160,9 +162,9 @@ export class ScriptScheduler {
       return
     }
     if (this.#turnMs >= turnMsMax) {
-      // This event loop turn's time for scripts is used up. A script may still run with the tight deadline `shortMs`,
-      // but only if a long script has taken that time. Otherwise postpone it, because interrupting it would discard the
-      // interpreter and everything that it has compiled.
+      // Scripts have used up their time in this event loop turn. If a long script was the cause, other scripts may
+      // still run for up to `shortMs` each. Otherwise postpone this script rather than risk interrupting it, because an
+      // interruption discards the interpreter and everything that it has compiled.
       if (!this.#hasLongScript || this.#long.has(script) || this.#usedReserveMs >= reserveMs) throw postponed
       if (this.#endsWithin(shortMs, attempt)) return
       this.#long.add(script)
@@ -191,7 +193,10 @@ export class ScriptScheduler {
     }
   }
 
-  /** Compiles a script that is about to run. May throw `postponed`. */
+  /**
+   * Compiles a script that is about to run. If compilations have used up their time in this event loop turn, it throws
+   * `postponed`, which makes the command run again later.
+   */
   prepare(compile: () => void): void {
     if (this.#isInExec) this.#runInExec(compile)
     else if (this.#compilingMs >= turnMsMax) throw postponed
@@ -289,8 +294,9 @@ export class ScriptScheduler {
   }
 
   /**
-   * Starts the time budget of an EXEC, or throws `postponed`. Once this has returned, none of the EXEC's scripts is
-   * postponed. Call it inside `runExec`.
+   * Starts the time budget that an EXEC's scripts share. If scripts may not run right now, it throws `postponed`, which
+   * makes the EXEC run again later. Once it has returned, none of the EXEC's scripts is postponed. Call it inside
+   * `runExec`.
    */
   admitExec(): void {
     if (this.#exec !== undefined) return

@@ -4,8 +4,8 @@ import { testNode } from '../../testing/test-node.js'
 import { ScriptClient } from './script-client.js'
 
 /**
- * Runs a script in which each command takes the time given by `msOfCall`. Both the monotonic clock and the process's
- * CPU time advance, as they do when the main thread stalls while other threads run.
+ * Runs a script in which each command seems to take the time given by `msOfCall`. The mock advances both the monotonic
+ * clock and the process's CPU time, as happens when the main thread is paused while other threads run.
  */
 async function run(source: string, msOfCall: (call: number) => number): Promise<{ reply: string; calls: number }> {
   const { node } = await testNode({ scriptTimeoutMs: 40 })

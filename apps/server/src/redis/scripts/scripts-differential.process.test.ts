@@ -65,7 +65,7 @@ const edges = [
    redis.call('rpush', 'numbers', unpack(numbers)) return redis.call('lrange', 'numbers', 0, -1)`,
   `local all = {} for i, text in ipairs({'', '007', '-1', '1 ', '0x10', '1e2', '1:', '/', '999999999999999', '9007199254740993'}) do
      all[i] = string.format('%.17g', tonumber(text) or -7) end return all`,
-  // Lua's memory grows while a string inside it is being read.
+  // This script makes the interpreter's memory grow while a string that is stored in that memory is being read.
   `local s = string.rep('x', 2^10):rep(2^9) local t = {} for i = 1, 12 do t[i] = s .. i end
    local packed = cmsgpack.pack(t) for i = 1, 12 do t[i] = t[i] .. '.' end collectgarbage()
    return redis.sha1hex(table.concat(cmsgpack.unpack(packed)))`,

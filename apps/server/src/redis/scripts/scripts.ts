@@ -41,8 +41,8 @@ export class Scripts implements ScriptRunner {
   cache = new ScriptCache()
   readonly scheduler: ScriptScheduler
   /**
-   * `notes` and `sampler` record usage that needs a single partition. Both are `undefined` if the node will not have
-   * several partitions.
+   * `notes` and `sampler` record warnings for the operator about scripts and transactions that rely on all keys being
+   * in one partition. Both are `undefined` if the node will not have several partitions.
    */
   readonly notes: PartitionNotes | undefined
   readonly sampler: KeySampler | undefined

@@ -7,8 +7,9 @@ export class StoreClock {
   readonly now: () => number
 
   constructor(clock: () => number) {
-    // Never run ahead of the real clock. `frozenAt` may come from one partition's clock, which can be ahead. The
-    // store's time never goes back, so the store would then also expire the keys of all other partitions too early.
+    // Never return a time later than the real clock. `frozenAt` may come from one partition's clock, which can be
+    // ahead. All partitions share the store, whose time never goes back, so their keys would otherwise expire too
+    // early.
     this.now = () => (this.frozenAt === undefined ? clock() : Math.min(this.frozenAt, clock()))
   }
 }

@@ -22,11 +22,12 @@ async function expectOrder(node: Node, seed: number): Promise<void> {
     const pick = () => (random.chance(0.6) ? usual : random.pick(keys))
     const steps = Array.from({ length: 20 }, (): [command: string, reply: string] => {
       const [key, other] = [pick(), pick()]
-      // The Lua comment varies the SHA, so that some scripts are new, some have used only their own partition so far,
-      // and some have used others.
+      // The trailing Lua comment gives the scripts different SHAs. The node thus sees a mix of new scripts, scripts
+      // that have stayed in one partition so far, and scripts that are known to use several.
       const rest = `--${seed}.${round}.${random.below(4)} 1 ${key} ${other}`
       const kind = random.below(7)
-      // The declared key is a prefix of the key used, with or without the complete hash tag.
+      // The script declares only the start of its key, and appends the rest. The declared part is `{a` or `{a}`, so it
+      // may or may not contain the complete hash tag.
       const cut = random.pick([2, 3])
       const suffixed = `EVAL return(redis.call('incr',KEYS[1]..ARGV[1]))--${seed}.${round} 1 ${key.slice(0, cut)} ${key.slice(cut)}`
       if (kind === 4) return [suffixed, `:${count(key)}`]
@@ -126,7 +127,7 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':2', ':1'])
   expect(await replies(undeclared, 'WAIT 2 300')).toEqual([':3', ':1'])
   expect((await replies('MULTI', undeclared, 'EXEC', 'WAIT 2 300')).slice(2)).toEqual(['*1 :4', ':1'])
-  // Node 1 has to fetch this script from another node.
+  // Load a script on another node and flush it from all the rest, so that node 1 has to fetch it.
   const other = cluster.node(dead === 2 ? 3 : 2).server
   const sha = await (await redisClient(other)).last("SCRIPT LOAD return(redis.call('decr',ARGV[1]))")
   await other.partitions!.callOthers({ about: 'scripts', ...{ to: 'flush' } })

@@ -8,12 +8,13 @@ import type { Script, ScriptCache } from './script-cache.js'
 
 /*
  * Handling of scripts that use undeclared keys in a cluster. A script whose declared keys are in one partition is
- * forwarded as an ordinary command. If it uses a key of another partition, it is rolled back, and the client's node
- * runs it as a transaction, both this time and in future.
+ * forwarded to that partition's leader as an ordinary command. If it uses a key of another partition, the leader rolls
+ * it back. The client's node then runs it as a multi-partition transaction, both this time and in future.
  *
- * The script keeps its position in a pipeline. Unless static analysis shows that it uses only declared keys, only
- * commands for the same partition are sent after it, and the leader returns those unexecuted along with the script. The
- * transaction starts after all earlier commands, and later commands wait for it.
+ * Commands pipelined after such a script must not overtake it. So unless static analysis shows that a script uses only
+ * declared keys, later commands are sent early only if they are for the same partition. If the leader rolls the script
+ * back, it also returns those commands unexecuted. The transaction starts after all earlier commands, and later
+ * commands wait for it.
  */
 
 const needsTransaction = 'UNDECLARED the script uses keys of other partitions'
@@ -61,7 +62,9 @@ export function mayUseOtherPartitions(
   return script.keyUse === 'suffixed' ? !haveHashTags(command, args) : script.keyUse !== 'declared'
 }
 
-/** Whether the command may use partitions that its arguments do not name. */
+/**
+ * Whether the command may use keys outside the partitions of its key arguments, as a script with undeclared keys can.
+ */
 export const hasUnknownPartitions = (node: ScriptLookup, { command, args }: QueuedCommand): boolean =>
   command.script === undefined
     ? command.usesOtherKeys?.(args) === true

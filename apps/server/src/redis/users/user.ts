@@ -60,7 +60,9 @@ class Selector {
   readonly #revokedAt: Uint32Array
   readonly #grantedAt: Uint32Array
   readonly #table: Commands
-  /** The allowed first arguments of commands that may run only with one of them. */
+  /**
+   * For commands that an ACL rule allows only with a certain first argument, as in `+select|0`: the allowed arguments.
+   */
   readonly #firstArguments = new Map<Command, string[]>()
   readonly #keys: readonly Pattern[]
   readonly #channels: readonly Pattern[]
@@ -104,7 +106,10 @@ class Selector {
     )
   }
 
-  /** Returns the first forbidden command whose effect `command` would have, such as GET for CASKADE.READ. */
+  /**
+   * A command may have the effect of others, as CASKADE.READ has that of GET. Returns the name of the first such
+   * equivalent command that the ACL rules forbid, or `undefined` if there is none.
+   */
   deniedCommand(command: Command, aclChecks: readonly AclCheck[]): string | undefined {
     if (command.actsAs !== undefined) for (const name of command.actsAs) if (this.#isRevoked(name, command)) return name
     for (const check of aclChecks) {
@@ -115,8 +120,8 @@ class Selector {
   }
 
   /**
-   * Returns whether an ACL rule that revokes the command `fullName` also forbids `from`, a command with the same
-   * effect. It does not if a later rule grants `from` by name.
+   * Returns whether the command `from` is forbidden because an ACL rule revokes `fullName`, which has the same effect.
+   * For example, `-get` also forbids CASKADE.READ, unless a later rule grants CASKADE.READ by name.
    */
   #isRevoked(fullName: string, from: Command): boolean {
     return this.#revokedAt[this.#table.named(fullName)!.number]! > this.#grantedAt[from.number]!
@@ -211,8 +216,9 @@ export class User {
   }
 
   /**
-   * Checks the user's permissions, for all ports. Returns `undefined` if a single selector allows the command, the keys
-   * in `args`, and all of `aclChecks`. The caller must have checked the command's arity.
+   * Checks the user's permissions for a request on any port, and returns the reason for denying it. Returns `undefined`
+   * if one of the user's ACL selectors (rule sets, as in Redis) allows the command, the keys in `args`, and all of
+   * `aclChecks`. The caller must have checked the command's arity.
    */
   denial(command: Command, aclChecks: readonly AclCheck[], args?: CommandArguments): Denial | undefined {
     this.#selectors ??= this.stored.selectors.map((each) => new Selector(each, this.#table))
@@ -230,7 +236,7 @@ export class User {
       const at = args === undefined ? 0 : selector.deniedKey(command, args)
       const check = at === 0 && aclChecks.length > 0 ? deniedCheck(selector, aclChecks) : undefined
       if (at === 0 && check === undefined) return undefined
-      // As in Redis, report the denial of the selector that accepted the most arguments.
+      // If several ACL selectors deny the request, report the one whose denied argument comes last, as Redis does.
       if (at < furthest) continue
       furthest = at
       const reason = check?.kind === 'channel' || check?.kind === 'pattern' ? 'channel' : 'key'

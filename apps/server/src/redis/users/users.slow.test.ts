@@ -208,7 +208,8 @@ test('while wrong logins wait, writes are synced, others log in, and the queue s
   const clients = await Promise.all(Array.from({ length: 40 }, () => redisClient(node)))
   const replies = new Set<string>()
   let isDone = false
-  // These clients keep guessing until the test ends, so any request that had to wait for them would hang.
+  // These clients keep sending wrong passwords until the test ends, so a request that waited for their logins to finish
+  // would hang.
   const guessing = clients.map(async (client, i) => {
     for (let round = 0; !isDone; round++) replies.add((await client.last(`AUTH ada ${i}-${round}`)).split(' ')[0]!)
   })

@@ -30,7 +30,10 @@ export class ChangeCollector {
   readonly #session: Session
   readonly #stop = new AbortController()
   readonly #cancelTimer: Cancel
-  /** The value of `#sumOfTerms` at construction, kept to detect leader or replica changes. 0 on a standalone node. */
+  /**
+   * Sum of all partitions' terms when this collector was created (see `#sumOfTerms`). A different sum later means that
+   * a leader or replica set has changed. 0 on a standalone node.
+   */
   readonly #terms: number
   /** Latest write version of each partition that this node leads. */
   readonly #versions = new Map<number, number>()
@@ -81,9 +84,9 @@ export class ChangeCollector {
 
   #add(change: VersionedChange): void {
     const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Skip internal keys and keys of other databases, unless the change is a range deletion without an upper bound. The
-    // engine splits such a deletion around the internal records of the change history, so its second part starts at a
-    // key that clients cannot use, but still deletes client keys.
+    // Skip internal keys and keys of other databases, but keep any range deletion without an upper bound. The engine
+    // splits such a deletion in two, to spare the internal records of the change history. The second part therefore
+    // starts at an internal key, although it deletes client keys.
     if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
     const isHead = change.type === 'put' && isOfCollection(change.tag)
     this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
@@ -93,7 +96,8 @@ export class ChangeCollector {
   }
 
   /**
-   * Returns the version to report for a change, or `undefined` if the change is internal or another node reports it.
+   * Returns the record version to report with a change. Returns `undefined` if this node must not report the change: it
+   * affects only internal records or, in a cluster, it is a range deletion or another node leads its partition.
    */
   #versionOf(change: Change, beginsBatch: boolean): number | undefined {
     if (isDerivedChange(change)) return undefined
@@ -106,8 +110,8 @@ export class ChangeCollector {
     const partition = this.#session.node.partitions!.of(change.key, 0, change.key.length)
     const latest = this.#versions.get(partition)
     if (latest === undefined) return undefined
-    // The store keeps no version for a deletion, so derive one that lies between the versions of the partition's
-    // earlier and later writes.
+    // The store keeps no version for a deletion, so derive one from the partition's latest version. It lies between the
+    // versions of the writes before and after the deletion.
     const version = change.type === 'put' ? change.version : latest + Number(beginsBatch)
     this.#versions.set(partition, Math.max(latest, version))
     return version

@@ -44,8 +44,8 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
   const { partitions } = router
   if (args.count === 4 && partitions !== undefined && router.route.epoch !== 0) {
     const argument = copyOf(args, 3)
-    // The client sends the reply to CASKADE.DUMP KEYS back as one argument of CASKADE.DUMP SIBLINGS, so that key list
-    // must fit `valueBytesMax`.
+    // Limit the key list from CASKADE.DUMP KEYS to `valueBytesMax`, the maximum argument size. The client sends that
+    // list back as a single argument of CASKADE.DUMP SIBLINGS.
     if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
     if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
     if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
@@ -82,9 +82,9 @@ export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
 })
 
 /**
- * Returns whether `args` begin a CASKADE.LOAD in which this user may send an oversized argument of `length` bytes. A
- * restore must accept any stored record: a collection's B-tree page holds several values, and an embedding program may
- * have stored larger values than a node accepts from clients.
+ * Returns whether to accept an argument of `length` bytes that exceeds the node's usual limit. Only CASKADE.LOAD from a
+ * user who may run it qualifies, because a restore must accept any stored record. Records can exceed the limit: a
+ * collection's B-tree page holds several values, and a program that embeds the engine may have stored larger values.
  */
 export function mayLoad({ node, user, authenticated }: Session, args: CommandArguments, length: number): boolean {
   if (!authenticated || length > valueBytesMax || args.count === 0 || !args.is(0, 'caskade.load')) return false

@@ -3,8 +3,8 @@ import type { Reply } from '../../command.js'
 import { type EventLog, failureMessage, latin1Of } from '../../error-replies.js'
 
 /**
- * Builds the error reply of a CASKADE.* command. A `RequestError` keeps its code, unless it maps to TRYAGAIN, after
- * which the client retries.
+ * Builds the error reply of a CASKADE.* command. A `RequestError` becomes `ERR <code> <message>`. If the failure is
+ * transient, the reply is TRYAGAIN instead, so that the client retries.
  */
 export function failureReply(node: EventLog, command: string, error: unknown): Reply {
   const forRedis = failureMessage(node, command, error)

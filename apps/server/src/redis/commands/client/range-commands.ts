@@ -20,7 +20,10 @@ const isBefore = (key: Uint8Array, end: Uint8Array | undefined) => end === undef
 const visibleRangeOf = (key: Uint8Array) =>
   visibleRanges.find(({ gte, lt }) => !isBefore(key, gte) && isBefore(key, lt))
 
-/** Returns the client-visible subranges of the key range in the first two arguments. */
+/**
+ * Returns the parts of the key range in the first two arguments that belong to database 0. This leaves out internal
+ * records and the keys of other databases.
+ */
 function rangesOf(args: CommandArguments): KeyRange[] {
   const [from, to] = [args.view(1), args.view(2)]
   return visibleRanges.flatMap(({ gte, lt }) => {
@@ -43,8 +46,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
   const ranges = options.reverse ? rangesOf(args).reverse() : rangesOf(args)
   const after = args.view(3)
-  // In a multi-master bucket, the resume key `after` may be any key of the bucket, even one outside the requested
-  // range.
+  // Find the range in which the scan resumes, without requiring `after` to lie inside it. In a multi-master bucket, the
+  // previous page may have ended at any key of the bucket, even one outside the requested range.
   const first = after.length === 0 ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
   if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
   const entries: Entry[] = []
@@ -52,7 +55,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   for (let i = first; i < ranges.length && last === undefined; i++) {
     const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
     let page = await node.router.list({ ...range, bytesMax: pageBytesMax })
-    // The resume key of a page of results must not reveal a key outside the range to a user with ACL restrictions.
+    // The reply includes the key after which the scan resumes. For a user with ACL restrictions, that key must lie
+    // inside the requested range, or it could reveal a key that the user may not read.
     const endsOutside = ({ last }: EntryPage) =>
       user.isRestricted && last !== undefined && (isBefore(last, ranges[i]!.gte) || !isBefore(last, ranges[i]!.lt))
     while (endsOutside(page) && page.entries.length === 0) {
@@ -74,7 +78,10 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   }
 }
 
-/** CASKADE.CLEAR gte lt [handle]. A reply of 0 means that the client must delete the remaining keys individually. */
+/**
+ * CASKADE.CLEAR gte lt [handle]. Deletes a key range in one atomic write, and replies 1. If that is not possible, it
+ * replies 0, and the client must delete the keys individually.
+ */
 export function clear({ node, database, user, link }: Session, args: CommandArguments, out: ReplyWriter): void {
   if (args.count > 4) return void out.error(syntaxError)
   checkDatabase(database)
@@ -105,9 +112,9 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     await strong.checkLeaders()
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
-      // The client has sent a job handle that this node does not know, unless `handle` is empty. That job may still be
-      // deleting keys from another node. So delay completion until that job's lease, and then the leases that it gave
-      // to the leaders, have expired.
+      // A non-empty `handle` identifies an earlier deletion job that this node does not know, and that may still be
+      // running on another node. Do not report completion until that job must have stopped. This takes two lease
+      // periods: one for the job's own lease to expire, and one for the leases that it gave to the leaders.
       const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }
@@ -122,8 +129,8 @@ async function pollClear({ node, user, link }: Session, range: KeyRange, handle:
     return (out) => out.bulkText(first)
   }
   const { result } = polled
-  // If the job must restart, return its handle as if it were still running. This node has forgotten the ended job, so
-  // the client's next poll with that handle starts a new one.
+  // If the deletion job must restart, reply with its handle (its id for polling) as if it were still running. This node
+  // has already forgotten the job, so the client's next poll with that handle starts a new one.
   if (result === undefined || result.mustRestart) return (out) => out.bulkText(polled.handle)
   if (result.error !== undefined) throw result.error
   return (out) => out.integer(1)

@@ -52,7 +52,11 @@ export function writeRecord(out: ReplyWriter, record: BucketEntry): void {
   }
 }
 
-/** CASKADE.WRITE (key action value ttl condition) … level since lane serial again */
+/**
+ * CASKADE.WRITE (key action value ttl condition) … level since lane serial again
+ *
+ * `lane` and `serial` form an optional idempotency token, and `again` marks a retry.
+ */
 export function write(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
   const { store, now } = context
   checkDatabase(databaseOf(store))

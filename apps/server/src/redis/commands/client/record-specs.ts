@@ -89,7 +89,8 @@ const wrongKind = (what: string, bucket: MultiMasterBucket) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
 
 function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBucket): ReadOptions {
-  // `session` uses the default quorum, which already covers everything that the session has written or read.
+  // The consistency level `session` needs no special handling: with the default quorum, a read already sees everything
+  // that the client has written or read.
   if (args.length(index) === 0 || args.is(index, 'session')) return {}
   if (args.is(index, 'strong')) throw wrongKind('a transaction, or the consistency strong,', bucket)
   const level = levels.find((each) => args.is(index, each))

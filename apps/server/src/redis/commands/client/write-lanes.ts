@@ -44,8 +44,9 @@ export function runOnce(
 }
 
 /**
- * Writes the key of the idempotency token's record into the scratch buffer `key`, and returns the key's length. The
- * record is placed in the highest-numbered partition that the write touches, because a transaction executes there.
+ * Builds the key of the internal record that stores the write's idempotency token, in the scratch buffer `key`, and
+ * returns its length. The key lies in the highest-numbered partition that the write touches, because a multi-partition
+ * transaction executes in that partition.
  */
 function writeTokenKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail

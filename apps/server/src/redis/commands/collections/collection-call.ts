@@ -31,12 +31,12 @@ let nestingDepth = 0
 const opened: OpenCollection[] = []
 
 /**
- * One execution of a collection command. Holds the command's context, arguments and reply writer, and gives its
- * collections access to the store.
+ * One execution of a command on a collection (hash, list, set, sorted set or stream). Holds the command's context,
+ * arguments and reply writer, and gives its collections access to the store.
  *
- * `keyCommand` creates a call for each command, as do keyspace commands such as DEL and RENAME. Collections may be
- * opened only inside `run`, `runAtomically` or `runInGroup`. They return to the pool when the command ends or, in a
- * write group, when the group is written.
+ * `keyCommand` creates an instance for each command, as do keyspace commands such as DEL and RENAME. Collections may be
+ * opened only inside `run`, `runAtomically` or `runInGroup`. The collection objects are pooled, and are released when
+ * the command ends. If a `WriteGroup` buffers the command's writes, they are released when it writes them.
  */
 export class CollectionCall implements CollectionPlace {
   readonly context: CommandContext
@@ -48,8 +48,8 @@ export class CollectionCall implements CollectionPlace {
   #isInGroup = false
 
   /**
-   * `heads` is the view of the database that holds the collections' root records, which are stored under the user's
-   * keys.
+   * `heads` is the Redis database in which to open collections. It holds each collection's root record, which is stored
+   * under the collection's own key.
    */
   constructor(context: CommandContext, args: CommandArguments, out: ReplyWriter, heads = context.store) {
     this.context = context
@@ -133,8 +133,9 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Checks the leader's work budget before processing `members` collection members in memory, since the budget
-   * otherwise counts only B-tree page accesses. May throw to offload the command to a worker thread.
+   * Announces that the command will process `members` collection members in memory. A leader limits the work that a
+   * command does on its event loop, but otherwise counts only B-tree page accesses. If the limit would be exceeded,
+   * this may throw, so that the command is offloaded to a worker thread.
    */
   expectMembers(members: number): void {
     if (this.context.partition !== undefined) this.deps.budget?.expectMembers(members)
@@ -190,8 +191,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Opens a collection from `record`, the key's current record. Must not be called while the command runs in a
-   * `WriteGroup`.
+   * Opens a collection from `record`, the key's current record. Must not be called by a command whose writes are
+   * buffered in a `WriteGroup` (see `runInGroup`).
    */
   openRecord(key: Uint8Array, type: CollectionType, record: BorrowedRecord | undefined): Collection {
     if (record !== undefined && collectionTypeOf(record.tag) !== type) wrongType()
@@ -226,8 +227,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Calls `open` for `count` key arguments, of which there may be very many. Repeated keys share one collection object,
-   * as do all missing keys.
+   * Opens the collections in `count` key arguments, starting at argument `first`. There may be very many keys, so a
+   * repeated key reuses one collection object, and all missing keys share one empty collection.
    */
   readAll(first: number, count: number, open: (index: number) => Collection): Collection[] {
     const byKey = new Map<string | undefined, Collection>()
@@ -276,8 +277,8 @@ export class CollectionCall implements CollectionPlace {
     this.cache.changes++
     if (!exists && remains) this.deps.admit()
     if (collection.leaveRemovedPages()) this.deps.reportGarbage()
-    // Charge the deleted B-tree pages to the budget that limits a command's work on the leader's event loop, because
-    // each replica applies all the deletions in one event loop turn.
+    // A leader limits the work that one command may do on its event loop. Count the deleted B-tree pages towards that
+    // limit, because each replica must apply all the deletions in one event loop turn.
     this.expectMembers(3 * collection.removedPages)
     if (this.#isInGroup) {
       const grouped = collection as OpenCollection
@@ -311,8 +312,8 @@ export class CollectionCall implements CollectionPlace {
   }
 
   /**
-   * Deletes a collection's B-tree pages, or leaves them to the background task that removes orphaned pages. Call this
-   * before deleting or replacing a key's record.
+   * Deletes the B-tree pages of the collection in `record`, if it holds one. The pages of a large or corrupt collection
+   * are left to a background task instead. Call this before deleting or replacing a key's record.
    */
   dropPages(key: Uint8Array, record: BorrowedRecord): void {
     const type = collectionTypeOf(record.tag)

@@ -80,7 +80,10 @@ export function rangeAt(args: CommandArguments, index: number, kind: RangeKind, 
   }
 }
 
-/** The options implied by a range command's name. Arguments such as BYSCORE and REV may set those left undefined. */
+/**
+ * The options that a range command's name implies, such as reverse order for ZREVRANGE. If `kind` or `isReverse` is
+ * undefined, an argument such as BYSCORE or REV may set it.
+ */
 export interface RangeForm {
   readonly kind?: RangeKind
   readonly isReverse?: boolean

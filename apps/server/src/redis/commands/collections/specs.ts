@@ -27,8 +27,8 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
     complexity: 'O(log N) for each member that it uses, where N is the size of the collection.',
     emitsOwnEvents: true,
     usesPages: true,
-    // No collection command is a blind write: even replacing a collection reads its root record, to remove the old
-    // B-tree pages.
+    // Every collection command reads its keys. Even one that replaces a collection first reads the old root record, in
+    // order to remove the old B-tree pages.
     overwrites: () => false,
     runOnKeys(context, args, out) {
       const invocation = new CollectionCall(context, args, out)
@@ -41,8 +41,9 @@ export function keyCommand({ call, ...spec }: CollectionSpec): KeyCommandSpec {
 }
 
 /**
- * Like `keyCommand`, but lets non-blocking commands with one or two keys coalesce their writes in a `WriteGroup`. Use
- * it only for commands that validate their arguments and keys before they change anything.
+ * Like `keyCommand`, but lets the command buffer its writes together with those of adjacent commands, in a
+ * `WriteGroup`. This applies only to non-blocking commands with one or two keys. Use it only for commands that validate
+ * their arguments and keys before they change anything.
  */
 export function groupedCommand(spec: CollectionSpec): KeyCommandSpec {
   const [, lastKey] = spec.keys ?? [1, 1]

@@ -104,8 +104,9 @@ export function saveStream(call: CollectionCall, stream: Stream, event?: string,
 
 /**
  * Returns whether to update the last-seen time of a stream consumer whose read found no entries. The update is a write,
- * which wakes all clients blocked on the stream, so it happens at most once per period (5 s if blocking, else 100 ms).
- * Periods are aligned to the clock, so that consumers write together instead of waking each other in turn.
+ * and wakes all clients blocked on the stream. It is therefore made at most once per 5 s for a blocking read, or else
+ * per 100 ms. These intervals start at the same clock times for all consumers, so that they do not keep waking each
+ * other.
  */
 export function isSeenTimeStale(consumer: Consumer | undefined, nowMs: number, isBlocking = false): boolean {
   return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? 5000 : 100))

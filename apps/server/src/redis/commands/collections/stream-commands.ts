@@ -63,8 +63,8 @@ const newId = new Uint8Array(idBytes)
 const newIdView = viewOf(newId)
 
 /**
- * Sets `newId` to the lowest id that XADD's id argument allows. Returns how many leading bytes of the id the client has
- * specified: none for `*`, half for `ms-*`, and otherwise all.
+ * Sets the scratch buffer `newId` to the lowest id that XADD's id argument allows. Returns how many leading bytes of
+ * the 16-byte id the client has specified: 0 for `*`, 8 for `ms-*`, and otherwise 16.
  */
 function beginNewId({ args, context }: CollectionCall, index: number): number {
   const requested = requestedId(args, index)
@@ -82,8 +82,8 @@ function beginNewId({ args, context }: CollectionCall, index: number): number {
 }
 
 /**
- * Raises `newId` to the successor of `last`, unless it is already higher. Throws if that would change its first
- * `fixedBytes` bytes.
+ * Ensures that `newId`, the id of the entry to add, is higher than the stream's last id, by setting it to `last` + 1 if
+ * necessary. Throws if that would change the first `fixedBytes` bytes, which the client has specified.
  */
 function raiseNewId(last: Uint8Array, fixedBytes: number): void {
   let at = idBytes - 1

@@ -11,7 +11,10 @@ import { idAt, isSeenTimeStale, saveStream, writeEntries, writeEntry, writeId } 
 interface ReadOptions {
   limit: number
   timeoutMs?: number
-  /** Whether a blocked command is being rerun, which `Waiter.retryArguments` signals by repeating the BLOCK option. */
+  /**
+   * Whether this is an XREADGROUP that has already blocked and is being rerun. `Waiter.retryArguments` marks a rerun by
+   * adding a second BLOCK option to the arguments.
+   */
   isRetry?: boolean
   /** Index of the group name argument. The consumer name follows it. */
   groupAt?: number

@@ -59,7 +59,7 @@ describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
   test('commands over all keys see one database, and HTTP sees database 0', async () => {
     const { node, all, last } = await emptyNode()
     const many = Array.from({ length: 30 }, (_, i) => `key${i}`).sort()
-    // In store order, the other databases lie between these two keys of database 0.
+    // In the store's key order, all keys of the other databases sort between `\0a` and `z`, the two keys of database 0.
     await all('MSET \0a 0 z 0', 'SELECT 15', 'SET z 15', 'SELECT 5', ...many.map((key) => `SET ${key} 5`))
     for (const [database, keys] of [
       [0, ['\0a', 'z']],

@@ -206,8 +206,8 @@ describe('a command over keys in a strong partition', () => {
           atLeader.run(call, view, () => view.nowMs),
           shown(call),
         ).toBe(expected)
-        // The command must change the versions of the same keys at a leader as on a plain store, because WATCH and
-        // conditional writes compare versions.
+        // Running at a partition leader must change the versions of the same keys as running directly on an
+        // unreplicated store, because WATCH and conditional writes compare versions.
         expect(
           versions(view).map((after, at) => after !== seen[at]),
           shown(call),

@@ -37,8 +37,8 @@ export function dbsizeInCluster(session: Session): Promise<Reply> {
 }
 
 /**
- * Shares one count among concurrent DBSIZE calls. Clients that arrive during a count share the next one, because the
- * running count may miss their writes.
+ * Lets concurrent DBSIZE calls share one scan that counts the keys. A client that arrives during a scan waits and
+ * shares the next scan, because the running one may miss that client's writes.
  */
 async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => Promise<number>): Promise<Reply> {
   const { node, database } = session

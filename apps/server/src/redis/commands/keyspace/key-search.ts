@@ -71,8 +71,8 @@ export function findKeysNow(
 }
 
 /**
- * Builds the handlers of a command that scans the local store, from a generator. Whenever the generator yields, other
- * clients may be served, except inside MULTI or a script.
+ * Builds the handlers of a command that scans the local store and is implemented as the generator `steps`. Other
+ * clients may be served whenever the generator yields, except inside MULTI or a script.
  */
 export const inSteps = (
   steps: (session: Session, args: CommandArguments) => Steps<Reply>,

@@ -29,13 +29,13 @@ const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stoppe
 /** Time limit of one SCAN call, after which it may return fewer than COUNT keys. */
 const scanMs = 5
 /**
- * Work that one SCAN call may spend on preparation, such as sorting the memtable, even beyond the time limit `scanMs`.
- * Sorting a few thousand recent writes thus never causes an empty reply.
+ * Minimum work, in equivalents of small record reads, that one SCAN call may spend on preparation such as sorting the
+ * memtable, even if it exceeds `scanMs`. Sorting a few thousand recent writes thus never causes an empty reply.
  */
 const scanWorkMin = 4 * prepareStepWork
 /**
- * Maximum work of one SCAN call, however fast the machine is, in the units that the store's scan reports in
- * `Pause.work`.
+ * Maximum work of one SCAN call, even if it has time left. One unit is about the cost of reading a small record, as
+ * reported in `Pause.work`.
  */
 const scanWorkMax = 32 * prepareStepWork
 /** Longest string that Redis reports as `embstr`. Longer ones are `raw`. */
@@ -355,7 +355,10 @@ function move(context: CommandContext, args: CommandArguments, out: ReplyWriter)
 
 type Describe = (value: { length: number; integer: number; encoding: string | undefined }, out: ReplyWriter) => void
 
-/** Builds an OBJECT subcommand, which reports what Redis would for a newly written value. */
+/**
+ * Builds an OBJECT subcommand, such as ENCODING. Its reply is what Redis would report if the key's value had just been
+ * written.
+ */
 const object =
   (describe: Describe) =>
   (context: CommandContext, args: CommandArguments, out: ReplyWriter): void => {

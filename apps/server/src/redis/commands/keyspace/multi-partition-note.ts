@@ -2,8 +2,8 @@ import { noConnection } from '../../sessions/session.js'
 import type { CommandSpec } from '../command-spec.js'
 
 /**
- * Wraps a whole-keyspace command so that its use inside EXEC is recorded as a `PartitionNote`: a warning about usage
- * that a cluster with several partitions rejects. Returns other commands unchanged.
+ * Wraps a command that uses all keys, such as KEYS, so that each use inside EXEC records a warning for the operator (a
+ * `PartitionNote`). A cluster with several partitions rejects such use. Returns other commands unchanged.
  */
 export function withPartitionNote(spec: CommandSpec): CommandSpec {
   if (spec.isWholeKeyspace !== true) return spec

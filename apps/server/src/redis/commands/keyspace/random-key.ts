@@ -11,8 +11,8 @@ const exactKeysMax = 256
 const triesMax = 20
 const countedMax = exactKeysMax + 1
 /**
- * Maximum number of rejection sampling rounds when choosing among key prefixes. After that, the last prefix picked is
- * accepted.
+ * RANDOMKEY picks a key prefix at random, and accepts it with a probability proportional to its key count. This is the
+ * maximum number of such picks for one choice. The last pick is always accepted.
  */
 const picksMax = 8 * countedMax
 
@@ -21,11 +21,13 @@ interface Branch {
   readonly limit: number
 }
 
-/** A key prefix, with the first records that begin with it. */
+/** A key prefix from which RANDOMKEY may choose, with the first records under it (at most `countedMax`). */
 interface Group {
   readonly prefix: Uint8Array
   readonly entries: readonly Entry[]
-  /** Number of entries that are keys of the requested database, but at least 1. */
+  /**
+   * The prefix's weight in the random choice: how many of `entries` are keys of the requested database, but at least 1.
+   */
   readonly weight: number
 }
 
@@ -53,7 +55,7 @@ export function* randomKey(
 ): Steps<Uint8Array | undefined> {
   for (let tries = 0; tries < triesMax; tries++) {
     const drawn = yield* draw(store, database, random)
-    // The keys with the drawn prefix may have been deleted while the draw yielded.
+    // `draw` yields to other clients, so all keys under the prefix that it chose may have been deleted meanwhile.
     if (drawn === undefined) break
     if (isListedIn(keysOf(database), drawn)) return drawn.key
   }
@@ -61,8 +63,9 @@ export function* randomKey(
 }
 
 /**
- * Extends a prefix byte by byte until at most 256 keys share it, and draws one of those keys. Keys are counted only up
- * to that number, so all prefixes with more keys are equally likely.
+ * Picks a random record. It extends a key prefix with randomly chosen bytes until at most 256 keys share the prefix,
+ * and then picks one of those keys. Prefixes are weighted by key count, but counting stops just above 256, so all
+ * larger prefixes are equally likely.
  */
 function* draw(store: ListableStore, database: number, random: () => number): Steps<Entry | undefined> {
   if (!store.capabilities.ordered) return yield* drawByHash(store, random)
@@ -72,8 +75,8 @@ function* draw(store: ListableStore, database: number, random: () => number): St
     const branches = yield* branchesOf(store, group)
     if (branches.length === 0) break
     const counted: Group[] = []
-    // Choose among the longer prefixes (`branches`) by rejection sampling, so that only those that are picked need
-    // their keys counted.
+    // Choose one of the longer prefixes (`branches`), weighted by key count. Pick one uniformly and accept it with a
+    // probability proportional to its count, so that only the picked prefixes need counting.
     for (let picks = 0; picks < picksMax; picks++) {
       const index = Math.floor(random() * branches.length)
       counted[index] ??= yield* groupOf(store, database, branches[index]!)
@@ -87,21 +90,22 @@ function* draw(store: ListableStore, database: number, random: () => number): St
 function* groupOf(store: ListableStore, database: number, branch: Branch): Steps<Group> {
   const { entries } = yield* listPage(store, { ...branch, keysOnly: true })
   const wanted = keysOf(database)
-  // The prefix's weight in the random draw is its number of keys in this database. Make it at least 1: even if all
-  // scanned keys belong to other databases, keys of this database may follow them.
+  // Weight the prefix by how many of the records just read are keys of this database. Use at least 1, because keys of
+  // this database may follow even if all those records belong to other databases.
   const weight = Math.max(1, entries.filter((entry) => isListedIn(wanted, entry)).length)
   return { prefix: branch.prefix, entries, weight }
 }
 
 /**
- * Splits the keys under a prefix by the first byte in which they differ, and returns a longer prefix (a branch) for
- * each part.
+ * Finds the first byte position at which the keys under a prefix differ. Returns one longer prefix for each byte value
+ * that occurs at that position.
  */
 function* branchesOf(store: ListableStore, { prefix, entries }: Group): Steps<Branch[]> {
   const first = entries[0]!.key
   const last = (yield* firstIn(store, { prefix, reverse: true }))?.key ?? first
   const shared = first.subarray(0, commonLength(first, last))
-  // A key that equals the shared prefix has no next byte, so it forms a subset (`Branch`) of its own.
+  // A key that equals the common prefix has no next byte, so none of the longer prefixes covers it. Add a separate
+  // entry for just that key.
   const branches: Branch[] = first.length === shared.length ? [{ prefix: shared, limit: 1 }] : []
   const bound = new Uint8Array(shared.length + 1)
   bound.set(shared)

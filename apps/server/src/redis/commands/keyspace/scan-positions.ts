@@ -58,8 +58,8 @@ export function nextCursor(
 ): string {
   if (last === undefined) return '0'
   const { partitions } = from
-  // A scan normally restarts from the beginning if its cursor is lost. A scan of selected partitions cannot, because
-  // the partition list is lost with the cursor.
+  // If no node knows a SCAN cursor any more, the scan normally restarts from the beginning. A scan of selected
+  // partitions cannot restart, because its partition list is stored only under the cursor.
   const restartsLeft = partitions === undefined ? from.restartsLeft : 0
   const fields: PositionJson = [
     database,
@@ -117,8 +117,8 @@ function requestPosition(node: RespNode, cursor: string): Promise<string | undef
 }
 
 /**
- * Sends a new cursor to the leader of a single-partition cluster. The next SCAN may run inside a script or an EXEC,
- * where the leader cannot query its peers.
+ * In a single-partition cluster, copies a new SCAN cursor's position to the leader. The client's next SCAN may be part
+ * of a script or an EXEC. It then runs on the leader, which cannot stop to ask other nodes for the position.
  */
 export async function sendCursorToLeader({ partitions, cursors }: RespNode, cursor: string): Promise<void> {
   if (partitions?.count !== 1) return

@@ -38,8 +38,8 @@ export function messageRefusal(
  */
 function publish({ node, inExecOrScript }: KeylessContext, args: CommandArguments, out: ReplyWriter): void {
   const { pubsub, effects } = node
-  // Skip `messageRefusal` if a leader has already committed this EXEC, because its messages were validated before the
-  // commit.
+  // Do not validate the message again if a leader has already committed this EXEC. Its messages were validated before
+  // the commit, and it cannot be rolled back.
   const problem = inExecOrScript && !out.canRollBack ? undefined : messageRefusal(node, args, 'ERR')
   if (problem !== undefined) limitReply(out, problem)
   else if (!inExecOrScript) out.integer(pubsub.publish(messageOf(args)))

@@ -17,7 +17,7 @@ interface Subscription {
  */
 const subscriptions: readonly Subscription[] = [
   { kind: 'channel', name: switchChannel, channel: switchChannel },
-  // node-redis subscribes to this pattern, and queries the master after each message.
+  // The node-redis client subscribes to this pattern. After each message, it asks Sentinel for the master's address.
   { kind: 'pattern', name: '[-+]sdown', channel: downChannel },
   { kind: 'pattern', name: '*', channel: switchChannel, library: /^lettuce/i },
 ]
@@ -30,8 +30,8 @@ const subscriptionsOf = ({ subscriber, libraryName }: Session): Subscription[] =
 export const listensToSentinel = (session: Session): boolean => subscriptionsOf(session).length > 0
 
 /**
- * Registers the connection for Sentinel events if its new subscription is eligible. Call this after each new
- * subscription on the Redis port.
+ * Registers the connection for Sentinel events if it has just made one of the subscriptions that Sentinel clients use
+ * (see `subscriptions`). Call this after each new subscription on the Redis port.
  */
 export function onSubscribed(session: Session, kind: SubscriptionKind, name: string): void {
   const added = subscriptionsOf(session).find((each) => each.kind === kind && each.name === name)

@@ -48,8 +48,8 @@ function set({ node }: Session, args: CommandArguments, out: ReplyWriter): Promi
 }
 
 /**
- * Requires write access to all keys to enable eviction, which may delete any key. Either of the two eviction settings
- * can be the one that enables it.
+ * Returns the ACL checks for CONFIG SET. Enabling eviction requires write access to all keys, because it may delete any
+ * key. Setting either `maxmemory` or an eviction policy counts as enabling it.
  */
 function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
   const change = prepareChange(node, args)
@@ -59,9 +59,9 @@ function aclChecks(args: CommandArguments, { node }: Session): AclCheck[] {
 }
 
 /**
- * Returns whether argument `index` of CONFIG SET may be a secret, judging by the parameter name before it, even if only
- * Redis has that parameter. If a name or value is missing, the pairs may be misaligned, so every argument is treated as
- * a possible value.
+ * Returns whether argument `index` of CONFIG SET may be a secret, because the preceding argument looks like the name of
+ * a credential. This includes parameters that only Redis supports. If the arguments do not form complete name-value
+ * pairs, names cannot be told from values, so every position is checked.
  */
 function isSecret(index: number, args: CommandArguments): boolean {
   const mayBeValue = index % 2 === 1 || args.count % 2 === 1

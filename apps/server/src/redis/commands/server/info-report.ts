@@ -8,7 +8,7 @@ import type { RespNode, Session } from '../../sessions/session.js'
 const fewKeys = 1000
 /**
  * Maximum number of records that INFO reads for an exact key count before it falls back to the store's estimate. Even a
- * store with few keys may hold many records, if those keys are written often, as a queue's are.
+ * store with few keys may hold many old versions of them if they are written often, as in a job queue.
  */
 const countingWorkMax = 4096
 
@@ -26,8 +26,8 @@ function humanBytes(bytes: number): string {
 const seconds = (microseconds: number) => (microseconds / 1e6).toFixed(6)
 
 /**
- * Formats one database's line of INFO keyspace. Local counts are scaled up by `fraction`, the share of the cluster's
- * keys that this node holds.
+ * Formats one database's line of INFO keyspace. `fraction` is the share of the cluster's keys that this node holds. The
+ * local counts are divided by it to estimate the cluster-wide counts.
  */
 function keyspaceLine(size: DatabaseSize, fraction: number, nowMs: number): string {
   const keys = Math.round(size.keys / fraction)
@@ -172,9 +172,9 @@ const titles: Record<string, string> = { cpu: 'CPU' }
 const onlyOnRequest = ['commandstats']
 
 /**
- * Estimates the size of each database (only DBSIZE is exact). Avoids scanning where it can, because clients send INFO
- * when they connect and an ordered read sorts the memtable. Always scans if the keyspace section was requested by name
- * (`isNamed`).
+ * Estimates the number of keys in each database (only DBSIZE is exact). Avoids scanning the store where it can, because
+ * a scan must sort the memtable, and clients send INFO whenever they connect. Always scans if the client has explicitly
+ * asked for `INFO keyspace` (`isNamed`).
  */
 function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { keysEstimate } = node.store.stats()
@@ -188,16 +188,16 @@ function* readSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSi
 }
 
 /**
- * Returns the database sizes with expiry statistics. Also records in `databaseUses` whether any database other than 0
- * has keys.
+ * Returns each database's key count and expiry statistics. Also updates `node.databaseUses`, which is 0 while later
+ * INFO calls can assume that only database 0 has keys.
  */
 function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly DatabaseSize[]> {
   const { databaseUses } = node
   const sizes = yield* readSizes(node, isNamed)
   const hasDatabases = sizes.some((size, database) => database > 0 && size.keys > 0)
   if (hasDatabases) node.databaseUses++
-  // Only database 0 has keys, so reset `databaseUses`, unless a client has used another database while the sizes were
-  // being read.
+  // Only database 0 has keys, so reset the counter to 0, which lets later INFO calls skip the other databases. Do not
+  // reset it if it has changed meanwhile, which means that a client has used another database.
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
   return yield* withExpiries(node.store, sizes)
 }

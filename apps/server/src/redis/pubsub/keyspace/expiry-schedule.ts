@@ -15,7 +15,9 @@ export class ExpirySchedule {
   readonly #bytesMax: number
   readonly #times = new Map<string, number>()
   readonly #groups = new Map<number, Set<string>>()
-  /** Lower bound on the numbers of the time buckets that hold keys. */
+  /**
+   * Keys are grouped by expiry time into consecutively numbered intervals. No interval before this one holds any keys.
+   */
   #firstGroup = Number.POSITIVE_INFINITY
   #bytes = 0
 

@@ -74,8 +74,8 @@ export class ExpiryWatch {
 
   /**
    * Whether it is time to scan the store for expiring keys. The first scan finds the keys written before expiry
-   * tracking started. Later scans find the keys that did not fit into the in-memory schedule. Each starts halfway
-   * between the previous scan and the earliest time at which such a key may expire.
+   * tracking started. Later scans are needed if some keys did not fit into the in-memory schedule. Such a scan is due
+   * halfway between the previous scan and the earliest time at which one of those keys may expire.
    */
   get #isScanDue(): boolean {
     const last = this.#scannedAt

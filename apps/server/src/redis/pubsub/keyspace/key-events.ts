@@ -14,8 +14,8 @@ export interface EventCause {
 }
 
 /**
- * Converts a command's key accesses to the events that Redis would emit. Without a command, puts count as SET and
- * deletions as DEL.
+ * Converts a command's key accesses to the keyspace events that Redis would emit. If no Redis command caused the
+ * accesses (`cause` is `undefined`), puts are treated as SET and deletions as DEL.
  */
 export function keyEvents(accesses: readonly KeyAccess[], cause: EventCause | undefined): KeyEvent[] {
   const event = cause?.command.event

@@ -83,8 +83,8 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     this.#expiries?.written(latin1(source, start, end), expiresAt, writtenAt)
 
   /**
-   * Returns the tracker of expiry times (`ExpiryWatch`) only for direct writes to the local store. Replicated writes
-   * are instead reported to it by `#applied`, when each replica applies them.
+   * Returns the tracker of expiry times (`ExpiryWatch`) if `store` writes directly to the local store. Returns
+   * `undefined` for replicated writes, because `#applied` reports those to the tracker when this replica applies them.
    */
   protected override watchOf(store: CommandStore): ExpiryWatch | undefined {
     return baseStoreOf(store) === this.#node().store ? this.#expiries : undefined
