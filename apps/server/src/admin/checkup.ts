@@ -66,8 +66,8 @@ export async function checkup(
 ): Promise<Checkup> {
   const { self = 0, members = [] } = overview ?? {}
   const others = members.filter(({ number, deadForMs }) => number !== self && deadForMs === undefined)
-  // Dial each peer's address. Two nodes share one connection, so a wrong address otherwise goes unnoticed for as long
-  // as that peer opens the connection.
+  // Open a test connection to each peer's address. Two nodes share one connection, which either of them may open. A
+  // peer's wrong address would therefore go unnoticed for as long as that peer is the one that connects.
   const reasons = await Promise.all(others.map(({ address }) => tcpExchange(address, '').then(() => '', failureReason)))
   const { directory } = store
   const { type, bsize, bavail } = await statfs(directory)

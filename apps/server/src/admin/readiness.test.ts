@@ -20,7 +20,7 @@ interface Situation extends Partial<MemberStatus> {
   state?: 'up' | 'leaving'
 }
 
-/** Builds the readiness inputs for a situation, from the viewpoint of node 1. */
+/** Builds the inputs of node 1's readiness check, for the cluster state that `situation` describes. */
 function member(situation: Situation): ReadinessInputs {
   const { nodes = 3, dead = [], empty = [], withoutLeader = 0, leads = 4, state = 'up', ...rest } = situation
   const members = Array.from({ length: nodes }, (_, i) => ({

@@ -12,8 +12,8 @@ export interface ReadinessInputs {
   writesRefused: string | undefined
   loopDelayP99Ms: number
   /**
-   * Set if the node runs at a cluster member's address without being that member. It is the reason given for refusing
-   * clients.
+   * The message with which the node refuses clients, because it runs at a cluster member's address without being that
+   * member. Otherwise `undefined`.
    */
   stranger: string | undefined
   /** Membership status, or `undefined` on a standalone node. */
@@ -33,8 +33,9 @@ export interface MemberStatus {
   /** How many of this node's lagging partitions (`partitionsBehind`) have a leader from which it can catch up. */
   partitionsCatchingUp: number
   /**
-   * Whether the node is still catching up after its start, or after a period in which it led no partition. Only such
-   * lag fails the readiness scope `node`, because other lag can affect all nodes simultaneously under overload.
+   * Whether the node is still catching up after its start, or after a period in which it led no partition. The per-node
+   * readiness check (scope `node`) fails on replication lag only while this is true. At other times, lag can come from
+   * overload, which could make all nodes unready simultaneously.
    */
   isReturning: boolean
   unfitReasons: readonly string[]
@@ -67,8 +68,9 @@ export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope):
   const { phase, stranger, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
-  // In the `node` scope, refused writes and failed health checks count only once the node leads no partition. Such a
-  // node remains a leader only if no other replica is healthier.
+  // The per-node check (scope `node`) ignores refused writes and failed health checks while this node leads a
+  // partition. A faulty node stays leader only if no other replica is healthier, so clients would gain nothing
+  // elsewhere.
   if (scope === 'cluster' || selfEntry(member?.overview)?.leads === 0) reasons.push(...faults(inputs))
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))
@@ -105,8 +107,9 @@ function memberReasons(member: MemberStatus, scope: ReadinessScope): string[] {
 }
 
 /**
- * Whether this node is on the minority side of a possible network partition. It cannot distinguish dead members from
- * unreachable ones, so it counts as cut off if the unreachable members could serve more than its own side.
+ * Whether this node is on the minority side of a possible network partition. Dead and unreachable members look alike,
+ * so all of them are assumed to be running on the other side. The node is cut off if that side could serve more than
+ * its own.
  */
 function isCutOff({ members, withoutLeader, partitions }: Overview, voters: readonly number[]): boolean {
   if (withoutLeader === 0) return false

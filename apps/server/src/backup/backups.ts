@@ -148,7 +148,8 @@ export class Backups {
   async #checkpoint(path: string, startedAt: number, options: AbortOptions): Promise<void> {
     const writes = this.#writes
     try {
-      // A restored data directory keeps its buckets in the `BUCKETS` file until a node has loaded that file.
+      // Fall back to the data directory's `BUCKETS` file. After a restore, the bucket settings and multi-master records
+      // exist only in that file until a node has loaded it.
       const buckets = this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
       await writeBackup(path, (to) => this.#source.checkpoint(to, options), buckets, this.#encryption)
     } catch (error) {

@@ -103,7 +103,8 @@ test('a backup switches off only a history that nobody else has asked for', asyn
   await history.set({ keepMs: temporaryKeepMs })
   expect(await isOnAfterBackup(), 'with any keepMs').toBe(true)
 
-  // Simulate a node of an older release, which increments `switched` and preserves the fields that it does not know.
+  // Simulate an older release changing the history settings. It increments the change counter `switched`, and preserves
+  // the catalog fields that it does not know.
   await history.changeCatalog((catalog) => ({ ...catalog, switched: catalog.switched! + 1 }))
   expect(await isOnAfterBackup(), 'left by a backup of the release before').toBe(false)
 })

@@ -30,8 +30,8 @@ import { rawPage } from './raw-listing.js'
 /** Approximate number of bytes that are fetched from the cluster and then ingested as SSTables in one batch. */
 const ingestBytes = 16 << 20
 /**
- * Maximum time by which commit timestamps may be ahead of the clock, as they are after a power loss. A backup waits for
- * the clock up to this limit, and fails beyond it.
+ * A backup must wait until the clock reaches the newest commit timestamp, which can be in the future after a power
+ * loss. If that timestamp is further ahead than this, the backup fails instead.
  */
 const clockLeadMsMax = 12_000
 const workSuffix = '.copying'
@@ -87,8 +87,8 @@ export class ClusterCheckpoint {
   }
 
   /**
-   * Runs `copy` with the change history switched on. If the history is on only for backups, it is switched off
-   * afterwards, unless another node's backup still needs it.
+   * Runs `copy` with the change history (change log) enabled. If a backup enabled the history rather than a user, it is
+   * disabled again afterwards, unless another node's backup still needs it.
    */
   async #withHistory(copy: () => Promise<void>): Promise<void> {
     const { env } = this.#router
@@ -105,7 +105,8 @@ export class ClusterCheckpoint {
     } finally {
       this.#needsHistory = false
       const isNeeded = async () => (await this.#partitions.callOthers({ about: 'backup-needs-history' })).includes(true)
-      // If switching history off fails, the next backup does it.
+      // Disable the change history that was enabled for backups. Errors are ignored, because the next backup tries
+      // again.
       if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})
     }
   }
@@ -166,8 +167,8 @@ export class ClusterCheckpoint {
       const { latest } = await history.read({ signal })
       for (let isCaughtUp = false; !isCaughtUp; ) {
         const page = await history.read({ since, limit: 10_000, signal })
-        // Changes after the commit time `latest` are harmless while the scan is still running, but the final replay
-        // must stop at `latest`.
+        // After the scan's last page (`after` is `undefined`), apply changes only up to the commit time `latest`, which
+        // is the backup's point in time. Before that, every change can be applied.
         for (const change of page.changes)
           if (after !== undefined || change.time <= latest) applyChange(store, change, after)
         await store.backpressure()

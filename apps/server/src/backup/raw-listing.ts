@@ -129,8 +129,8 @@ export async function bucketKeysPage(
 }
 
 /**
- * Given a key list from `bucketKeysPage`, reads the siblings of the keys that follow `after`, as many as fit into one
- * response.
+ * Reads all concurrent values (siblings) of the multi-master keys in `list`, which comes from `bucketKeysPage`. It
+ * starts after the key `after`, and returns as many keys as fit into one response.
  */
 export async function siblingsPage(partitions: Partitions, after: Uint8Array, list: Uint8Array): Promise<DumpPage> {
   const all = Array.from(decodeRecords(list), ({ key }) => key)

@@ -40,8 +40,8 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
     }
   }
   const write = (batch: readonly Operation[]) => router.writePerPartition(batch, {}, noRequester, 'restore')
-  // Indexes make the cost of a write unpredictable, so adapt the batch size. A restore creates its own indexes last,
-  // but the database may already have some.
+  // Secondary indexes make the cost of a write unpredictable, so adapt the batch size if there are any. A restore
+  // creates the backup's indexes only after the records, but the target database may already have indexes.
   const isIndexed = (router.env.catalog?.indexes?.length ?? 0) > 0
   if (isIndexed) return new WriteSteps(router.runtime, keysPerBatch).run(operations, write)
   for (let at = 0; at < operations.length; at += keysPerBatch)

@@ -22,7 +22,9 @@ import { temporaryDirectory, testNode } from '../testing/test-node.js'
  */
 
 const replicas = rounds(5, 3)
-/** A sibling limit at which all replicas together hold more than 255 siblings. */
+/**
+ * A per-replica limit on a key's concurrent values (siblings), chosen so that all replicas together hold more than 255.
+ */
 const manyMax = Math.ceil(256 / replicas)
 const config = { requestTimeoutMs: 60_000 }
 const longKey = 'many:'.padEnd(32_000, 'k')

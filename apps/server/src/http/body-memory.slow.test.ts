@@ -28,7 +28,8 @@ test('pipelined requests that wait take memory by their size', async () => {
   const client = await RawHttpClient.connect(node.http.port)
   await client.send(endless + 'GET / HTTP/1.1\r\n\r\n'.repeat(4000))
   await client.responses(1)
-  // Each parsed request counts as 4 KiB. The remaining requests should still be unparsed bytes.
+  // The metric counts 4 KiB for each parsed request that waits. Fewer than 120 should be parsed, and the rest should
+  // remain raw bytes.
   expect((await metric(node.http.port, 'caskade_http_answer_bytes')) / 4096).toBeLessThan(120)
 })
 

@@ -49,8 +49,8 @@ export class BodyReader {
 }
 
 /**
- * Reads a complete body of at most `bytesMax` bytes. The declared length is checked before "100 Continue" is sent. The
- * bytes count against the budget from their arrival until the response closes.
+ * Reads a complete body of at most `bytesMax` bytes. `Content-Length` is checked before "100 Continue" is sent. The
+ * bytes count against `budget`, the node's memory limit for bodies, from their arrival until the response closes.
  */
 function readBody(
   request: IncomingMessage,
@@ -63,8 +63,8 @@ function readBody(
     const chunks: Buffer[] = []
     let length = 0
     const stop = (error: Error) => {
-      // Free the chunks now. The connection may stay open for a while after they have stopped counting against the
-      // memory budget.
+      // Free the received chunks now. The connection may stay open for a while, and would keep them in memory although
+      // the memory budget no longer counts them.
       chunks.length = 0
       request.off('data', onData)
       request.off('end', onEnd)

@@ -74,7 +74,8 @@ export class Caller {
   checkRead(commands: readonly string[], key: Uint8Array): void {
     const aclChecks = [storedKeyCheck(key, keyPermission.read)]
     if (commands.some((command) => this.may(command, aclChecks))) return
-    // Check a command that the user may run, if there is one, so that the error names the key instead of the command.
+    // Access is denied, so let `check` throw. Pass it a command that the user may run, if there is one, so that the
+    // error blames the key rather than the command.
     this.check(commands.find((command) => this.may(command)) ?? commands[0]!, aclChecks)
   }
 

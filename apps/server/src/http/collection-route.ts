@@ -103,7 +103,8 @@ export function collectionRoute({ router }: KvContext): FastifyPluginAsyncTypebo
         const page = await router.readMemberPage({ key, cursor, limit: query.limit ?? limitDefault })
         if (page === undefined)
           throw new RequestError('CASKADE_NOT_FOUND', 'there is no hash, list, set, sorted set or stream with this key')
-        // Check the type-specific permission after the read, because the key's type can change until then.
+        // The required permission depends on the collection's type. Check it after the read, because the key could
+        // change its type between an earlier check and the read.
         caller!.checkRead([readCommands[page.type]], key)
         return reply.type(jsonType).send(Buffer.from(JSON.stringify(page)))
       },

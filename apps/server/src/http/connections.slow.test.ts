@@ -71,7 +71,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
       const length = 8 * 1024 * 1024
       await putBig(node, length)
       let client: Socket | undefined
-      // Retry with a new connection, because on a busy machine it can time out before another node has sent the value.
+      // Retry with a new connection, because on a busy machine a connection can reach its idle timeout before another
+      // node has sent the value.
       for (
         let askAtMs = 0;
         !client || (await metric(node.http.port, 'caskade_http_answer_bytes')) === 0;
@@ -131,7 +132,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
 
   test('when the bodies in memory reach the limit, slow ones are refused, not fast ones', async () => {
     const { node, url } = await testNode({ valueBytesMax: value.length, httpLimits: { bytesInFlightMax: 1 } })
-    // The effective limit is twice the maximum body size: 2 × 2.4 MB.
+    // The node raises `bytesInFlightMax: 1` to its minimum, which is twice the maximum body size: 2 × 2.4 MB.
     const slow = Array.from({ length: 6 }, (_, i) => {
       const socket = stuckClient(node.http.port, put(`slow${i}`, value.length))
       socket.write(value.subarray(1))

@@ -77,8 +77,9 @@ export class Connections {
       socket.destroySoon = () => {}
       socket.resume = resume
       const { failed, waiting, latest } = connection
-      // If more input may arrive, half-close and discard it (a lingering close). A client that did not ask to close may
-      // have pipelined more requests, but a stopping node does not wait for idle clients.
+      // If more input may arrive, half-close the socket and discard that input (a lingering close). A keep-alive client
+      // may have pipelined more requests, so it counts too, unless the node is stopping and must not wait for idle
+      // clients.
       const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
       connection.failed = true
       if (maySendMore) closeLingering(socket, this.#limits, latest?.req)

@@ -8,8 +8,8 @@ import { testCertificates } from '../testing/test-certificates.js'
 import { type TestNode, testNode } from '../testing/test-node.js'
 
 /**
- * The three ways to serve a request: Fastify behind node:http, `DirectRoute` behind node:http, and straight from the
- * socket.
+ * Settings for the three ways to serve a request: node:http with Fastify, node:http with the Fastify-free
+ * `DirectRoute`, and parsing straight from the socket without node:http.
  */
 const paths = [{ hasDirectRoute: false }, { hasSocketPath: false }, {}]
 const authorization = `Bearer ${password}`
@@ -25,8 +25,8 @@ function randomScript(random: SeededRandom): Script {
   const requests = [randomRequest(random)]
   while (requests.at(-1)!.isComplete && random.chance(0.6)) {
     const request = randomRequest(random)
-    // Allow a bad `Transfer-Encoding` only in the first request. Node detects it after the headers, so the per-route
-    // metrics, which this test compares, count the request only if it did not wait behind another one.
+    // Allow a bad `Transfer-Encoding` only in the first request, to keep the per-route metrics comparable. Node detects
+    // the error after the headers, so those metrics count such a request only if it did not wait behind another one.
     if (!/Transfer-Encoding:(?! chunked)/.test(request.text)) requests.push(request)
   }
   const texts = [...requests.map(({ text }) => text), last]

@@ -17,7 +17,8 @@ export const isEventSource = ({ url = '', headers }: RequestHead): boolean =>
   headers.accept === eventsType && headers['cache-control'] === 'no-cache' && streamPaths.test(url)
 
 /**
- * Returns a stream that carries the error as a comment and makes the client reconnect after a second. It has no blank
- * line, because that would end an event without an id, which may clear Last-Event-ID.
+ * Returns a server-sent event stream that carries the error as a comment, and makes the client reconnect after a
+ * second. The text has no blank line: a blank line would end an event without an id, which may clear the client's
+ * Last-Event-ID.
  */
 export const retryStream = (errorJson: string): string => `retry: 1000\n: ${errorJson}\n`

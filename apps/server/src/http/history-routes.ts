@@ -128,8 +128,9 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         const records = () => strongRecords(router, prefix)
         const batches = followHistory(history, { since, prefix, database: 0, signal, records }, env.runtime)
         try {
-          // Read once before sending the headers, so that an error still gets its status code, and a stream from "now"
-          // has its position before the client sees the headers.
+          // Read the change history once before sending the headers, so that an error still gets its HTTP status code.
+          // For a stream without `since`, this also fixes its starting point, so it includes every write made after the
+          // headers arrive.
           const first = since === undefined ? (await batches.next()).value : await checkCanStream(router, since, prefix)
           reply.hijack()
           const type = isEvents ? eventsType : ndjsonType

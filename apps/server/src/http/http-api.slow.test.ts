@@ -311,7 +311,7 @@ describe('the timestamp', () => {
     const first = now
     now += 5000
     for (const key of 'abcde') expect([key, await timestamp(key)]).toEqual([key, first])
-    // These commands change nothing, so the timestamp stays the same.
+    // These commands leave the record unchanged, so its last-write timestamp must stay the same.
     expect((await put('a', '{"value": "x", "condition": "ifNotExists"}')).status).toBe(412)
     await resp('SETNX', 'a', 'x')
     await resp('PERSIST', 'a')

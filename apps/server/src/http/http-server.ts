@@ -168,7 +168,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     done()
   })
 
-  // Check permissions after the body has been read, because the body may take a long time to arrive.
+  // Check permissions only after the body has been read, because they may change while a slow body is arriving.
   app.addHook('preHandler', (request, reply, done) => {
     const { caller, method } = request
     const { command, aclChecks, isAudited, isStreaming } = routePermissionOf(method, routeOf(request))

@@ -14,8 +14,8 @@ export class IncomingRequest extends IncomingMessage {
   #joined: Buffer[] | undefined
 
   override push(input: Buffer | null): boolean {
-    // Copy a chunk that is a view into a larger buffer, which may be reused. Node already copies each chunk, but does
-    // not guarantee it.
+    // Copy a chunk that is a view into a larger buffer, because that buffer may be reused. This is a precaution: Node
+    // passes a fresh copy of each chunk, but does not guarantee that.
     const chunk = input !== null && input.length < input.buffer.byteLength ? Buffer.from(input) : input
     if (chunk === null) this.#pushJoined()
     else if (this.#joined !== undefined || (!this.readableFlowing && ++this.#unreadChunks > unreadChunksMax)) {

@@ -27,8 +27,8 @@ export class Logins {
   constructor(users: Users, password: string | undefined) {
     this.#users = users
     this.#isPassword = password === undefined ? undefined : passwordChecker(password)
-    // Clear the cache even when a user is only added, because headers with the new user's name were cached as logins of
-    // `default`.
+    // Clear the header cache on every change to the users, even an addition. A header with an unknown user name logs in
+    // as `default`, so its cached login is wrong once a user with that name exists.
     users.listeners.add(() => this.#headerCache.clear())
   }
 

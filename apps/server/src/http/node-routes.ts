@@ -18,7 +18,8 @@ const dataFreeRoutes =
 
 /**
  * Checks that the node may serve this route.
- * @throws RequestError if the node refuses clients and the route is not in `dataFreeRoutes`
+ * @throws RequestError if the node is refusing all clients (see `NodeProbes.refusal`), unless the route is one of
+ * `dataFreeRoutes`
  */
 export function checkCanServe(probes: NodeProbes, route: string): void {
   const refusal = probes.refusal()

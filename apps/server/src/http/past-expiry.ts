@@ -1,6 +1,9 @@
 import { countText } from '../number-text.js'
 
-/** September 2001, in milliseconds since the epoch. A timestamp in seconds stays below this value for 30,000 years. */
+/**
+ * An expiry below this value (September 2001, in milliseconds since the epoch) was probably given in seconds by
+ * mistake. Timestamps in seconds stay below it for 30,000 years.
+ */
 const longAgoMs = 1e12
 
 /** Whether an expiry is so far in the past that it was probably given in seconds. 0 means no expiry. */

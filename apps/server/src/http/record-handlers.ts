@@ -142,8 +142,8 @@ function readDelete(headers: IncomingHttpHeaders, key: Buffer, body: Buffer | un
 }
 
 /**
- * Adds the conditions in the headers to those in the body. Rejects a context header that conflicts with the body's
- * context, because the router uses the header if it is present.
+ * Adds the conditions from `If-Match` and `If-None-Match` to those in the body. Throws if a header and the body give
+ * different causal contexts, because the router would silently use the header's.
  */
 function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation {
   const context = headers[contextHeader] as string | undefined

@@ -14,8 +14,8 @@ const text = fc.oneof(
   fc.string({ unit: fc.constantFrom(...'aaaa !#[]"\\\n\r\x00\x7f\x1fé\ufffd'), maxLength: 9 }),
 )
 /**
- * Repeat counts for the text. The longest values exceed the writer's slice size, and a few of them together exceed its
- * chunk size.
+ * How often to repeat the generated text. The longest values exceed `JsonWriter`'s `sliceBytes`, so they are written in
+ * pieces, and a few of them together overflow its output buffer.
  */
 const times = fc.constantFrom(...Array<number>(20).fill(1), 7, 200, 9000)
 const repeated = fc.tuple(text, times).map(([each, count]) => each.repeat(count))

@@ -99,9 +99,9 @@ function writeSiblings(
 }
 
 /**
- * How much of a record to write. For a collection, `values` writes only the type and size from its root record.
- * `members` instead writes the JSON that `readWithMembers` has put in the value. For other records, the two are the
- * same.
+ * How much of a record to write. `values` and `members` differ only for a collection, such as a hash or a list.
+ * `values` writes only its type and size. `members` writes the JSON with its contents, which `readWithMembers` has put
+ * in the record's value.
  */
 type Detail = 'keys' | 'values' | 'members'
 
@@ -123,7 +123,8 @@ function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void
   }
   writeNumber(json, ',"version":', entry.version)
   writeTimes(json, entry)
-  // Omit the causal context if only keys were requested, because only a client that has seen the values may use it.
+  // Omit the causal context if only keys were requested. A write with that context replaces the current values, so only
+  // a client that has seen those values may have it.
   if (detail !== 'keys') writeSiblings(json, entry.context, entry.siblings)
   json.ascii('}')
 }
@@ -215,14 +216,15 @@ export const pageLines = (entries: readonly BucketEntry[], withValues: boolean):
 function writeLineMembers(json: JsonWriter, entry: BucketEntry): void {
   const type = collectionTypeOf(entry.tag)
   if (type !== undefined) {
-    // A collection's members are not in this record. An export fetches them with Redis commands.
+    // Write only a collection's type and expiry. Its members are stored in other records, and an export fetches them
+    // with Redis commands.
     json.ascii(`, "type": "${type}"`)
     if (entry.expiresAt !== 0) writeNumber(json, ', "expiresAt": ', entry.expiresAt)
     return
   }
   const { siblings } = entry
-  // Split the size limit for JSON-escaped text among the siblings, so that the exported line stays short enough to be
-  // imported.
+  // JSON escaping can make text much longer, so text above `escapeBudget` may be written as base64. All values of the
+  // key (its siblings) share one limit, so that the exported line stays short enough to be imported.
   const escapeBudget = siblings && responseBytesMax / 2 / (siblings.length + 1)
   writeLineValue(json, ', "value": ', entry, escapeBudget)
   if (siblings === undefined) return

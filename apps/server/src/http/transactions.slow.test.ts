@@ -217,8 +217,8 @@ describe.each(deployments)('transactions $where', ({ api }) => {
 
 describe('if one partition of a batch with atomic=false fails at once', () => {
   /**
-   * Writes a non-atomic batch in which the first partition's command is rejected. The second command runs after a
-   * delay, or fails with `outcome`.
+   * Writes a non-atomic batch to two partitions, of which the first rejects its part. The second partition's part runs
+   * after a delay, or fails with `outcome` if that is given.
    */
   async function writeWith(outcome?: 'uncertain') {
     const { ask, batch, node } = (await clusterApi())[0]!

@@ -138,10 +138,16 @@ function readType(scanner: JsonScanner, types: readonly OperationType[]): Operat
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
 const putBodyMembers = [...putMembers, 'context']
 const deleteBodyMembers = ['condition', 'context']
-/** Placeholder key that marks an operation as a sibling, which has no key or context of its own. */
+/**
+ * Passed to `readOperation` in place of a key when it parses a sibling (one concurrent value of a multi-master record).
+ * A sibling has no key or causal context of its own.
+ */
 const siblingKey = Buffer.alloc(0)
 export const operationMembers: readonly string[] = ['type', 'key', ...putMembers, 'context', 'siblings']
-/** Maximum number of siblings per record. Each of up to 15 replicas can independently accept 255. */
+/**
+ * Maximum number of concurrent values (siblings) per record. A record has up to 15 replicas, and each can accept 255
+ * siblings independently.
+ */
 const siblingsMax = 15 * 255
 /**
  * Maximum number of siblings per request: the bucket default of 16 for each of 10,000 operations. The limit exists
@@ -220,8 +226,9 @@ export function readOperation(
       'CASKADE_BAD_REQUEST',
       `expiresAt is in whole milliseconds since the epoch, 0 for never, not ${expiresAt}`,
     )
-  // Accept a top-level `expiresAt` if a sibling has an expiry too, because an export repeats the latest sibling's
-  // expiry there.
+  // With `siblings`, the expiry belongs to each sibling rather than to the record. The record's own `expiresAt` is
+  // still accepted if some sibling has an expiry, because an export writes the latest sibling's expiry in that field
+  // too.
   if (
     siblings !== undefined &&
     (ttlSeconds !== undefined || (expiresAt && siblings.every((each) => each.expiresAt + each.ttlMs === 0)))

@@ -82,8 +82,8 @@ export class CommandArguments {
   }
 
   /**
-   * Drops the reference to the received bytes, so that this object does not keep alive memory that no limit accounts
-   * for. With `isParsing`, the argument offsets of the partly parsed command are kept.
+   * Drops the reference to the receive buffer, which would otherwise stay in memory without counting towards any memory
+   * limit. With `isParsing`, the argument offsets of the partly parsed command are kept.
    */
   release(isParsing: boolean): void {
     this.bytes = empty

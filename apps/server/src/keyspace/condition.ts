@@ -109,8 +109,8 @@ function excludedVersions(ifNoneMatch: string): number[] {
 }
 
 /**
- * Whether a read's `If-None-Match` header matches this version. Foreign tags are tolerated, because a cache may send
- * tags of any origin.
+ * Whether a read's `If-None-Match` header matches this version. ETags that this server did not issue are ignored rather
+ * than rejected, because a cache may send ETags of any origin.
  */
 export const isNotModified = (ifNoneMatch: string, version: number): boolean =>
   ifNoneMatch.trim() === '*' || versionsOf(ifNoneMatch, 'If-None-Match').includes(version)

@@ -29,8 +29,9 @@ export interface DatabaseSize {
 }
 
 /**
- * Counts keys with `sortsAhead: false`. An ordinary scan makes the store sort later memtable writes as they arrive.
- * Clients and monitors poll sizes regularly, so an ordinary scan here would keep that extra sorting switched on.
+ * Counts keys without making later writes more expensive. After an ordinary scan, the store sorts new memtable writes
+ * as they arrive, which `sortsAhead: false` prevents. Clients and monitors poll sizes regularly, so ordinary scans
+ * would keep that sorting on permanently.
  */
 function* countWithoutSortingAhead(store: Store, range: ListRange): Steps<Required<DatabaseSize>> {
   const size = { keys: 0, expiring: { keys: 0, expirySum: 0 } }
@@ -93,8 +94,8 @@ function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[
 }
 
 /**
- * Whether the store may have a key with this prefix. Memtables are sorted on demand, and this probe skips sorting those
- * that have no records in the prefix's key space.
+ * Whether the store may have a key with this prefix. A scan normally sorts the memtables first. This probe skips that
+ * for memtables that have no records in the region of keys to which the prefix belongs.
  */
 function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
@@ -106,8 +107,8 @@ function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
 }
 
 /**
- * Whether a database other than 0 may have keys. If those databases are unused, the check avoids the cost of sorting a
- * memtable.
+ * Whether a Redis database other than 0 may have keys. If those databases are unused, the check is cheap, because it
+ * does not have to sort a memtable as a scan would.
  */
 export function* mayHaveDatabases(store: Store): Steps<boolean> {
   for (const prefix of databasePrefixes.slice(1)) if (yield* mayHavePrefix(store, prefix)) return true
@@ -141,8 +142,8 @@ function* countedSizes(store: Store, keysEstimate: number, limit: number): Steps
 }
 
 /**
- * Estimates the database sizes of an unordered store. It lists keys in hash order, so the first keys are a random
- * sample.
+ * Estimates the key count of each database in an unordered store. Such a store lists keys in hash order, so its first
+ * `limit` keys are a random sample.
  */
 function* sampledSizes(store: Store, keysEstimate: number, limit: number): Steps<DatabaseSize[]> {
   const { entries } = yield* listPage(store, { keysOnly: true, limit })

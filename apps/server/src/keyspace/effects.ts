@@ -23,7 +23,8 @@ export class Effects {
   #depth = 0
 
   /**
-   * Runs the effect immediately, or defers it during a `hold`. Throws if the deferred effects exceed `heldBytesMax`.
+   * Runs a side effect, such as publishing a message. Between calls of `hold` and `release`, the effect is queued
+   * instead. Throws if the queued effects exceed `heldBytesMax`.
    */
   add(effect: () => void, bytes = 0): void {
     if (this.#depth === 0) {

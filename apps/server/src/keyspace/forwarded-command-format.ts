@@ -130,7 +130,10 @@ export function encodeArguments(
 export const isRedisCommand = ({ bytes, start, end }: EncodedCommand): boolean =>
   start < end && (bytes[start] === commandKind.redis2 || bytes[start] === commandKind.redis3)
 
-/** Cache for `readRedisCommand`: the most recently decoded view, and a Buffer over its entire ArrayBuffer. */
+/**
+ * The byte array that `readRedisCommand` decoded last, and a Buffer over its entire ArrayBuffer. They are cached so
+ * that the next command in the same memory needs no new Buffer.
+ */
 let source: Uint8Array | undefined
 let sourceOffset = 0
 let memory: ArrayBufferLike | undefined
@@ -141,7 +144,8 @@ let memoryBuffer = Buffer.alloc(0) as Buffer
  * command's database byte.
  */
 export function readRedisCommand(bytes: Uint8Array, args: CommandArguments, at = 0): number {
-  // The commands of one message share an ArrayBuffer, so they need only one Buffer and can be prefetched together.
+  // Commands that arrive in one peer message share an ArrayBuffer. Reuse one Buffer for all of them, which also lets
+  // the store prefetch their keys together.
   if (bytes !== source) {
     const { buffer } = bytes
     if (buffer !== memory) memoryBuffer = Buffer.from(buffer)
@@ -260,7 +264,8 @@ export function decodeReplies(reply: Uint8Array): Uint8Array[] | undefined {
   return replies
 }
 
-// Format of commands with an idempotency token: a reusable slot (`lane`) and a counter (`serial`)
+// Format of commands with an idempotency token. A token is an id that a client reuses (`lane`), plus a counter that
+// distinguishes the commands sent under that id (`serial`).
 
 export interface LaneToken {
   readonly lane: Uint8Array
@@ -284,7 +289,8 @@ export function decodeLaneCommand(bytes: Uint8Array): LaneToken & { readonly com
   return { lane: reader.shortBytes(), serial: reader.varint(), command: reader.bytes(reader.remaining) }
 }
 
-// Format of the barrier command that checks whether a leader has adopted a new topology, as in bucket changes
+// Format of the barrier command, which asks whether a leader has adopted a new topology, such as one with changed
+// buckets
 
 /**
  * Encodes a barrier command, which changes no record. The reply is one byte: 1 if the leader's topology has reached

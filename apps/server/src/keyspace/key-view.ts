@@ -180,8 +180,8 @@ class KeyView implements PartitionStore {
     try {
       return this.store.borrow(source, start, end) === undefined
     } catch {
-      // The read failed, because the record is corrupt or the running transaction has not fetched it from its
-      // partition. That must not make the caller's write fail, so assume that the record exists.
+      // `borrow` throws if the record is corrupt, or if the running transaction has not fetched it from its partition.
+      // This existence check must not make the caller's write fail, so assume that the record exists.
       return false
     }
   }
@@ -222,8 +222,8 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
 }
 
 /**
- * Returns the store to use for the internal B-tree pages of collections, which have no database prefix, bucket or
- * keyspace events. Only the counting of written bytes is kept.
+ * Returns the store through which collections access their internal B-tree pages. Pages get no database prefix, bucket
+ * settings or keyspace events, so those features of `store` are removed. Written bytes are still counted.
  */
 export function hiddenViewOf(store: CommandStore): CommandStore {
   if (!(store instanceof KeyView)) return store

@@ -77,8 +77,8 @@ export interface OperationsOutcome {
 const transactionBytesMax = 11 * 1024 * 1024
 
 /**
- * Like `readVerified`, but may skip rechecking checksums that were verified earlier. The records must therefore only be
- * sent to a client, never stored again.
+ * Reads records like `readVerified`, but may skip checksums that were verified earlier. Corruption since then would go
+ * unnoticed, so the records must only be sent to a client, and never be stored again.
  */
 export const readRecords: typeof readVerified = (store, keys, bytesMax) =>
   withPlainReads(true, () => readVerified(store, keys, bytesMax))
@@ -177,8 +177,8 @@ export const versionIn = (store: RecordView, key: Uint8Array, start = 0, end: nu
   versionOf(store.borrow(key, start, end))
 
 /**
- * Returns the version that WATCH compares in the local store. For a missing key, this is a negative number that changes
- * with each put.
+ * Returns the version that WATCH compares in the local store. For a missing key, it is a negative number that changes
+ * whenever that key is written, so WATCH also detects a key that was created and deleted again.
  */
 export const watchedVersionIn = (store: Store, key: Uint8Array): number => versionIn(store, key) || -store.putMark(key)
 
@@ -243,9 +243,9 @@ export function runOperations(
   const failed = failedConditions(store, list)
   if (failed !== undefined) return { failed, version: 0, records: [] }
   const records = readAll(store, operations)
-  // Deleting a missing record is skipped only if it is the request's sole operation and there is no idempotency token.
-  // Other requests may run as transactions, which do not fetch a deleted key's record from another partition, and so
-  // cannot tell whether it is missing.
+  // Skip the deletion of a missing record only in a request with one operation and no idempotency token. Any other
+  // request may run as a transaction. A transaction does not fetch the records that it deletes from other partitions,
+  // so it cannot tell whether they exist.
   const apply = () => applyWrites(store, list, now, operations.length === 1 && !hasToken)
   return { failed: [], version: writeCount(operations) > 1 ? store.atomic(apply) : apply(), records }
 }
@@ -280,7 +280,8 @@ export const unobserved: Observe = (store, run) => run(store)
  */
 export function runRecordCommand(store: PartitionStore, command: Uint8Array, observe = unobserved): Uint8Array {
   try {
-    // If keys must be loaded from disk, the command is postponed and this empty reply is ignored.
+    // If records must first be read from disk, the command runs again once they are loaded, and this empty reply is
+    // ignored.
     if (store.loader !== undefined && loadEncoded(store.loader, command) !== undefined) return new Uint8Array()
     return observe(store, (view) => runEncoded(view, command, store.nowMs))
   } catch (error) {

@@ -62,8 +62,8 @@ export function encodePathKey(target: string, keyed = true): string {
   const query = url.indexOf('?')
   const path = query === -1 ? url : url.slice(0, query)
   const search = query === -1 ? '' : url.slice(query)
-  // Only paths with a key may use percent-encoding. Any other encoded path could decode to a route that needs no
-  // password.
+  // Reject percent-encoding in a path that has no key, by rewriting it to a path without a route. The HTTP router could
+  // otherwise decode it into a route that needs no password.
   const prefix = keyed ? keyPrefix.exec(path)?.[0] : undefined
   if (prefix === undefined) return path.includes('%') ? noPath : url
   if (/%(?![0-9a-f]{2})/i.test(path)) return url

@@ -121,8 +121,9 @@ export class ConnectionOutput implements ReplySender {
     const { counters } = this.#node
     counters.writes++
     counters.bytesSent += out.length
-    // Batch the replies until the end of the event loop turn only if the socket is idle. A TLS socket may have some
-    // queued bytes, because it reports a write as done only in a later turn, often after the next command has arrived.
+    // Delay the replies until the end of the event loop turn, to send them in a batch, but only if the socket is idle.
+    // A TLS socket counts as idle with up to `flushBytes` queued, because it reports a write as done only in a later
+    // turn, often after the next command has arrived.
     if (this.#socket.writableLength <= (this.#session.isTls ? flushBytes : 0)) {
       if (turn.add(this, out)) {
         this.#waitsForTurn = true

@@ -22,7 +22,7 @@ async function withoutMajority(requestTimeoutMs: number) {
 }
 
 test.each([
-  // PING waits for the reply before it.
+  // A PING runs only once the INCR before it has its reply.
   [['INCR a', 'PING']],
   [['MULTI', 'INCR a', 'INCR b', 'EXEC']],
 ])('a pipeline that repeats %j waits for one timeout, and its rest is refused', async (commands) => {
@@ -55,7 +55,7 @@ test('commands that are refused at once do not make those behind them count as o
   vi.spyOn(of.server.partitions!.node.strong!, 'works').mockReturnValue(true)
   const failedUnread = vi.spyOn(Arrivals.prototype, 'failedUnread')
   onTestFinished(() => failedUnread.mockRestore())
-  // Each PING waits for the reply before it.
+  // Each PING runs only once the SET before it has its reply.
   of.raw.send(Buffer.from(`SET a ${'x'.repeat(1000)}\r\nPING\r\n`.repeat(500)))
   await of.read(1000)
   expect(failedUnread.mock.calls.length).toBeLessThan(10)
@@ -78,7 +78,8 @@ test('a command that waits behind another one has its own deadline, whatever arr
     await delay(600)
   }
   await of.read(1)
-  // The second INCR gets only the rest of its timeout, and the third does not delay the second's reply.
+  // The second INCR's timeout has been running since it arrived, so less than the full 3000 ms is left. The third INCR
+  // has not started, so it cannot delay the second one's reply.
   expect(of.timeouts()).toHaveLength(2)
   expect(of.timeouts()[1]).toBeLessThan(2500)
   expect(await of.read(2)).toHaveLength(2)
@@ -89,7 +90,7 @@ test('a command whose bytes arrive in parts behind a waiting one runs once', asy
   const other = await redisClient(of.server)
   for (const part of ['INCR a\r\n*2\r\n$4\r\nEC', 'HO\r\n$1\r\nx\r\nECHO', ' y\r\n']) {
     of.raw.send(Buffer.from(part))
-    // Once the node replies to this PING, it has also read the part just sent.
+    // The node's reply to this PING, on another connection, shows that it has also read the bytes sent above.
     await other.last('PING')
   }
   expect((await of.read(3)).slice(1)).toEqual(['x', 'y'])
@@ -100,7 +101,7 @@ test('a pipeline that is longer than what the node reads ahead waits for one tim
   await using of = await withoutMajority(600)
   of.raw.send(Buffer.from(`SET a ${'x'.repeat(1000)}\r\n`.repeat(1000)))
   expect((await of.read(1000)).at(-1)).toMatch(/^-TRYAGAIN /)
-  // Only the first commands are submitted before any reply has come.
+  // Only the first four commands get a full timeout, because a connection starts with at most four commands in flight.
   expect(of.timeouts().filter((ms) => ms > 300)).toHaveLength(4)
 })
 

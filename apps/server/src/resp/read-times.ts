@@ -4,7 +4,10 @@ const readsMax = 1024
 /** Tracks when the bytes in a connection's receive buffer were read from the socket, for the latency metrics. */
 export class ReadTimes {
   #oldestMs = 0
-  /** The socket reads that happened while earlier commands were waiting. `#laterBytes` is their total size. */
+  /**
+   * Time and size of each socket read that happened while earlier commands were still unanswered. `#laterBytes` is the
+   * total size of these reads.
+   */
   readonly #later: { readonly atMs: number; bytes: number }[] = []
   #laterBytes = 0
 

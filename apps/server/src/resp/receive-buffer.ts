@@ -10,7 +10,7 @@ const empty = Buffer.alloc(0)
 export class ReceiveBuffer {
   bytes: Buffer = empty
   end = 0
-  /** Size of the connection's own buffer, or 0 if `bytes` is a received chunk. */
+  /** Size of the connection's own buffer, or 0 if it has none and `bytes` is the buffer that the socket read into. */
   capacity = 0
 
   add(chunk: Buffer, length: number, parser: RespParser): void {

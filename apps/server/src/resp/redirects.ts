@@ -12,7 +12,10 @@ const holdMs = 5
  * fetch the entire slot map.
  */
 const pauseMs = 1000
-/** TCP does not split a pipeline into segments shorter than this, so a shorter chunk has no continuation. */
+/**
+ * TCP does not split data into segments shorter than this. A shorter socket read therefore cannot be the first part of
+ * a longer pipeline.
+ */
 const segmentBytesMin = 500
 
 /**
@@ -23,12 +26,15 @@ const segmentBytesMin = 500
  * not resend part of a pipeline. A connection gets at most one MOVED per topology epoch.
  */
 export class Redirects implements Redirector {
-  /** The length of the command that is being submitted. */
+  /** The length in bytes of the command that the connection is currently routing to a partition. */
   commandBytes = 0
   readonly #session: Session
   readonly #received: ReceiveBuffer
   #chunkBytes = 0
-  /** Whether the latest chunk arrived on an idle connection, and is not the continuation of an earlier chunk. */
+  /**
+   * Whether the latest socket read came when all earlier commands had been answered, and cannot be the rest of a
+   * pipeline that began in the previous read.
+   */
   #isChunkIsolated = false
   #movedInEpoch = 0
   #nextAtMs = 0
@@ -59,8 +65,8 @@ export class Redirects implements Redirector {
   }
 
   /**
-   * Holds a read briefly, and then replies MOVED. If a command with the same key has arrived meanwhile, submits the
-   * read after all, using its encoded form `forwarded`.
+   * Delays a read command briefly, and then replies MOVED. If another command with the same key has arrived meanwhile,
+   * the read is sent to its partition instead, in its encoded form `forwarded`.
    */
   hold(args: CommandArguments, keyAt: number, partition: number, forwarded: Uint8Array, replies: ReplySlots): void {
     const { node } = this.#session
@@ -78,8 +84,8 @@ export class Redirects implements Redirector {
       const { host, port } = endpointOf(target, this.#session)
       replies.answered(replySlot, 'ok', Buffer.from(`-MOVED ${slotOfKey(key, 0, key.length)} ${host}:${port}\r\n`), 0)
     }
-    // Decide in an immediate after the timer: the event loop reads sockets between the two, so `decide` sees any
-    // commands that have arrived meanwhile.
+    // After the timer, also wait for `setImmediate` (`soon`). The event loop reads sockets between the two, so `decide`
+    // sees any commands that have arrived meanwhile.
     const { runtime } = this.#session.node.router
     runtime.after(holdMs, () => runtime.soon(decide))
   }

@@ -22,7 +22,8 @@ const members = Array.from({ length: 200 }, (_, i) => `${i}`.padEnd(600, 'x')).j
 const manyKeys = Array.from({ length: 150 }, (_, i) => `key${i}`).join(' ')
 
 beforeAll(async () => {
-  // Lower the leader's work budget, so that reading the whole list is offloaded to the worker thread.
+  // Lower the number of B-tree pages that a command may use at the leader, so that reading the whole list is offloaded
+  // to the worker thread.
   vi.stubEnv('CASKADE_TEST_LEADER_PAGES', '100')
   cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
   vi.unstubAllEnvs()
@@ -111,7 +112,8 @@ async function observe(node: Node) {
 const pair = ['HSET {a}hash x 1', 'HSET {a}hash y 1']
 const large = "EVAL redis.call('lrange',KEYS[1],0,-1)"
 
-// Fault injection for the execution paths on which invalid arguments cannot make a command fail.
+// Some ways of executing a command cannot be made to fail with invalid arguments, so these mocks inject a failure
+// instead.
 const failAllParts = () =>
   vi
     .spyOn(StrongRoute.prototype, 'submit')
@@ -124,8 +126,8 @@ const failRead = () =>
   })
 
 /**
- * The execution paths to test. `via` is a method that only this path calls; the delay is added there, outside the
- * command's handler.
+ * The ways of executing a command that are tested. `via` names a method that only this way calls. The test slows that
+ * method down, so that the delay is outside the command's handler.
  */
 const routes = [
   { route: 'standalone', at: standalone, good: ['INCR a'], bad: 'INCR {a}list' },
@@ -225,7 +227,8 @@ test.each(routes)(
     expect(await slowLog()).toEqual([])
 
     const delayed = via === undefined ? delay(node.store, 'durable') : delay(via[0].prototype, via[1])
-    // Retry, because commands take another execution path while a leader renews its lease.
+    // Retry until the delayed method is called. While a leader renews its lease, commands are executed in another way
+    // that skips the method.
     await vi.waitFor(async () => {
       await reset()
       await client.all(...good)
@@ -318,7 +321,8 @@ test('after a wait, the slow log has the right arguments of long, split and secr
   const node = await standalone()
   const { client, admin, delay } = await observe(node)
   const spy = delay(node.store, 'durable')
-  // The incomplete command at the end overwrites the receive buffer.
+  // The incomplete ECHO overwrites the SET in the receive buffer, so the slow log must use its own copy of the SET's
+  // arguments.
   client.raw.send(
     Buffer.concat([encodeCommand(['SET', 'long', 'v'.repeat(300_000)]), Buffer.from('ECHO the-rest-comes-later')]),
   )

@@ -20,27 +20,36 @@ const numberAt = 0
 /** Column for the time at which the command was read from the socket. */
 const arrivedAt = 1
 /**
- * Column for the command's start time. NaN if the command was rejected or blocks at the client's request, so that the
- * slow log ignores its waiting time.
+ * Column for the command's start time. It is NaN if the slow log must ignore how long the command waited: for a
+ * rejected command, and for a blocking one such as BLPOP.
  */
 const startedAt = 2
-/** Column for the command's slot in `PartitionReplies`, or -1. */
+/**
+ * Column for the position of the command's reply in the connection's reorder buffer (`PartitionReplies`), or -1 if it
+ * has none.
+ */
 const slotAt = 3
-/** Column for the command's offset in the receive buffer, and later in `#copy`. */
+/**
+ * Column for the offset of the command's bytes: in the receive buffer at first, and in `#copy` once they have been
+ * copied for the slow log.
+ */
 const positionAt = 4
-/** Column for the number of consecutive reads with the same command name that share the row: see `tryRepeat`. */
+/**
+ * Column for the number of calls that the row stands for. Consecutive calls of the same read command, such as GET, can
+ * share a row: see `tryRepeat`.
+ */
 const repeatCountAt = 5
 const rowLength = 6
 const noRows = new Float64Array()
 
 /**
- * If the commands that await replies are longer than this on average, the slow log's copy keeps only their shortened
- * arguments.
+ * Commands that await their replies are copied, in case the slow log needs them later. If their average size exceeds
+ * this, only their truncated arguments are copied.
  */
 const averageBytesMax = 4096
 /**
- * If the commands that await replies are longer than this in total, the slow log's copy keeps only their shortened
- * arguments.
+ * Commands that await their replies are copied, in case the slow log needs them later. If their total size exceeds
+ * this, only their truncated arguments are copied.
  */
 const copyBytesMax = 256 << 10
 
@@ -61,35 +70,51 @@ export class ReplyMeter {
   readonly #out: ReplyWriter
   #rows = noRows
   /**
-   * Number of rows, which track the commands with unsent replies. The first `#answered` rows have their reply, and the
-   * first `#written` rows may send it.
+   * Number of rows in `#rows`, which describe the commands whose replies have not been sent yet. The first `#answered`
+   * rows have a reply, and the replies of the first `#written` rows need no further fsync.
    */
   #count = 0
   #answered = 0
   #written = 0
-  /** Number of leading rows whose commands have been copied out of the receive buffer for the slow log. */
+  /**
+   * Number of entries at the start of `#rows` whose commands have been copied out of the receive buffer for the slow
+   * log.
+   */
   #copied = 0
-  /** A copy of the waiting commands' received bytes, for the slow log. */
+  /**
+   * The raw bytes of commands whose replies are pending, copied out of the receive buffer in case the slow log needs
+   * them.
+   */
   #copy: ByteWriter | undefined
-  /** The shortened arguments, for the slow log, of each tracked command that was not copied in full to `#copy`. */
+  /**
+   * Truncated arguments for the slow log, for each command with a pending reply whose bytes were not copied in full to
+   * `#copy`.
+   */
   readonly #shortened: (string[] | undefined)[] = []
   /**
-   * The slow log entry of each tracked command, if any. If the command waits again later, the entry's duration is
-   * increased.
+   * The slow log entry, if any, of each command whose reply has not been sent yet. If the command waits further, as for
+   * an fsync, the entry's duration is increased.
    */
   readonly #logged: (SlowEntry | undefined)[] = []
   /**
-   * Number of commands without a reply that `failedAt` has already searched, so that its next search resumes after
-   * them.
+   * `failedAt` searches the unanswered commands for the one that failed. This is how many it has already passed, so
+   * that its next search resumes after them.
    */
   #searched = 0
   /**
-   * The `number` of the latest tracked command, if `tryRepeat` may count further calls in the same row. Otherwise -1.
+   * The command table number of the latest command, if `tryRepeat` may record further calls of it by only incrementing
+   * a counter. Otherwise -1.
    */
   #repeatable = -1
-  /** End offset of the last tracked command in the receive buffer, or 0 if no tracked command refers to that buffer. */
+  /**
+   * Offset in the receive buffer at which the latest command with an unsent reply ends, or 0 if no such command refers
+   * to that buffer.
+   */
   #end = 0
-  /** Time at which the next command first tried to run, if it was postponed. */
+  /**
+   * Time of the next command's first attempt, if that attempt could not run and will be retried, as after a read from
+   * disk.
+   */
   #postponedMs: number | undefined
   /** Errors inside the reply of the running EXEC. They are counted unless the EXEC is rolled back. */
   #execErrors: [command: number, code: string][] | undefined
@@ -102,8 +127,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Starts tracking command `index` of the pipelined batch, which has used the event loop from `startedMs` to
-   * `endedMs`.
+   * Starts measuring command `index` of the pipelined batch, until its reply is sent. `startedMs` and `endedMs` enclose
+   * its synchronous execution.
    */
   add(batch: CommandBatch, index: number, command: Command, startedMs: number, endedMs: number, slot = -1): void {
     const postponedMs = this.#postponedMs
@@ -120,8 +145,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Fast path for a command that was neither slow nor an error. If the previous command was a read with the same name,
-   * counts this one together with it and returns true.
+   * Fast path for recording a command that was neither slow nor an error. If it repeats the previous read command, such
+   * as GET after GET, this only increments that command's repeat count and returns true.
    */
   tryRepeat({ number }: Command): boolean {
     if (number !== this.#repeatable) return false
@@ -131,8 +156,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Counts a command that MULTI has queued. Its latency is recorded with the EXEC, because the quick `QUEUED` reply
-   * would hide slow transactions.
+   * Counts a command that MULTI has queued. Its latency is recorded only with the EXEC. Recording the immediate
+   * `QUEUED` reply would make the commands of slow transactions look fast.
    */
   queued(): void {
     this.#node.counters.commands++
@@ -175,19 +200,28 @@ export class ReplyMeter {
     return this.#rows[rowLength * row + numberAt]!
   }
 
-  /** Records that the next command was postponed, so that its duration counts from when it first tried to run. */
+  /**
+   * Records that the next command could not run yet and will be retried. Its duration then counts from this first
+   * attempt.
+   */
   postponed(startedMs: number): void {
     this.#postponedMs ??= startedMs
     this.#repeatable = -1
     this.#execErrors = undefined
   }
 
-  /** Marks the last command as blocking at the client's request, so that the slow log ignores its wait. */
+  /**
+   * Marks the most recently added command as a blocking one, such as BLPOP, so that the slow log ignores its waiting
+   * time.
+   */
   markBlocking(): void {
     this.#rows[rowLength * (this.#count - 1) + startedAt] = Number.NaN
   }
 
-  /** Records the slow log entry and the error of a command inside an EXEC: see `SessionLink.ranInExec`. */
+  /**
+   * Called for each command that an EXEC has run (see `SessionLink.ranInExec`). Adds the command to the slow log if it
+   * was slow, and remembers any error reply for the error statistics.
+   */
   ranInExec({ command, args }: QueuedCommand, replyStart: number, runMs: number | undefined): void {
     if (runMs !== undefined && this.#node.slowLog.isSlow(runMs) && isLogged(command, false))
       this.#log(command, shownArguments(command, args), 0, runMs)
@@ -227,8 +261,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Counts all commands with unwritten replies as `UNCERTAIN`. Call when the node closes the connection instead of
-   * replying, for example after a failed fsync.
+   * Counts an `UNCERTAIN` error for each command whose reply is still missing or waits for an fsync. Call when the node
+   * closes the connection instead of replying, for example after a failed fsync.
    */
   failUnwritten(): void {
     for (let row = this.#written; row < this.#count; row++)
@@ -242,7 +276,8 @@ export class ReplyMeter {
   }
 
   /**
-   * Copies the commands that are still waiting, for the slow log. Call before `bytes`, their receive buffer, is reused.
+   * Copies the commands whose replies are pending, because the slow log may need their arguments later. Call before
+   * `bytes`, their receive buffer, is reused.
    */
   copyArguments(bytes: Buffer): void {
     const end = this.#end
@@ -268,14 +303,14 @@ export class ReplyMeter {
     }
   }
 
-  /** Records that all tracked commands have their replies, without checking their waiting time for the slow log. */
+  /** Records that every command added so far has its reply. Unlike `answeredAt`, it adds nothing to the slow log. */
   answered(): void {
     this.#answered = this.#count
   }
 
   /**
-   * Records that all tracked commands have their replies after a wait that ended at `nowMs`, and adds the slow ones to
-   * the slow log.
+   * Records that every command added so far has its reply, after a wait that ended at `nowMs`. Commands that were slow,
+   * including this wait, are added to the slow log.
    */
   answeredAt(nowMs: number): void {
     this.#searched = 0
@@ -283,7 +318,10 @@ export class ReplyMeter {
     this.answered()
   }
 
-  /** Logs the answered commands that were slow, including their wait for an fsync. */
+  /**
+   * Call after an fsync that replies have waited for. Adds their commands to the slow log if they were slow, including
+   * this wait.
+   */
   synced(): void {
     this.#logWaits(this.#written, this.#answered, this.#node.monotonic())
   }
@@ -317,15 +355,15 @@ export class ReplyMeter {
     return node.slowLog.add(args, ms, node.clock(), link.address, name)
   }
 
-  /** Records that the existing replies may now be sent, because they need no further fsync. */
+  /** Marks all replies produced so far as ready to send, because they need no further fsync. */
   written(): void {
     this.#written = this.#answered
     this.#repeatable = -1
   }
 
   /**
-   * Records the latency of the commands whose replies were ready to send, and stops tracking them. Call when those
-   * replies are passed to the socket.
+   * Call when the replies that `written` marked as ready are passed to the socket. Records the latency of their
+   * commands, and forgets those commands.
    */
   sent(): void {
     const written = this.#written
@@ -371,8 +409,9 @@ export class ReplyMeter {
 }
 
 /**
- * Whether the slow log may record this command. As in Redis, it records the commands inside an EXEC instead of the
- * EXEC, unless the EXEC has waited: a wait belongs to none of its commands.
+ * Whether the slow log may record this command. As in Redis, it records the commands inside an EXEC rather than the
+ * EXEC itself. The exception is an EXEC that had to wait, as for an fsync, because that time belongs to none of its
+ * commands.
  */
 const isLogged = ({ name, flagNames }: Command, hasWaited: boolean): boolean =>
   name === 'exec' ? hasWaited : !flagNames.includes('skip_slowlog')

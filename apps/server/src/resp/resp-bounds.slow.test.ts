@@ -257,7 +257,8 @@ describe('memory is bounded', () => {
       await other.call('PING')
       turns++
     }
-    // At most 1024 commands run in a row, and a PING takes a few event loop turns.
+    // The busy connection yields after at most 1024 commands, so PINGs must get through in between. The factor 20
+    // allows for each PING taking several event loop turns.
     expect(turns).toBeGreaterThan(commands / 1024 / 20)
     expect(await busy.replies(commands)).toHaveLength(commands)
   })

@@ -20,11 +20,14 @@ import { RespParser } from './resp-parser.js'
 
 /** Maximum number of commands that one connection runs before it yields to other connections. */
 const commandsInARowMax = 1024
-/** Number of bytes of further commands that a waiting connection buffers before it pauses its socket. */
+/**
+ * While a connection cannot run its next command, it buffers up to this many received bytes, and then pauses its
+ * socket.
+ */
 const receivedAheadMax = 64 * 1024
-/** Approximate memory limit per connection for submitted commands and their replies. */
+/** Approximate memory limit per connection for the commands in flight to partition leaders, and for their replies. */
 const submittedBytesMax = 8 * 1024 * 1024
-/** Delay before a postponed command runs again. */
+/** Delay before retrying a command that could not run yet. */
 const postponedMs = 5
 /** How long the client may keep sending after an oversized argument was rejected, before the socket is destroyed. */
 const lingerMs = 10_000
@@ -65,8 +68,8 @@ export class RespConnection implements SessionLink {
   #authenticatedAt: number
   #receivedCounted = 0
   /**
-   * Size of the longest CASKADE.LOAD argument that exceeded the value limit. The query buffer limit is raised by this
-   * much.
+   * Size of the longest CASKADE.LOAD argument that exceeded the value size limit, as a restore may. The connection's
+   * query buffer limit is raised by this much, so that the command fits.
    */
   #loadedBytes = 0
   #waiting = false
@@ -75,7 +78,7 @@ export class RespConnection implements SessionLink {
   isClosing = false
   /** The monotonic time at which the incomplete command began to arrive, or 0 if there is none. */
   #frameSince = 0
-  /** The reorder buffer for the replies to submitted commands. Used only in a cluster. */
+  /** Puts the replies from partition leaders back into command order. Used only in a cluster. */
   #replies: PartitionReplies | undefined
   /** Maximum number of commands in flight. It starts small, until the size of their replies is known. */
   #submittedMax = 4
@@ -83,11 +86,14 @@ export class RespConnection implements SessionLink {
   #submittedAt = 0
   #submittedWrites = 0
   /**
-   * Whether to yield to other connections before the next commands. Set if all submitted commands were answered
-   * immediately and more are waiting.
+   * Whether to let other connections run before this one continues. Set if more commands are waiting and all earlier
+   * ones were answered synchronously, without waiting for the cluster.
    */
   #yields = false
-  /** Whether a command has had no response from its leader since the client last received all its replies. */
+  /**
+   * Whether a partition leader has failed to respond to a command. Cleared once all received commands have been
+   * answered.
+   */
   #hasLeaderTimedOut = false
   /** Whether the latest read filled the buffer, which means that more of a pipeline is probably coming. */
   #wasReadFull = false
@@ -225,12 +231,12 @@ export class RespConnection implements SessionLink {
     }
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
-    // A read that fills the buffer means that more bytes are ready. Unless this connection yields, they are read before
-    // those of other connections.
+    // A read that fills the buffer means that the socket has more bytes ready. Node would read those before serving
+    // other connections, unless this connection yields.
     this.#wasReadFull = length >= receiveBytes
     if (!this.#waiting) this.#process(this.#wasReadFull)
     else if (this.#received.end > receivedAheadMax) this.#socket.pause()
-    // Copy the remaining bytes out of the shared buffer, which the next connection will overwrite.
+    // All connections read into one buffer, so copy this connection's remaining bytes out of it before the next read.
     if (this.#received.end > 0 && this.#received.capacity === 0) this.#compact()
   }
 
@@ -339,7 +345,8 @@ export class RespConnection implements SessionLink {
     }
     this.#compact()
     const wait = this.#output.emit()
-    // Keep reading during an fsync or a write stall, so that new commands get their true arrival time.
+    // Keep reading the socket during an fsync or a write stall, so that new commands are timestamped when they arrive
+    // rather than after the wait.
     if (wait !== undefined) this.#waitWithoutPausing(wait)
     else if (moreIsReady && ran > 0) this.#wait(nextTurn())
   }
@@ -381,8 +388,8 @@ export class RespConnection implements SessionLink {
         const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
         const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
         if (grouped > 0 || (maySubmit && this.#submit(i, now))) {
-          // If this connection was closed for using too much memory, its replies in the shared `out` must not reach the
-          // next connection.
+          // This connection may just have been closed for using too much memory. If so, discard its replies, because
+          // all connections share the reply buffer `out`, and the next one would send them.
           if (this.#ended) return void out.clear()
           ran += Math.max(0, grouped - 1)
           i += Math.max(0, grouped - 1)
@@ -401,7 +408,8 @@ export class RespConnection implements SessionLink {
             this.#end()
             return
           }
-          // Keep this reply out of the reorder buffer: only replies to commands with keys wait for later replies.
+          // Let this reply be sent without waiting for later commands. Only the replies to commands with keys are held
+          // back in the reorder buffer.
           replies.heldFrom = out.length
         }
         const wait = out.length >= flushBytes ? this.#holdAndEmit() : undefined
@@ -409,7 +417,8 @@ export class RespConnection implements SessionLink {
         if (wait === undefined) continue
         parser.rewind(batch.ends[i]!)
         if (replies.count === 0) return void this.#wait(wait)
-        // Do not call `#wait`: the connection resumes when the pending replies arrive, and must not resume twice.
+        // Stop without calling `#wait`. The replies to the commands in flight will resume the connection, and `#wait`
+        // would resume it a second time.
         isStopped = true
         break
       }
@@ -427,17 +436,18 @@ export class RespConnection implements SessionLink {
     const wait = this.#holdAndEmit()
     const hasMore = isStopped || (moreIsReady && ran > 0)
     this.#yields = hasMore && replies.areComplete
-    // Wait without pausing the socket, because the client usually waits for the replies anyway.
+    // Wait for the commands in flight. Pausing the socket is unnecessary, because the client usually sends nothing more
+    // until it has their replies.
     if (replies.count > 0) this.#waiting = true
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
 
   /*
-   * Every command is started by one of the next methods, which report it to `ReplyMeter` for the latency and error
-   * statistics.
+   * Every command starts in one of the methods below. They report the command to `ReplyMeter`, for the latency and
+   * error statistics.
    */
 
-  /** Runs, queues or rejects command `index` of the batch. */
+  /** Runs command `index` of the parsed pipeline (`batch`), queues it for a MULTI transaction, or rejects it. */
   #dispatch(index: number, isInCluster: boolean): Promise<Reply> | undefined {
     const { session } = this
     const node = this.#node
@@ -500,7 +510,10 @@ export class RespConnection implements SessionLink {
     return count
   }
 
-  /** Tries to submit command `index` of the batch in a cluster, and returns whether it was submitted. */
+  /**
+   * In a cluster, tries to send command `index` of the parsed pipeline (`batch`) to its partition, without waiting for
+   * the reply. Returns whether it did.
+   */
   #submit(index: number, now: Now): boolean {
     const node = this.#node
     const replies = this.#replies!
@@ -544,8 +557,8 @@ export class RespConnection implements SessionLink {
   readonly #onComplete = (): void => queueMicrotask(() => this.#sendReplies())
 
   /**
-   * Once all submitted commands have their replies, sends these replies, adjusts `#submittedMax` and resumes the
-   * connection.
+   * Does nothing until all commands in flight to partitions have their replies. Then sends those replies to the client,
+   * adjusts the limit on commands in flight (`#submittedMax`), and resumes the connection.
    */
   #sendReplies(): void {
     const replies = this.#replies!
@@ -557,8 +570,8 @@ export class RespConnection implements SessionLink {
     const fitting = Math.max(1, Math.floor((submittedBytesMax * replies.count) / replies.bytes))
     // Raise the limit on commands in flight gradually, because a few short replies say little about the next thousand.
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
-    // Commands that are submitted together wait for each other. Limit them to an eighth of the request timeout, so that
-    // they do not time out in a busy cluster.
+    // Commands that are in flight together wait for each other. Allow only as many as would finish within an eighth of
+    // the request timeout at the measured rate, so that they do not time out in a busy cluster.
     const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / elapsedMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
@@ -569,7 +582,8 @@ export class RespConnection implements SessionLink {
     const pause = this.#submittedWrites > 0 ? this.#node.store.backpressure() : undefined
     wait = this.#output.emit() ?? wait
     if (wait !== undefined) this.#wait(wait)
-    // A write stall counts towards the latency of the next commands, but not towards their deadlines.
+    // Wait out the store's write stall, and then restart the timeouts of the buffered commands. The stall thus counts
+    // towards their latency, but not towards their deadlines.
     else if (pause !== undefined)
       this.#waitWithoutPausing(pause.then(() => this.#arrivals.answered(this.#node.monotonic())))
     else if (this.#yields) this.#wait(nextTurn())
@@ -577,7 +591,8 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Records the outcome of the submitted commands. Returns how long their responses took, or 0 if one got no response.
+   * Records the outcome of the commands that were sent to partition leaders. Returns how long their responses took, or
+   * 0 if any of the commands got no response.
    */
   #recordReplies(hasFailed: boolean, nowMs: number): number {
     if (hasFailed) {
@@ -589,16 +604,17 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Records that a command got no response from its leader, so that the commands behind it do not each wait for a full
-   * timeout.
+   * Records that a command got no response from its leader. The commands pipelined after it then get no fresh timeout,
+   * so that they do not each wait for a full one.
    */
   #recordNoReply(): void {
     const { partitions, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
     this.#hasLeaderTimedOut = true
-    // Once `hasTimedOutAgain` is set, commands are rejected immediately. Those rejections must not call `failedUnread`,
-    // which makes newly read commands share the expired deadline, or a busy client would never be served again.
+    // After a second timeout (`hasTimedOutAgain`), commands are rejected immediately, so skip `failedUnread` below. It
+    // makes newly read commands inherit the expired deadline. If every rejection renewed that, a busy client would
+    // never be served again.
     if (partitions === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
     const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
@@ -632,8 +648,8 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Restarts the clocks of the buffered commands. A pause that the client has caused counts towards neither their
-   * deadlines nor their latency.
+   * Treats the buffered commands as if they had just arrived. Call after a wait that the client requested, such as
+   * BLPOP or WAIT, so that the wait counts towards neither their deadlines nor their latency.
    */
   #endClientPause(): void {
     const nowMs = this.#node.monotonic()
@@ -655,7 +671,8 @@ export class RespConnection implements SessionLink {
     until.then(
       () => this.#resume(),
       (error: unknown) => {
-        // It is unknown whether the client's writes are durable, so no reply would be correct.
+        // Close the connection without replying. The client's writes may or may not be durable, so neither a success
+        // nor an error reply would be correct.
         const reason = error instanceof Error ? error.message : String(error)
         this.#node.onEvent('error', 'connection closed: its writes may not be durable', {
           client: this.address,
@@ -689,9 +706,9 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Whether to close the connection because this node is cut off from the majority. Sentinel clients rediscover the
-   * master only after a disconnect, so the node closes the connection once all received commands are answered. Cluster
-   * clients and the Caskade client are exempt, because they choose a node for each command.
+   * Whether to close the connection because this node is cut off from the majority. Sentinel clients look for a new
+   * master only after a disconnect, so the node disconnects once all received commands are answered. Redis Cluster
+   * clients and the Caskade client stay connected, because they choose a node for each command.
    */
   #shouldDisconnect(): boolean {
     const { isClusterClient, lastCommand, transaction } = this.session
@@ -709,7 +726,7 @@ export class RespConnection implements SessionLink {
 
   #compact(): void {
     const { bytes, end, capacity } = this.#received
-    // Compaction will overwrite the parsed commands, so copy those that the slow log may need.
+    // Compacting the receive buffer overwrites the parsed commands, so first copy those that the slow log may need.
     if (capacity !== 0 && this.#parser.frameStart < end) this.#meter.copyArguments(bytes)
     const moved = this.#received.compact(this.#parser)
     if (this.#received.end === 0) this.#frameSince = 0

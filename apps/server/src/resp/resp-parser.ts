@@ -184,8 +184,8 @@ export class RespParser {
       return this.#lineMissing(end, 'too big inline request')
     }
     const lineEnd = found > position && bytes[found - 1] === 13 ? found - 1 : found
-    // Redis checks this length only while the line is incomplete. Here the reply must not depend on how the bytes are
-    // split into chunks.
+    // Redis limits the line's length only while the line is incomplete. Check complete lines too, so that the reply
+    // does not depend on how the bytes are split across socket reads.
     if (found - position > lineBytesMax) return this.#protocolError('too big inline request')
     const words = splitInline(bytes.subarray(position, lineEnd))
     if (words === undefined) return this.#protocolError('unbalanced quotes in request')

@@ -90,7 +90,8 @@ describe('keys and limits', () => {
   test('a reply that does not fit any more undoes its EXEC', async () => {
     const { connect } = await start({ valueBytesMax: 100_000, limits: { outputBytesMax: 1 } })
     const client = await connect()
-    // The limit is 200,000 bytes. Not even the text of an error fits into the rest.
+    // The reply size limit is 200,000 bytes (twice `valueBytesMax`). These two values leave too little of it even for
+    // an error message.
     await client.call('SET', 'a', 'x'.repeat(99_980))
     await client.call('SET', 'b', 'x'.repeat(99_970))
     client.send('MULTI\r\nINCR n\r\nGET a\r\nGET b\r\nGET a\r\nEXEC\r\nGET n\r\n')

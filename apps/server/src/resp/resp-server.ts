@@ -125,7 +125,8 @@ export class RespServer {
     const limits: RespLimits = { ...defaultLimits, ...options.limits }
     limits.queryBytesMax = Math.max(limits.queryBytesMax, 2 * valueBytesMax)
     limits.outputBytesMax = Math.max(limits.outputBytesMax, 2 * valueBytesMax)
-    // With a lower limit, the socket would never emit 'drain'.
+    // Enforce a minimum for the soft output limit. Below it, a connection would wait for a 'drain' event that its
+    // socket never emits.
     limits.outputBytesSoft = Math.max(limits.outputBytesSoft, outputBytesSoftMin)
     const random = options.random ?? (() => router.runtime.random())
     const machineClock = options.clock ?? (() => router.runtime.wallMs())
@@ -298,8 +299,8 @@ export class RespServer {
   }
 
   /**
-   * Returns run time histograms for Redis reads, writes and other commands, indexed by `kind`: see
-   * `CommandStatistics.addBuckets`.
+   * Returns three histograms of execution time: for Redis reads, writes and other commands, indexed by the `kind`
+   * constants. `CommandStatistics.addBuckets` defines the histogram buckets.
    */
   bucketsByKind(): number[][] {
     const { commands, statistics } = this.#node
@@ -334,8 +335,8 @@ export class RespServer {
   async #listen(port: number, host: string, isClusterClient: boolean, tls?: NodeCertificate): Promise<number> {
     const connected = (socket: Socket) => {
       if (socket.destroyed) return
-      // Allow half-open sockets only from here on: during the TLS handshake, the client's FIN must close the
-      // connection.
+      // Allow half-open sockets only once the connection is established. During the TLS handshake, the client's FIN
+      // must still close the connection.
       socket.allowHalfOpen = true
       this.#connected(socket, isClusterClient)
     }

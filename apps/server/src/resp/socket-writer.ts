@@ -2,9 +2,9 @@ import type { Writable } from 'node:stream'
 import { joinedChunkBytes, pushChunk } from '@caskade/engine/internal'
 
 /**
- * Writes replies to a socket, and coalesces short ones while the socket is busy. A socket keeps several objects per
- * write, which the byte-based memory limits would not count. This class holds less than 4 KiB, and only while
- * `writableLength` is not 0.
+ * Writes replies to a socket, and joins short ones while the socket is busy. A socket allocates several objects for
+ * each queued write, which the byte-based memory limits would not count. This class buffers less than 4 KiB, and only
+ * while the socket has queued writes.
  */
 export class SocketWriter {
   readonly #socket: Writable

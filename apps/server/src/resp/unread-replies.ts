@@ -5,7 +5,10 @@ import type { RespNode } from '../redis/sessions/session.js'
 
 /** Interval at which to check whether the client has read any replies. */
 const checkEveryMs = 50
-/** A client whose command backlog is full is disconnected after reading nothing for this long. */
+/**
+ * If a client's buffered commands have reached their size limit, and it reads no replies for this long, it is
+ * disconnected.
+ */
 const fullMs = 2000
 
 export interface UnreadRepliesHost {
@@ -58,8 +61,8 @@ export class UnreadReplies {
   }
 
   /**
-   * Call for every received chunk. Returns true if the chunk was added to the backlog, from which `next` returns it
-   * later.
+   * Call for every socket read. Buffers the bytes and returns true if commands are waiting for the client to read its
+   * replies, or if earlier bytes are still buffered. `next` returns buffered bytes later.
    */
   tryBuffer(bytes: Buffer, length: number): boolean {
     const { limits } = this.#node
@@ -121,7 +124,8 @@ export class UnreadReplies {
       this.#host.disconnect()
     } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {
-      // Allow enough unsent reply bytes for the remaining commands of the received chunk that is being processed.
+      // The client is not reading, so raise its limit on unsent replies, enough to run the remaining commands of the
+      // current socket read.
       this.creditBytes = 4 * receiveBytes
       this.#host.unblock()
     } else if (!isFull && this.#host.isBlocked()) this.#socket.resume()

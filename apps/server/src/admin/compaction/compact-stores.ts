@@ -3,7 +3,10 @@ import { join } from 'node:path'
 import type { CaskadeError, Store } from '@caskade/engine'
 import type { CompactionReport } from './compaction-schema.js'
 
-/** Allocated size of the stores' files. `stats().diskBytes` also counts the unallocated part of log segments. */
+/**
+ * Returns the disk space that the stores' files occupy. `stats().diskBytes` can be larger, because it includes the
+ * parts of log segment files that have no disk blocks yet.
+ */
 async function diskBytesOf(stores: readonly Store[]): Promise<number> {
   let bytes = 0
   for (const { directory } of stores)

@@ -12,11 +12,15 @@ import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
 import { rankedKeysMax, topKeys } from './hot-keys.js'
 import type { RankedKey } from './update.js'
 
-/** Time budget for measuring sampled keys in each `step` (about one per second), on a busy and on an idle node. */
+/**
+ * Time that the search for big keys may spend on measuring sampled keys, on a busy and on an idle node. It applies to
+ * each call of `BigKeys.step`, which runs about once per second.
+ */
 const busyBudgetMs = 0.25
 const idleBudgetMs = 5
 /**
- * Work limit for the background store scan in each `step` call, equivalent to reading about this many small records.
+ * Limits how much of the store the search for big keys scans at a time. The limit equals the work of reading about this
+ * many small records.
  */
 const workMax = 8192
 const listingFilter = { purpose: 'listed', database: 0 } as const
@@ -34,8 +38,8 @@ export class BigKeys {
   #scanned = 0
   #isBusy = false
   /**
-   * Time by which earlier `step` calls exceeded their time budget, for example on one very large value. It is deducted
-   * from the next call's budget.
+   * Time by which earlier measurements of sampled keys exceeded their time budget, for example on one very large value.
+   * The next call of `step` gets that much less time.
    */
   #overrunMs = 0
   readonly #scanTask: TaskHandle

@@ -6,8 +6,8 @@ type ByPartition = readonly (readonly number[])[]
 type Positions = ReadonlyMap<number, { applied: readonly number[]; copied?: Record<number, number> | undefined }>
 
 /**
- * A replica counts as behind only if it has not applied what its leader had applied this many updates (`next` calls)
- * ago. The slack is needed because nodes are not sampled simultaneously.
+ * A replica counts as behind only if it has not reached the log position that its leader had this many samples ago (one
+ * sample per `next` call). This slack is needed because nodes are not sampled simultaneously.
  */
 const graceCalls = 2
 

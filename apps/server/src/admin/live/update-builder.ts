@@ -21,8 +21,8 @@ export class UpdateBuilder {
    */
   #ring: Ring
   /**
-   * The latest sample of each live node, so that its progress and warnings stay visible when a busy node responds too
-   * late.
+   * The latest statistics received from each live node. If a busy node responds too late for an update, the admin page
+   * still shows its progress and warnings from here.
    */
   readonly #lastSamples = new Map<number, NodeSample>()
   #epoch: number | undefined

@@ -118,8 +118,7 @@ test('the first of two nodes goes on while the second is away, and copying goes 
   const { store } = again.node
   expect([...store.borrowRange({})]).toHaveLength(4998)
   expect(String(store.getSync(Buffer.from('key:1')))).toBe('meanwhile')
-  // If copying the partitions to node 2 had restarted from the beginning, the ratio of bytes sent to data size would
-  // exceed 1.5.
+  // The copy to node 2 must resume where it stopped. Starting over would send more than 1.5 times the data size.
   expect((await a.moves()).sentBytes / (5000 * 1020)).toBeLessThan(1.3)
 })
 

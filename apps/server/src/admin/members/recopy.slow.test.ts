@@ -59,7 +59,8 @@ test('five machines lose two, one after the other, with all features on. One ret
   await write(3)
   await ok('check --cluster')
 
-  // Only two of five members remain, but they are a majority of the members that hold partitions.
+  // With node 3 stopped, only two of five members run. They are still a majority of the three members that hold
+  // partitions.
   await nodes[3]!.halt()
   await says('No new copies are made for the partitions of node 3: no living machine is left without a copy.')
   await says('only 2 copies, because node 3 is dead.')
@@ -70,7 +71,8 @@ test('five machines lose two, one after the other, with all features on. One ret
   await start(5)
   const returned = bucketClient({ server: nodes[5]! })
   for (const key of keys) expect((await returned.get(key)).body.value).toEqual({ round: 3 })
-  // The returned node must not serve values from round 1, which all other nodes have overwritten.
+  // Even eventual reads at the restarted node must not return its stale values (`round: 1`), which were overwritten
+  // while it was down.
   for (const key of keys) expect((await returned.get(`${key}?consistency=eventual`)).body.value.round).not.toBe(1)
   empty(4)
   await start(4)

@@ -123,8 +123,8 @@ export class Upgrade {
     if (node === partitions.node.member) return highestProtocol
     const request = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolRequest))
     for (let tries = 0; tries < requestAttempts; tries++) {
-      // An empty response means either an old release that does not know the request, or a node that is still starting.
-      // Rule out the latter first, with a request that all releases know.
+      // A node sends an empty response to the protocol request if it runs an old release, but also if it is still
+      // starting. So first confirm that it has started, with a request that all releases know.
       if ((await partitions.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
       const response = await partitions.node.ask(node, request, requestTimeoutMs)
       if (response?.length === 0) return lowestProtocol

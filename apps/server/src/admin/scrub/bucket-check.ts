@@ -12,8 +12,8 @@ export function bucketDifferences(differencesByNode: ReadonlyMap<number, readonl
   const all = [...differencesByNode].flatMap(([node, differences]) => differences.map((each) => ({ ...each, node })))
   return [...new Set(all.map(({ partition }) => partition))].map((partition) => {
     const inPartition = all.filter((each) => each.partition === partition)
-    // An undecided key has a value that other replicas have deleted or lost. Every node with such a value reports it,
-    // so take the maximum instead of the sum.
+    // A key is `undecided` if one replica has a value that others have deleted or lost. Every node with that value
+    // reports the key, so take the maximum over the nodes, because a sum would count the key repeatedly.
     const undecidedKeys = Math.max(...inPartition.map((each) => each.undecided))
     const keys = [...new Set(inPartition.flatMap((each) => each.keys))].slice(0, reportedKeysMax)
     return {

@@ -50,8 +50,8 @@ type RedundancyStats = Pick<
 >
 
 /**
- * Returns the redundancy stats without the replicas that are corrupt or catching up. Automation waits for these stats
- * before it stops the next node.
+ * Returns the redundancy figures, without counting replicas that are corrupt or catching up. Tools that stop nodes one
+ * by one wait for these figures to recover before they stop the next node.
  */
 export function effectiveRedundancy(report: Omit<ClusterReport, 'summary'>): RedundancyStats {
   const { nodes, withFewerCopies, fewestCopies } = report

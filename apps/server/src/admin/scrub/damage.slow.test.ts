@@ -39,8 +39,8 @@ async function filled(nodes = 3, config: TestNodeConfig = {}) {
     }),
   })
   await fill(cluster.node(1))
-  // Rewrite the first keys last. On startup a node reapplies each partition's last entry, which must not overwrite the
-  // keys of a corrupt block.
+  // Write the first keys again, so that each partition's last log entry is for one of them. A restarted node reapplies
+  // that entry, which must not overwrite the keys of the block that a test corrupts.
   await fill(cluster.node(1), keys.slice(0, 110))
   await expect.poll(() => wrongKeys(cluster.nodes.at(-1)!, 'eventual'), pollOptions).toEqual([])
   const logOf = (node: number) => readFileSync(join(logs, `${node}`), 'utf8')

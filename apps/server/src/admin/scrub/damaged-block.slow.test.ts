@@ -65,7 +65,7 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
     await run(numbers.flatMap((i) => writesOf(i, 'old')))
     await expect.poll(differences, pollOptions).toEqual([])
     await store.compactRange()
-    // Overwrite or delete every record, so that each block of the next table shadows older records.
+    // Overwrite or delete every record, so that each block of the next flushed SSTable shadows older records.
     await run(
       numbers.flatMap((i) => (i % 3 === 0 ? [`DEL order:${i}`, `HDEL hash:${i % 4} ${i}`] : writesOf(i, 'new'))),
     )
@@ -81,7 +81,8 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
       await run(numbers.slice(0, 10).flatMap((i) => writesOf(i, `${part}`)))
       await expect.poll(() => partitions!.node.files!.damage.partitions, pollOptions).toBe(0)
       await expect.poll(differences, pollOptions).toEqual([])
-      // The sequence number counts both the records that the repair deleted and those that it fetched.
+      // The repair must touch less than 5 % of the records. Each record that it deletes or fetches advances the store's
+      // sequence number.
       expect((store.stats().sequence - sequence) / records).toBeLessThan(0.05)
       await cluster.ready()
     }

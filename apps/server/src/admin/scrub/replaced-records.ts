@@ -1,8 +1,8 @@
 import { type EncryptionOptions, type Entry, openStore, type Store, versionMin } from '@caskade/engine'
 
 /**
- * Progress of one batch of `ReplacedRecords.save`. `directory`, where the records are saved, is present only if the
- * batch succeeded and the store there is still open.
+ * Progress of copying one batch of records aside before a scrub replaces them (`ReplacedRecords.save`). `directory` is
+ * the store that holds the copies. It is present only if the batch succeeded and that store is still open.
  */
 export type SaveProgress = { readonly isDone: boolean; readonly directory?: string; readonly failure?: string }
 
@@ -27,8 +27,9 @@ export class ReplacedRecords {
   }
 
   /**
-   * Starts saving the records that `read` returns, and reports the progress. Poll with the same `step` until `isDone`:
-   * the records are then fsynced, unless `failure` is set. If `read` is `undefined`, the step closes the store instead.
+   * Starts copying the records that `read` returns into a separate store, and reports the progress. `step` is the
+   * request's number: repeat the call with the same number until `isDone`. The copies are then fsynced, unless
+   * `failure` is set. If `read` is `undefined`, the call closes that store instead.
    */
   save(step: number, read: (() => readonly Entry[]) | undefined): SaveProgress {
     if (step === this.#step) return this.#progress

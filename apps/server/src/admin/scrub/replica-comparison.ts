@@ -28,9 +28,9 @@ export interface ComparedRange {
 /** Number of records per compared key range. Reading them takes a node about a millisecond. */
 const recordsPerStep = 1000
 /**
- * Maximum number of requests during which a node may sort its memtable incrementally before a scan, enough for the
- * largest memtables. After that, it sorts the rest in one event loop turn, because in release 0.2 writes can arrive
- * faster than they are sorted.
+ * A node must sort its memtable before it can scan, and sorts a little with each repeated scrub request. This is the
+ * maximum number of such requests, enough for the largest memtables. The node then sorts the rest in one event loop
+ * turn, because in release 0.2 writes can arrive faster than they are sorted.
  */
 const sortingStepsMax = 10_000
 /** Maximum number of times to reread a partition's replicas while one of them lags behind. */
@@ -169,8 +169,8 @@ export class ReplicaComparison {
   }
 
   /**
-   * Repeats the call until the node has sorted its memtable and returns a result. Returns `undefined` if the node does
-   * not respond.
+   * Repeats a scrub request until the node returns a result. A node must sort its memtable before it can scan, which
+   * can take many requests. Returns `undefined` if the node does not respond.
    */
   async #callUntilSorted<Result>(node: number, call: (canWait: boolean) => Promise<TimedResponse<Result> | undefined>) {
     for (let steps = 0; ; steps++) {

@@ -38,8 +38,8 @@ export class ReplicaRepair {
   }
 
   /**
-   * Records the comparison results of one key range, and makes the nodes with wrong replicas save a copy of their
-   * differing records.
+   * Records the result of comparing the replicas in one key range. Each node whose replica is wrong then backs up its
+   * differing records, because the repair will overwrite them.
    */
   async record(verdicts: ReadonlyMap<number, CopyVerdict>): Promise<void> {
     const toSave: (CopyVerdict & { difference: Difference })[] = []
@@ -94,8 +94,8 @@ export class ReplicaRepair {
   }
 
   /**
-   * Tells the nodes with wrong replicas to refetch those partitions. Call this after the last range. `onDecided` is
-   * called for every difference before any replica is replaced.
+   * Tells each node with a wrong replica to fetch that partition again from other replicas. Call this once the scrub
+   * has compared all key ranges. `onDecided` is called for every difference before any replica is replaced.
    */
   async replace(unchecked: ReadonlySet<number>, onDecided: (difference: Difference) => void): Promise<void> {
     for (const node of new Set(this.differences.flatMap(({ kept }) => kept.map(({ node }) => node))))

@@ -27,13 +27,14 @@ export interface ScrubCalls {
   /** Starts the multi-master bucket comparison with this id unless it has already started, and returns its progress. */
   buckets: [{ id: string }, ReplicaScrubProgress]
   /**
-   * Saves records before they are replaced (see `ReplacedRecords.save`). `beganAt` identifies the scrub. Keys are
-   * Latin-1 strings, and a request without `keys` closes the store.
+   * Copies the records of `keys` (Latin-1 strings) into a separate store, before the scrub replaces them: see
+   * `ReplacedRecords.save`. A request without `keys` closes that store. The start time `beganAt` identifies the scrub.
    */
   keep: [{ beganAt: number; step: number; keys: string[] | undefined }, SaveProgress]
   /**
-   * Makes the node fetch these partitions again from other replicas. The node rejects the request unless `areKept`
-   * confirms that the differing records were saved, which an older release's scrub does not do.
+   * Makes the node fetch these partitions again from other replicas. `areKept` confirms that the node's differing
+   * records were backed up first. The node rejects a request without it, because an older release's scrub makes no such
+   * backup.
    */
   distrust: [{ partitions: number[]; areKept?: true }, boolean]
   ended: [{ endedAt: number }, true]
@@ -49,7 +50,10 @@ export type CallNode = <Topic extends ScrubTopic>(
 
 interface RangeRequest {
   readonly range: ScrubRange
-  /** Whether the node may sort part of its memtable and ask for a retry, instead of returning a result. */
+  /**
+   * A node must sort its memtable before it can scan the range. If this is true, it may sort only a part, and ask for
+   * the request to be repeated instead of returning a result.
+   */
   readonly canWait: boolean
 }
 
@@ -75,8 +79,8 @@ export interface HealingStatus {
 /** Allowance for clock skew. Records that expire within this time are not compared. */
 export const expiryMarginMs = 60_000
 /**
- * If the scrub's coordinator sends no poll for this long, the node aborts its checksum verification, and closes the
- * store in which it saves replaced records.
+ * If the scrub's coordinator sends no poll for this long, the node aborts its checksum verification. It also closes the
+ * separate store in which it backs up the records that the scrub overwrites.
  */
 const idleTimeoutMs = 300_000
 
@@ -85,8 +89,8 @@ type Handlers = { [Topic in ScrubTopic]: (request: ScrubCalls[Topic][0]) => Scru
 /**
  * The participant side of a scrub, on every node. `Scrub` passes it the coordinator's requests (`ScrubCalls`).
  *
- * It owns the running file checks and the stores of saved records. Long operations run in the background and are
- * polled, so no handler waits for them.
+ * It owns the running checksum verifications, and the separate stores that back up records before a repair overwrites
+ * them. Long operations run in the background and are polled, so no handler waits for them.
  */
 export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   readonly #store: Store
@@ -137,8 +141,8 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   marks({ range, canWait, partitions }: ScrubCalls['marks'][0]): ScrubCalls['marks'][1] | undefined {
     return this.#read(canWait, (strong, { clock }) => {
       const marks = markRange(strong.store, range, partitions)
-      // The store expires records by the latest time that it has seen, which is ahead of the clock if the clock was set
-      // back. So use the later of the two times.
+      // The store decides expiry by the highest clock reading that it has seen (`latestMs`). That is ahead of the
+      // current time if the clock was set back, so use the later of the two.
       const livesUntilMs = Math.max(clock(), this.#store.clock?.latestMs ?? 0) + expiryMarginMs
       const readings = partitions.flatMap((partition): [number, CopyReading][] => {
         const applied = strong.appliedEntry(partition)
@@ -161,7 +165,7 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
     entry?.cancelTimer()
     const cancelTimer: Cancel = this.#tasks.runtime.after(idleTimeoutMs, async () => {
       await records.close()
-      // Keep the entry if another request has renewed it while the store was closing.
+      // Forget this scrub's `records`, unless another request has started a new idle timer while they were closing.
       if (this.#replacedRecords.get(beganAt)?.cancelTimer === cancelTimer) this.#replacedRecords.delete(beganAt)
     })
     this.#replacedRecords.set(beganAt, { records, cancelTimer })

@@ -35,8 +35,8 @@ const triesMax = 5
  */
 const pacedTriesMax = 1000
 /**
- * Factor by which the scrub's pauses shrink once replicas are found to differ, because they are not repaired until the
- * whole comparison has ended.
+ * Once replicas are found to differ, the scrub divides its throttling pauses by this factor. Repairs start only after
+ * the whole comparison has ended, so finishing sooner repairs them sooner.
  */
 const speedupAfterDifference = 20
 
@@ -162,7 +162,8 @@ export class ScrubRun {
       // A standalone node has no other replica from which to repair its records.
       const cannotHeal = (node: number) =>
         partitionConfigs().length === 0 && this.#files.get(node)!.damage.length > (this.#files.get(node)!.healed ?? 0)
-      // A node that was corrupt and does not respond still counts as corrupt.
+      // Whether this scrub has found corruption on the node earlier. If so, the node still counts as corrupt while it
+      // does not respond.
       const wasDamaged = (node: number) =>
         this.#damagedNodes.includes(node) ||
         (this.#files.get(node)?.damage.length ?? 0) > 0 ||
@@ -196,8 +197,8 @@ export class ScrubRun {
       hasDifference ||= this.#repair.differences.length > 0
       round.done += records
       ;[after, tries] = [upTo, 0]
-      // Stop saving the resume key once replicas differ, so that a scrub that resumes after a restart finds the
-      // difference again.
+      // Once replicas differ, stop persisting how far the comparison has got. After a restart, the scrub then resumes
+      // before the difference and finds it again.
       if (upTo !== undefined && !hasDifference) onCompared?.(upTo)
     }
     await this.#repair.replace(this.#uncheckedPartitions, onDifference)

@@ -9,7 +9,7 @@ async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
   await rename(`${path}.new`, path)
 }
 
-/** Removes the last compared key from the scrub state file, if the file has one. */
+/** Removes the key at which an interrupted scrub would resume from the scrub state file, if the file has one. */
 export async function removeScrubResumeKey(path: string): Promise<void> {
   const notes = decodeScrubNotes(await readFile(path, 'utf8').catch(() => ''))
   if (notes?.after !== undefined) await writeNotes(path, { ...notes, after: undefined })

@@ -104,7 +104,8 @@ export class Scrub {
     this.#persisting = this.#persisting
       .then(() => this.#schedule.persist(clock()))
       .catch((error: unknown) => log.warn({ event: 'scrub-not-noted', reason: String(error) }))
-    // Do not wake a running scrub, because that would cut its pause short.
+    // Wake the scrub task only if it is not running. A running scrub sleeps to throttle itself, and waking it would cut
+    // that sleep short.
     if (this.#options.tasks.status(taskName).state !== 'running') this.#background.wake()
   }
 
@@ -145,7 +146,8 @@ export class Scrub {
       if (this.#isClosed || (options.isPaced && !this.#isDue)) return
       log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, scrubSummary(report, showsKeys).join(' '))
       const endedAt = clock()
-      // A background scrub counts as ended even if it was incomplete, so that it is not repeated immediately.
+      // Tell all nodes that the scrub has ended, which restarts their scrub interval. Do so even for an incomplete
+      // background scrub, which would otherwise be repeated immediately.
       if (cluster !== undefined && (isComplete(report) || options.isPaced))
         for (const node of nodes()) void this.#callNode(node, 'ended', { endedAt })
     })

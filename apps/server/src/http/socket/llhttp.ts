@@ -181,8 +181,8 @@ export function requestParser(): RequestParser {
 }
 
 function loadLlhttp(): Llhttp | undefined {
-  // A WebAssembly memory reserves 10 GiB of address space. Under `ulimit -v`, leave that space to mapped tables and
-  // Lua.
+  // Do without the WebAssembly parser under `ulimit -v`. Its memory would reserve 10 GiB of address space, which
+  // memory-mapped SSTables and Lua need.
   if (areAddressesScarce()) return undefined
   try {
     const require = createRequire(import.meta.url)

@@ -4,11 +4,14 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 
 /**
- * Maximum size of an input slice passed to node:http, except within a request body. node:http cannot pause within a
- * slice, and parsing the shortest pipelined requests creates objects of 50 times their size.
+ * Socket input is passed to node:http in slices of at most this size, except within a request body. node:http always
+ * parses a whole slice, and tiny pipelined requests create objects of 50 times their size, so small slices bound the
+ * memory use.
  */
 const sliceBytesMax = 2048
-/** Maximum slice size within a chunked body, and for the tail of any other body. */
+/**
+ * Maximum number of input bytes passed to node:http at a time within a chunked body, and at the end of any other body.
+ */
 const bodySliceBytesMax = 8192
 
 type WriteCallback = (error?: Error | null) => void
@@ -29,7 +32,9 @@ export class SocketBridge extends Duplex {
   hasCompleteRequest = false
   readonly #socket: Socket
   readonly #onIdle: () => void
-  /** The latest request that was found complete after node:http parsed a piece of input. */
+  /**
+   * The latest request that node:http has parsed to its end. It is kept so that each completion is handled only once.
+   */
   #completed: IncomingMessage | undefined
   /** Whether the last byte that node:http parsed was the final byte of a request. */
   #isBetweenRequests = false
@@ -56,7 +61,8 @@ export class SocketBridge extends Duplex {
   /** Passes the bridge to node:http as a new connection. */
   attach(accept: (socket: Duplex) => void): void {
     accept(this)
-    // This listener runs after node:http's, so the slice has already been parsed.
+    // This 'data' listener is added after that of node:http, so it sees each piece of input after node:http has parsed
+    // it.
     this.on('data', (slice: Buffer) => this.#afterParsing(slice.length))
   }
 
@@ -67,8 +73,8 @@ export class SocketBridge extends Duplex {
   }
 
   /**
-   * Passes input to node:http in slices. `bytes` only needs to stay valid during the call. The last byte is delivered
-   * separately: if it completes a request, no further request can have started.
+   * Passes socket input to node:http in small pieces. `bytes` only needs to stay valid during the call. The last byte
+   * is passed alone: if a request completes on that byte, the input is known to end exactly at a request boundary.
    */
   feed(bytes: Buffer): void {
     const last = bytes.length - 1
@@ -110,8 +116,8 @@ export class SocketBridge extends Duplex {
     if (!hasJustCompleted) return
     this.#completed = request
     this.hasCompleteRequest = true
-    // Close the connection after an upgrade request that may have more input behind it. node:http drops the rest of
-    // that slice, so later responses would not match their requests.
+    // Close the connection if more input may have followed an upgrade request in the same piece. node:http drops that
+    // input, so later responses would not match their requests.
     if (sliceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
       this.#latestResponse!.shouldKeepAlive = false
     this.#releaseIfIdle()

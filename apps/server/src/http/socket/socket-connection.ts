@@ -50,7 +50,7 @@ export class SocketConnection {
    * it is not waiting.
    */
   #waitingSinceMs: number | undefined = performance.now()
-  /** Whether a request is running, or is waiting for the routes to be built. */
+  /** Whether a request is running, or is waiting for the server to create its HTTP route handlers on first use. */
   #isBusy = false
   /**
    * This connection's share of the memory budget for request bodies. It covers `#pending` and the running request's
@@ -203,8 +203,8 @@ export class SocketConnection {
   #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
     const elapsedMs = direct.recordSent(reply)
     if (keepsAlive && !reply.closes) {
-      // Restart the idle timer after a slow request. The timer has been running since the request arrived, because
-      // `ResponseWriter.send` does not restart it.
+      // After a slow request, restart the socket's idle timeout, so that the client gets its full keep-alive time. The
+      // timeout has been running since the request arrived, because `ResponseWriter.send` does not restart it.
       if (elapsedMs > keepAliveMarginMs / 2) this.#restartIdleTimer()
       this.#isBusy = false
       this.#continue()
@@ -220,13 +220,15 @@ export class SocketConnection {
       this.#bridge = this.#waitingSinceMs = undefined
       this.#continue()
     })
-    // Ignore errors on the bridge, because node:http removes its own error listener after a CONNECT.
+    // Add a listener that ignores errors. node:http removes its own error listener after a CONNECT request, and an
+    // error without any listener would be thrown.
     return bridge.on('error', () => {})
   }
 
   #use(bridge: SocketBridge): SocketBridge {
     this.#bridge = bridge
-    // Signal the end of input in a microtask, after the caller has fed the pending bytes.
+    // If the client has finished sending, end the bridge's input too. Use a microtask, so that the caller can first
+    // pass the buffered bytes to the bridge.
     if (this.#socket.readableEnded) queueMicrotask(() => bridge.push(null))
     return bridge
   }
@@ -234,7 +236,8 @@ export class SocketConnection {
   #delegate(reason: DelegationReason): void {
     const { port, accept } = this.#path
     port.counters.delegations[reason]++
-    // A request that arrived in a single read has not waited, so do not count the connection's age towards its timeout.
+    // If the request arrived in a single socket read, nothing has waited for it. Clear the start time of the request
+    // timeout, which may date from when the connection was opened.
     if (this.#reads === 1 && reason !== 'slow') this.#waitingSinceMs = undefined
     const idle = this.#idleBridge
     this.#idleBridge = undefined
@@ -253,8 +256,8 @@ export class SocketConnection {
   checkTimeouts(nowMs: number): void {
     if (this.#waitingSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
-    // While the node is stopping, keep a request whose headers have already passed the checks, because node:http would
-    // check it again and reject it.
+    // While the node is stopping, do not hand a request to node:http if its headers were already accepted. node:http
+    // would run the checks again, and reject the request because of the shutdown.
     if (port.isClosing && this.#admitted !== undefined) return
     const waitedMs = nowMs - this.#waitingSinceMs
     const delegateAfterMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs

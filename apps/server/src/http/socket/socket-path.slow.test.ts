@@ -16,7 +16,7 @@ const longTimeouts = { checkIntervalMs: 600_000 }
 
 /**
  * Returns how many requests were served straight from the socket, and how many were left to node:http for each reason.
- * The reason `route` is omitted, because this `/metrics` request counts there too.
+ * The reason `route` is omitted, because this function's own `/metrics` request adds to its count.
  */
 async function counts({ http }: Node): Promise<Record<string, number>> {
   const text = await rawExchange(http.port, head('GET /metrics', 'connection: close'))
@@ -52,7 +52,7 @@ describe.each([false, true])('with TLS: %s', (isTls) => {
     await client.responses(1)
     await client.send(...pieces)
     await client.responses(1 + statuses.length)
-    // Make a request on another connection, to give node:http time to finish with the first connection.
+    // Fetch a metric over a second connection, only to give node:http time to finish the first connection's request.
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBe(0)
     await client.send(get)
     expect(await client.responses(2 + statuses.length)).toEqual([200, ...statuses, 200])
@@ -87,7 +87,8 @@ test('HTTP/1.0 without keep-alive is served from the socket', async () => {
 test('the start of a request that came with the end of another stays with node:http', async () => {
   const { node } = await testNode({ httpLimits: longTimeouts })
   const client = await RawHttpClient.connect(node.http.port)
-  // If the stray "X" were lost, the next request would be a well-formed DELETE.
+  // The trailing "X" turns the next request into the invalid "XDELETE". If the node lost that byte, it would run a
+  // valid DELETE instead of replying 400.
   await client.send(`${put(1)}X`)
   await client.responses(1)
   await client.send(head('DELETE /api/v1/kv/a'))
@@ -154,7 +155,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
       valueBytesMax: 65_536,
       httpLimits: { ...longTimeouts, hasSocketPath, bytesInFlightMax: 1 },
     })
-    // The effective limit is twice the maximum body size, or 2.3 MB.
+    // The node raises `bytesInFlightMax: 1` to its minimum, which is twice the maximum body size, or 2.3 MB.
     for (let i = 0; i < 50; i++) await (await RawHttpClient.connect(node.http.port)).send(put(60_000).slice(0, -1))
     await pollMetric(node.http.port, 'caskade_http_clients_evicted_total').toBeGreaterThan(5)
     expect(await metric(node.http.port, 'caskade_http_body_bytes')).toBeLessThan(2_400_000)

@@ -15,7 +15,10 @@ interface AddressRequest {
 
 const topic = 'sentinel-ports'
 const checkEveryMs = 250
-/** A node may restart without its Sentinel port, so addresses are requested again after this time. */
+/**
+ * Interval at which each peer is asked again for its Sentinel port addresses, because it may have restarted without
+ * that port.
+ */
 const refreshMs = 10_000
 
 /**
@@ -58,8 +61,8 @@ export class SentinelAddressExchange {
     const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
     const response = await partitions.callNode<SentinelAddresses>(node, request)
     if (response !== undefined) this.#known.set(node, response)
-    // Forget the addresses of a live node that sent none, unless its own request has updated them meanwhile. Dead nodes
-    // stay listed.
+    // A live peer that returns no addresses has no Sentinel port, so forget its addresses, unless a request from that
+    // peer has just updated them. Dead peers stay listed.
     else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
   }
 }

@@ -30,8 +30,9 @@ export class SentinelConnection implements SentinelListener {
   readonly #parser = new RespParser({ argumentsMax: 64, bulkBytesMax: commandBytesMax })
   readonly #received = new ReceiveBuffer()
   /**
-   * Start of the timeout after which `sweep` closes the connection. It begins when the client connects. After login, it
-   * restarts with each command, and whenever `sweep` finds no incomplete command or unsent reply.
+   * The time from which `sweep` measures the timeout that closes a stalled connection. Until login, it is the time of
+   * connecting. Afterwards it is reset by each command, and whenever `sweep` finds no incomplete command or unsent
+   * reply.
    */
   #progressAtMs: number
 
@@ -54,7 +55,8 @@ export class SentinelConnection implements SentinelListener {
   }
 
   notify(channel: string, text: string): void {
-    // Deferred, because a command may be writing its reply to `out`.
+    // Send the event in a microtask, because a command may be in the middle of writing to the shared reply buffer
+    // `out`.
     queueMicrotask(() => this.#send(() => this.#session.writeEvent(channel, text, out)))
   }
 

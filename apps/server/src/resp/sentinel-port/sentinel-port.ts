@@ -16,8 +16,8 @@ import { SentinelConnection } from './sentinel-connection.js'
 
 const sweepMs = 1000
 /**
- * The port accepts at most one connection per this many bytes of the node's memory limit. A connection buffers about
- * half as much at worst.
+ * The Sentinel port accepts at most one connection per 512 KiB of the node's memory limit. In the worst case, a
+ * connection buffers about 256 KiB.
  */
 const memoryBytesPerConnection = 512 * 1024
 

@@ -34,7 +34,7 @@ export class SentinelSession {
   hasQuit = false
   protocol: 2 | 3 = 2
   readonly #context: SessionContext
-  /** Maps each subscription to the Sentinel events that it matches. */
+  /** For each subscribed channel or pattern, the names of the Sentinel events that it matches. */
   readonly #channels = new Map<string, readonly string[]>()
   readonly #patterns = new Map<string, readonly string[]>()
   #name = ''
