@@ -4,8 +4,9 @@ import { newCatalog } from '../new-ids.js'
 import type { Store } from '../store.js'
 
 /**
- * Implements `Store.bareCatalog`, which reads and edits the database metadata (the catalog) in the manifest. `admit`
- * must throw if the store does not accept changes, and `fail` receives fsync errors.
+ * Implements `Store.bareCatalog`, which reads and edits the catalog (the database metadata) that the manifest stores.
+ * `admit` is called before each edit, and must throw if the store does not accept changes. `fail` is called if the
+ * manifest's fsync fails.
  */
 export const bareCatalogOf = (
   live: LiveFiles,

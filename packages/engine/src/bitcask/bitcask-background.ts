@@ -33,15 +33,18 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   /** Maximum total size of the newest data files that are retained for `changes`, and therefore not merged. */
   changesBytes: number
   salt: () => number
-  /** Schedules the next step of a merge. A write to the store may advance the merge before `run` is called. */
+  /**
+   * Defers `run`, which does the next small piece of a merge's main-thread work. A write to the store may advance the
+   * merge before `run` is called.
+   */
   later: (run: () => void) => void
   /** Whether puts are refused because the disk is nearly full. */
   isSpaceShort: () => boolean
 }
 
 /**
- * Number of missing hint files at which an open waits for them to be written. Each killed process leaves one or two
- * data files without a hint.
+ * If at least this many hint files are missing, opening the store waits until they have been written. Each killed
+ * process leaves one or two data files without a hint file.
  */
 const owedHints = 3
 /**
@@ -54,8 +57,8 @@ interface RunningMerge {
   readonly merge: Merge
   readonly done: (error: unknown) => void
   /**
-   * Whether the merge's background job is copying the live records. The merge's main-thread steps wait until that job
-   * ends.
+   * Whether a background job is copying the merge's live records. The merge's work on the main thread is suspended
+   * until that job ends.
    */
   isCopying: boolean
   /** Whether the merge's result is still wanted. False once the store was cleared, or background work has stopped. */
@@ -154,7 +157,7 @@ export class BitcaskBackground extends BackgroundWork {
     return next
   }
 
-  /** Processes finished jobs, and runs one step of the current merge. */
+  /** Handles finished background jobs, and does the next small piece of the current merge's main-thread work. */
   override pump(): void {
     this.#finalizer.pump()
     this.#merger.pump()
@@ -212,8 +215,9 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * The total and live record bytes of the finalized data files. Their ratio determines how much writers are throttled.
-   * Dead bytes in files retained for the `changes` feed are left out, because no merge can free them.
+   * The total size of the records in finalized data files (`bytes`), and the size of those still needed (`live`). The
+   * ratio of the two determines how much writers are throttled. `bytes` excludes dead records in files that are
+   * retained for the `changes` feed, because no merge can free them.
    */
   get debt(): { bytes: number; live: number } {
     let bytes = 0
@@ -354,8 +358,8 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * Ends the current merge early. If the manifest already lists its outputs, the remaining steps run immediately
-   * instead, since they only change memory.
+   * Ends the current merge early. If the manifest already lists the merge's output files, the merge is completed
+   * immediately instead, because its remaining work only changes memory.
    */
   #endMerge(): void {
     const merging = this.#merging

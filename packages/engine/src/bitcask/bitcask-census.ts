@@ -4,10 +4,11 @@ import type { Store } from '../store.js'
 import type { DataFile } from './data-file.js'
 
 /**
- * Implements `keyCensus`, which estimates key counts, for a Bitcask store by scanning a sample of its records. If
- * expiring keys are too rare to appear in that sample, their number is estimated from each data file's statistics.
- * Those statistics do not distinguish Redis databases, and count a deleted key until it would have expired or its file
- * is merged.
+ * Implements `keyCensus` for a Bitcask store: it estimates key counts by scanning a sample of the records. If the
+ * sample contains no expiring key, the number of expiring keys is estimated from the data files' statistics.
+ *
+ * Those statistics do not distinguish Redis databases. They also include a deleted key until it would have expired or
+ * its file is merged.
  */
 export function* bitcaskCensus(store: Store, files: readonly DataFile[], scope: CensusScope): Steps<KeyCount[]> {
   if (scope === 'all') return yield* scanCensus(store, scope)

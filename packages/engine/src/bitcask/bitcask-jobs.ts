@@ -56,7 +56,10 @@ export interface VerifyDataJob extends Job<VerifyReport> {
 
 export interface MergedFile extends DataFileId {
   summary: DataSummary
-  /** Bytes of the file's tombstones. `pinnedBy` lists the files whose older records keep those tombstones alive. */
+  /**
+   * Total size of the file's tombstones. They must be kept because other files, listed in `pinnedBy`, still hold older
+   * records of the deleted keys.
+   */
   pinnedBytes: number
   pinnedBy: number[]
 }

@@ -190,8 +190,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     const { dataFileBytes } = options
     const policy = {
       ...defaultMergePolicy,
-      // A file is small if eight of them fit in one data file. Merging small files therefore always reduces their
-      // number, and cannot repeat forever.
+      // A file counts as small if it is below an eighth of a full data file. Eight small files thus merge into one, so
+      // such merges always reduce the number of files, and cannot repeat forever.
       smallBytes: (dataFileBytes - framesStart) / 8,
       copyBytesMax: 4 * dataFileBytes,
       ...options.policy,
@@ -590,8 +590,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   // Merging, ingesting, statistics and verification
 
   /**
-   * Starts a merge if recent writes have made one due. Tombstones are small, so waiting for deletes to fill a data file
-   * could take a long time.
+   * Starts a merge if recent writes have made one due. Checking only when a data file fills up would free space too
+   * late, because deletes write small tombstones, which fill a file slowly.
    */
   protected override reclaim(): void {
     if (this.log.sequence === this.#reclaimedAt) return
@@ -638,8 +638,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   }
 
   /**
-   * Rotates the log after an ingest. A transient failure after the old segment was sealed is only reported, because the
-   * next write retries.
+   * Starts a new log segment after a bulk ingest. If the old segment was sealed but creating the new one fails with a
+   * transient error, this only logs a warning, because the next write retries the creation.
    */
   #endIngest(): void {
     try {

@@ -14,7 +14,10 @@ export class DataFile extends SegmentReader {
    */
   liveBytes = 0
   summary: DataSummary = emptySummary()
-  /** Bytes of the tombstones that are still needed. `pinnedBy` lists the files whose older records keep them alive. */
+  /**
+   * Total size of the tombstones that must be kept, because other files still hold older records of the deleted keys.
+   * `pinnedBy` lists those files.
+   */
   pinnedBytes = 0
   pinnedBy: readonly number[] = []
 

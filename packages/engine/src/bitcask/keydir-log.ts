@@ -20,10 +20,11 @@ interface UndoRecord {
   file: number
   fileOffset: number
   /**
-   * Size of the key's previous record. It is saved here so that a rollback need not read the file, which could fail.
+   * Size of the key's previous record. It is saved in the undo log, because reading it from the data file during a
+   * rollback could fail.
    */
   fileSize: number
-  /** The expiry statistics of the active file's summary before the write. */
+  /** The active file's expiry statistics (see `DataSummary`) before the write, which a rollback restores. */
   expiringBytes: number
   expiresFrom: number
   expiresBy: number
@@ -124,8 +125,9 @@ export class KeydirLog extends SegmentLog<ActiveFile> {
   }
 
   /**
-   * Like `atomic`, but all records share one sequence number. Call `rotate` afterwards to give the records their own
-   * file: `changes` recognises an ingest as a file with more records than sequence numbers.
+   * Runs a bulk ingest as an atomic batch whose records all share one sequence number. Call `rotate` afterwards, so
+   * that no later write goes to the same file. The `changes` feed detects an ingest by its file having more records
+   * than sequence numbers.
    */
   ingest(apply: () => void): void {
     this.rotate()

@@ -24,9 +24,9 @@ export interface KeydirScanOptions<T extends object> {
   after: Uint8Array | undefined
   reverse: boolean
   limit: number
-  /** Converts a record to the item that the scan yields. The record is valid only until the next step. */
+  /** Converts a record to the item that the scan yields. `record` is valid only until the scan advances. */
   mapRecord: (record: RecordView) => T
-  /** The store time of the scan. Records that expire at or before it are skipped. */
+  /** The time on the store's clock when the scan began. Records that expire at or before this time are skipped. */
   now: number
   clock: Pick<StoreClock, 'hasExpired'>
 }
@@ -65,7 +65,8 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   #resumeAfter: Uint8Array | undefined
   #released = false
   /**
-   * The next item, once `prepareStep` has found it. It is `paused` before that, and `undefined` at the end of the scan.
+   * The scan's next item, or `undefined` at the end of the scan. It holds the marker `paused` while `prepareStep` has
+   * not found the next item yet.
    */
   #pending: T | undefined | typeof paused = paused
   #skipsLeft = skippedPerStep

@@ -74,7 +74,7 @@ test.each([
   { keys: 0, slots: 1 },
   { keys: 30, slots: 5 },
   { keys: 400_000, slots: slotCount },
-  // A single hash table that is large enough to get its own memory chunk.
+  // All keys are in one hash slot, whose hash table is then so large that it gets its own memory chunk.
   { keys: 120_000, slots: 1 },
 ])('$keys keys in $slots slots are restored, and the keydir can be changed', async ({ keys, slots }) => {
   const keydir = filled(keys, slots)

@@ -35,7 +35,8 @@ class SlotEntries {
   readonly #hints: readonly Uint32Array[]
   readonly #files: readonly number[]
   /**
-   * The position of each hint's next entry. `#slots` has that entry's slot, or `slotCount` if the hint is exhausted.
+   * For each hint file, the position of its next unread entry. `#slots` holds the Redis hash slot of that entry, or
+   * `slotCount` once the file has been read to its end.
    */
   readonly #positions: Uint32Array
   readonly #slots: Uint32Array

@@ -20,16 +20,17 @@ import { HintBuilder } from './hint-builder.js'
 const outputOverhead = framesStart + 2 * frameHeaderBytes + 16
 
 /**
- * Returns the maximum number of output files that `bytes` of records can need. A record that does not fit starts a new
- * file, so any two consecutive files hold more than one file's capacity.
+ * Returns an upper bound on the number of output files for `bytes` of records. A file is closed early if the next
+ * record does not fit, so the bound assumes that files are only half full on average.
  */
 export function outputCountMax(bytes: number, outputBytes: number): number {
   return 2 * Math.ceil(bytes / Math.max(outputBytes - outputOverhead - 8, 1)) + 1
 }
 
 /**
- * Approximate size of a frame (a group of records with one checksum) in a merge output. Such frames take an eighth less
- * space than one frame per record, and are small enough to verify quickly on a record's first read.
+ * Approximate size of a frame (a group of records with one checksum) in a merge's output file. Grouping records saves
+ * an eighth of the space, compared with one frame per record. Frames stay small because a record's first read verifies
+ * its entire frame.
  */
 const targetFrameBytes = 1024
 
@@ -109,7 +110,10 @@ class OutputFile extends SegmentWriter {
     this.#output = output
   }
 
-  /** Appends a record of `bytes` bytes, and returns its offset. */
+  /**
+   * Appends a record that takes `bytes` bytes, and returns its file offset. For a tombstone, `pinnedBy` lists the files
+   * that still hold older records of its key.
+   */
   add(record: RecordView, bytes: number, pinnedBy: readonly number[] | undefined): number {
     if (this.openFrameStart !== 0 && this.end - this.openFrameStart + bytes > targetFrameBytes) this.commitFrame()
     if (this.openFrameStart === 0) this.openFrame()

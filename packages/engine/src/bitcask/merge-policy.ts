@@ -69,15 +69,17 @@ export function chooseMerge(files: readonly MergeCandidate[], options: MergePoli
 }
 
 /**
- * Minimum dead bytes for a merge that `open` waits for. Freeing less would not make up for the space that the merge's
- * own files take.
+ * Opening a store waits for a merge of dead records only if they total more than this many bytes. A smaller saving
+ * would be used up by the overhead of the files that the merge creates.
  */
 const owedDeadBytesMin = 16 << 10
 
 /**
- * Chooses an overdue (*owed*) merge, which `open` waits for because the process may exit before background work
- * finishes. Once `copiedBytes`, the amount merged since the open, reaches `copyBytesMax`, only small files are merged.
- * That bounds the wait in a large store, where the next open continues the work.
+ * Chooses a merge that is so overdue (*owed*) that opening the store waits for it, because a short-lived process may
+ * exit before a background merge finishes.
+ *
+ * `copiedBytes` is the amount merged since the store was opened. Once it reaches `copyBytesMax`, only small files are
+ * merged. This bounds the wait in a large store, and the next open continues the work.
  */
 export function chooseOwedMerge(
   files: readonly MergeCandidate[],
@@ -123,7 +125,8 @@ const delayMax = 40
  * grows with the share of dead bytes, up to `delayMax`. Writers thus slow down to the merge rate, but never stop.
  */
 export function mergeDelayPerMiB(debt: { bytes: number; live: number; dataFileBytes: number }): number {
-  // Ignore four files' worth of bytes, because all data in a small store may be dead for a while.
+  // Subtract the size of four data files, so that a small store is not throttled even if all its data is dead for a
+  // while.
   const ratio = (debt.bytes - 4 * debt.dataFileBytes) / Math.max(debt.live, debt.dataFileBytes)
   return ratio <= normalRatio ? 0 : Math.min(delayMax, (ratio - normalRatio) * delayPerRatio)
 }

@@ -16,12 +16,14 @@ import { KeyedHash } from './keyed-hash.js'
 import { MergeOutputs } from './merge-outputs.js'
 
 /**
- * Runs a `MergeJob`: copies the live records to new files in input order, verifying the checksum of every frame it
- * reads. On return, the outputs, their hints and their directory entries are fsynced.
+ * Runs a `MergeJob`: copies the live records to new files in input order, and verifies every checksum that it reads. On
+ * return, the output files, their hint files and their directory entries are fsynced.
  *
- * A tombstone is also copied while another file has an older record of its key, which the next open would otherwise
- * resurrect. For the same reason, an expired record is replaced by a tombstone. After a crash, the next open deletes
- * the outputs unless the manifest lists them, and the edit that adds them also drops the inputs.
+ * A tombstone is copied too if another file has an older record of its key, because the next open would otherwise
+ * resurrect that record. For the same reason, an expired record is replaced by a tombstone.
+ *
+ * One manifest edit later adds the outputs and drops the inputs. After a crash before that edit, the next open deletes
+ * the outputs.
  */
 export function runMerge(storage: Storage, job: MergeJob): MergeResult {
   // An fsync through any descriptor covers all earlier writes to the file.
@@ -72,20 +74,21 @@ interface Tombstone {
   identityLow: number
   identityHigh: number
   sequence: number
-  /** Numbers of the files that have an older record of the key. */
+  /** Numbers of the data files outside the merge that hold an older record of the deleted key. */
   pinnedBy: number[]
 }
 
 /**
- * Decides which input records a merge copies, in two passes over the inputs, and tracks where each live record moves.
+ * Decides which records a merge copies, and tracks the new location of each live record. It reads the input files
+ * twice: first to find the tombstones, and then to copy.
  */
 class MergePlan {
   readonly #job: MergeJob
   readonly #record = new RecordView()
   readonly #hash: KeyedHash
   /**
-   * The tombstones that may need copying, as one map per input, keyed by offset. Only each key's newest tombstone is
-   * included.
+   * The tombstones that the merge may have to copy. Each input file has one map, keyed by record offset. Only the
+   * newest tombstone of each key is included.
    */
   readonly #tombstones: Map<number, Tombstone>[]
   readonly #newest = new Map<string, { input: number; offset: number; sequence: number }>()
@@ -122,7 +125,8 @@ class MergePlan {
     const { keyBytes, keyStart, keyEnd, sequence } = record
     const live = this.#isLive(input, offset)
     if (live && !this.#isExpired()) return
-    // A dead put needs no tombstone, because a newer record of its key already hides the older ones.
+    // An overwritten or deleted put needs no tombstone, because a newer record of its key already hides the older
+    // records.
     if (record.kind === kindPut && !live) return
     const key = Buffer.from(keyBytes.buffer, keyBytes.byteOffset + keyStart, keyEnd - keyStart).toString('latin1')
     const previous = this.#newest.get(key)

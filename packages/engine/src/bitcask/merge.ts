@@ -4,8 +4,8 @@ import type { DataFile } from './data-file.js'
 import type { Keydir } from './keydir/keydir.js'
 
 /**
- * Number of keydir entries that one merge step scans for live records, and number that one step points at the copied
- * records. Either step takes one or two milliseconds.
+ * Limits on the keydir entries that one `Merge.step` call handles: while it collects the live records, and while it
+ * points entries at their copies. Either kind of call takes one or two milliseconds.
  */
 const collectedPerStep = 10_000
 const movedPerStep = 4000
@@ -28,7 +28,7 @@ export type MergeAction = 'step' | 'copy' | 'release'
 export class Merge {
   readonly inputs: readonly DataFile[]
   readonly #keydir: Keydir
-  /** The offsets collected in each input, by file index. */
+  /** The offsets of the live records found so far in each input file, indexed by the file's `index`. */
   readonly #live: (OffsetList | undefined)[] = []
   /** The next Redis hash slot whose keydir entries are scanned for live records. */
   #slot = 0
@@ -40,7 +40,10 @@ export class Merge {
     for (const { index } of inputs) this.#live[index] = new OffsetList()
   }
 
-  /** Runs one step. Do not call it inside an atomic batch, whose rollback would undo the merge's changes. */
+  /**
+   * Does the next small piece of the merge's keydir work. Do not call it inside an atomic batch, because rolling back
+   * the batch would undo the merge's keydir changes.
+   */
   step(): MergeAction {
     return this.#copies === undefined ? this.#collect() : this.#repoint(this.#copies)
   }
@@ -63,8 +66,8 @@ export class Merge {
   }
 
   /**
-   * Makes the following steps point the keydir at the copied records. Call it once the manifest lists the output files,
-   * `written`.
+   * Starts the merge's second phase, in which `step` points keydir entries at the copied records. Call it once the
+   * manifest lists the output files, `written`.
    */
   beginRepointing(moved: MovedRecords, written: readonly DataFile[]): void {
     this.#copies = { moved, written, next: 0 }

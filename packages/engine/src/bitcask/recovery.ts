@@ -38,8 +38,9 @@ export interface RecoveryTarget {
   secret: () => readonly [number, number]
   readOnly: boolean
   /**
-   * Inputs that decide how many sequence numbers to skip after the open, which keeps record versions unique. If
-   * `undefined`, sequences continue without a gap.
+   * The time and random number that decide how many sequence numbers the store skips after opening. Skipping prevents
+   * the reuse of numbers that a power loss or restore has lost, since they serve as record versions. If `undefined`,
+   * none are skipped.
    */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void

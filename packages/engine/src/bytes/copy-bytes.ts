@@ -102,8 +102,9 @@ function copyWords(source: DataView, start: number, end: number, target: DataVie
 const wideCopyBytesMax = 384
 
 /**
- * Like `copyBytes`, but uses `copyWide` where that is faster, and may then overwrite `wideBytes` past the end of the
- * copy. `sourceView`, if given, must cover all of `source`.
+ * Copies `source[start, end)` to `target[at]`, and returns the offset after the copy. If `sourceView` is given, it must
+ * cover all of `source`. A short slice is then copied with the faster `copyWide`, which may overwrite up to 16 bytes
+ * (`wideBytes`) past the end of the copy.
  */
 export function copyWithViews(
   source: Uint8Array,
@@ -149,8 +150,8 @@ export class OwnedMemory {
   }
 
   /**
-   * Reserves `length` bytes, and returns their offset in `bytes`. The caller may also overwrite up to `wideBytes` past
-   * their end.
+   * Reserves `length` bytes in the current slab, and returns their offset in `bytes`. The caller may also overwrite up
+   * to 16 bytes (`wideBytes`) after the reserved range, as `copyWide` does.
    */
   reserve(length: number): number {
     const at = this.#next
@@ -203,7 +204,9 @@ export function keptCopy(source: Uint8Array, start: number, end: number): Uint8A
   return new Uint8Array(source.subarray(start, end))
 }
 
-/** Like `keptCopy`, but returns a Buffer. */
+/**
+ * Returns a copy of `source[start, end)` as a Buffer with its own allocation, for long-term retention. See `keptCopy`.
+ */
 export function keptBuffer(source: Uint8Array, start: number, end: number): Uint8Array {
   return new FastBuffer(source.subarray(start, end))
 }

@@ -20,8 +20,8 @@ export const hybridTimeOf = (wallMs: number): number => (Math.floor(wallMs) - ep
 export const wallMsOf = (hybridTime: number): number => Math.floor(hybridTime / counterValues) + epochMs
 
 /**
- * Returns a record's assigned version or, if it has none, its sequence number, which is lower than any assigned
- * version. Returns 0 for `undefined`.
+ * Returns a record's version: the one that its writer assigned (stored in `stamp`), or else its sequence number.
+ * Sequence numbers are lower than all assigned versions. Returns 0 if `record` is `undefined`.
  */
 export function versionOf(record: { readonly stamp: number; readonly sequence: number } | undefined): number {
   if (record === undefined) return 0
@@ -33,8 +33,8 @@ export const writtenAtOf = ({ stamp }: { readonly stamp: number }): number =>
   stamp < versionMin ? stamp : wallMsOf(stamp)
 
 /**
- * Returns the number stored with a record about its write (its stamp): the assigned version, or else the write time.
- * The inverse of `versionOf` and `writtenAtOf`.
+ * Returns the value of a record's `stamp` field: the version if the writer assigned one, and otherwise the write time.
+ * `versionOf` and `writtenAtOf` decode that field.
  */
 export const stampOf = ({ version, writtenAt }: { readonly version: number; readonly writtenAt: number }): number =>
   version < versionMin ? writtenAt : version

@@ -20,8 +20,9 @@ const tiedMax = 2
 const depthMax = 8
 const prefixBytesMax = 256
 /**
- * A trie node's words (six key bytes as a number) form groups of 16. A search first selects a group from a separate
- * array of each group's first word, which is small enough to stay in the CPU cache.
+ * A trie node stores six bytes of each key as a number, and these sorted numbers form groups of 16. A search first
+ * selects a group, using a separate array with the first number of each group. That array is small enough to stay in
+ * the CPU cache.
  */
 const groupShift = 4
 
@@ -45,13 +46,14 @@ export interface SortedKeys {
 export interface BuiltLayers {
   readonly heads: Int32Array
   /**
-   * Each trie node's distinct words (six key bytes as a number) in ascending order, followed by infinity as a sentinel.
+   * The search keys of all trie nodes. Each *word* is six bytes of a key, read as a number. A node's words are distinct
+   * and ascending, and end with infinity as a sentinel.
    */
   readonly words: Float64Array
   readonly groups: Float64Array
   /**
-   * Two numbers per entry of `words`: the index of the first key with that word, and the offset of the child trie node
-   * in `heads` (0 if none).
+   * Two numbers for each six-byte key fragment in `words`: the index of the first key with that fragment, and the
+   * offset in `heads` of the child trie node for those keys (0 if there is none).
    */
   readonly links: Int32Array
 }
@@ -120,8 +122,8 @@ export function buildLayers({ bytes, starts, ends }: SortedKeys): BuiltLayers {
 }
 
 /**
- * Branchless binary search in `numbers[first, first + count)`. Returns the index of the last number below `word`, or
- * `first` if there is none.
+ * Branchless binary search in the sorted `numbers[first, first + count)`. Returns the index of the last number that is
+ * less than the searched value, `word`, or `first` if there is none.
  */
 function lastBelow(numbers: Float64Array, first: number, count: number, word: number): number {
   let at = first
@@ -189,8 +191,8 @@ export class KeyLayers {
   }
 
   /**
-   * Runs the first step of `find`: returns the start index of the group of 16 entries in the trie's root node that must
-   * be searched for this key.
+   * Narrows the search for a key to one group of 16 entries in the trie's root node, and returns the index of the
+   * group's first entry. Pass the result to `find` to complete the search.
    */
   groupOf(source: Uint8Array, start: number, end: number): number {
     const word = wordOf(source, start + this.#prefixLength, end)
@@ -205,8 +207,9 @@ export class KeyLayers {
   }
 
   /**
-   * Prefetches a group of 16 entries of the trie's root node into the CPU cache, together with the matching part of
-   * `pairs`, which holds two numbers per key plus two at the end. The return value is meaningless.
+   * Prefetches into the CPU cache the 16 entries of the trie's root node that start at index `group`. It also
+   * prefetches the elements of `pairs` that belong to the same keys. `pairs` is the caller's array with two numbers per
+   * key, plus two at the end. The return value is meaningless.
    */
   touch(group: number, pairs: Uint32Array): number {
     const words = this.#words
@@ -220,8 +223,9 @@ export class KeyLayers {
   }
 
   /**
-   * Returns the number of keys known to be less than `source[start, end)`. The next `tied` keys are undecided, and all
-   * later keys are greater. `group` is an optional precomputed result of `groupOf`.
+   * Returns the number of keys known to be less than `source[start, end)`. It also sets `tied` to the number of
+   * following keys that the caller must compare itself. All keys after those are greater. `group` is an optional
+   * precomputed result of `groupOf`.
    */
   find(source: Uint8Array, start: number, end: number, group = -1): number {
     const heads = this.#heads
@@ -245,8 +249,8 @@ export class KeyLayers {
           : (lastBelow(this.#groups, firstGroup, (wordCount >> groupShift) + 1, word) - firstGroup) << groupShift
       let position = lastBelow(words, firstWord + groupStart, Math.min(1 << groupShift, wordCount - groupStart), word)
       position += +(words[position]! < word)
-      // If each key in this trie node has its own entry in `words`, compute the key index directly, which avoids a
-      // cache miss in `links`.
+      // If no two keys of this trie node share an entry in `words`, the key's index follows from the entry's position.
+      // That avoids reading `links`, which would cause a cache miss.
       if (words[position] !== word)
         return wordCount === keyCount ? firstKey + position - firstWord : links[2 * position]!
       head = links[2 * position + 1]!

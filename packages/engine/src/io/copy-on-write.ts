@@ -5,7 +5,8 @@ import { dirname } from 'node:path'
 const copyOnWriteTypes = { btrfs: 0x9123683e, zfs: 0x2fc12fc1, bcachefs: 0xca451a4e }
 
 /**
- * Whether an `f_type` is copy-on-write. It compares the low 32 bits, because a 32-bit kernel reports a signed value.
+ * Whether a statfs(2) `f_type` value denotes a copy-on-write file system. Only the low 32 bits are compared, because a
+ * 32-bit kernel reports a signed value.
  */
 export const isCopyOnWriteType = (type: bigint): boolean =>
   Object.values(copyOnWriteTypes).includes(Number(BigInt.asUintN(32, type)))

@@ -49,8 +49,9 @@ export function lockFile(path: string, mode: LockMode, methods: readonly LockMet
 }
 
 /**
- * Locks the directory that contains the lock file at `path`, and then the file. The directory lock still holds if the
- * file is deleted. The file lock excludes releases up to 0.2.0, and other clients of a network file system.
+ * Locks the directory that contains the lock file at `path`, and then the file itself. The directory lock still holds
+ * if the file is deleted. The file lock is needed to lock out Caskade 0.2.0 and older, and other clients of a network
+ * file system.
  */
 export function lockDirectory(path: string, mode: LockMode, methods: readonly LockMethod[]): StorageLock {
   const directory = tryLockDirectory(path, mode, methods)

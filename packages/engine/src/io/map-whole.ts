@@ -23,8 +23,8 @@ export function mapWhole(
 }
 
 /**
- * Unmaps a file without detaching its buffer, which would slow down all typed arrays (see docs/design.md). Remaining
- * views read zeros.
+ * Unmaps a file but does not detach its ArrayBuffer, because detaching any buffer slows down all typed arrays (see
+ * docs/design.md). Views of the unmapped file then read zeros.
  */
 export function unmap(mapping: Mapping): void {
   mapping.close({ detach: false })

@@ -11,8 +11,8 @@ import type { MappedPages, PageLoader } from './storage.js'
  */
 const stepBytes = 2 << 20
 /**
- * How far ahead of the load position cached small pages are evicted. They prevent huge pages, so they must be gone
- * before the kernel's readahead reaches them.
+ * The loader evicts small pages from the page cache this far ahead of its position. A cached small page prevents a huge
+ * page in its range, so it must be evicted before the kernel's readahead gets there.
  */
 const aheadBytes = 3 * stepBytes
 
@@ -63,10 +63,10 @@ export class NodePageLoader implements PageLoader {
     if (hugeMapping?.populate(0, 0) === undefined) return undefined
     this.#evictSmallPages(hugeMapping, Math.min(start + aheadBytes, this.#coldBytes))
     const isRead = hugeMapping.populate(start, length)
-    // Release each step's pages right away, or `close` would unmap all of them in one long call.
+    // Unmap the pages that were just read. Otherwise `close` would have to unmap the entire file in one long call.
     hugeMapping.advise('dont-need', start, length)
-    // Also release this range in the mapping that readers use (`#target`): a page table left there by earlier faults
-    // would prevent a huge page entry.
+    // Also unmap this range from `#target`, the mapping that readers use. Earlier page faults may have mapped small
+    // pages there, and their page table would prevent mapping a huge page.
     if (start + length <= this.#coldBytes) this.#mmap.releasePages(this.#target, start, length)
     return isRead
   }

@@ -28,7 +28,8 @@ export function openReadFile(path: string, mmap: MmapModule | undefined, readNow
 }
 
 /**
- * A memory-mapped `ReadFile`. It loads each page with a call that can fail, so that a bad sector does not raise SIGBUS.
+ * A memory-mapped `ReadFile`. Accessing a bad sector through the mapping would raise SIGBUS, so each page is first
+ * loaded with a system call, which reports an error instead.
  */
 class MappedReadFile implements ReadFile {
   readonly path: string
@@ -105,7 +106,8 @@ class MappedReadFile implements ReadFile {
       file.probe(offset, length)
       return true
     } catch (error) {
-      // Only corruption means unreadable. The mapping still works if the file was deleted or descriptors have run out.
+      // Only a `CorruptionError` (EIO) shows that the range is unreadable. Other errors, such as a deleted file or a
+      // lack of descriptors, do not affect the mapping.
       return !(error instanceof CorruptionError)
     } finally {
       file?.close()

@@ -11,25 +11,25 @@ import { attempt, storageError } from './storage-error.js'
 import { readPastErrors } from './unreadable.js'
 import { isUnsupported } from './unsupported.js'
 
-/** Bytes released per `releasePages` call, which takes about 0.5 ms. */
+/** Number of bytes that one `releasePages` call unmaps, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
 
 /**
- * A file with at least this many released bytes is closed in the thread pool, because the last close of a deleted file
- * frees its pages, at 0.1 ms per MiB.
+ * If `releasePages` has unmapped at least this many bytes of a file, the file is closed in the thread pool. The last
+ * close of a deleted file frees its cached pages, which takes 0.1 ms per MiB.
  */
 const closedLaterBytesMin = 16 << 20
 
 /** The size of a huge page. */
 const hugeBytes = 2 << 20
 /**
- * How many bytes before each 2 MiB boundary the writer decides whether to use a huge page there. Few records are
- * longer, so a write rarely crosses the boundary before the decision.
+ * The writer decides whether a 2 MiB range gets a huge page when it is this many bytes before the range's start. Few
+ * records are longer than this, so a write rarely enters the range before that decision.
  */
 const hugeDecisionLeadBytes = 64 << 10
 /**
- * A server uses huge pages only while it writes 2 MiB within this time, because a huge page fault takes up to 10 ms on
- * a virtual machine.
+ * A server uses a huge page only if it wrote the previous 2 MiB within this time. Slower writers get small pages,
+ * because a huge page fault takes up to 10 ms on a virtual machine.
  */
 const hugeFillMsMax = 100
 
@@ -106,7 +106,8 @@ function openToReadAndSync(path: string): Descriptor {
     // Windows can sync only files that are open for writing.
     if (process.platform === 'win32') return new Descriptor('open', path, fs.constants.O_RDWR)
   } catch {
-    // Fall back to read-only access: a read-only store needs no sync.
+    // The file cannot be opened for writing, so open it read-only. That suffices for a read-only store, which never
+    // fsyncs.
   }
   return new Descriptor('open', path, fs.constants.O_RDONLY)
 }
@@ -176,8 +177,9 @@ class AllocatedSpace {
 }
 
 /**
- * The `SegmentFile` for real files. `bytes` is a mapping, or else a buffer that `commit` writes with pwrite. It is
- * created on first use, because a caller that only allocates space does not need it.
+ * The `SegmentFile` for real files. `bytes` is a mapping of the file, or else a buffer that `commit` writes with
+ * pwrite. The mapping or buffer is created on first use, because a caller that only allocates disk space does not need
+ * it.
  */
 class NodeSegmentFile implements SegmentFile {
   readonly capacity: number
@@ -230,7 +232,8 @@ class NodeSegmentFile implements SegmentFile {
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
     const mode = this.#space === undefined ? 'read' : 'write'
     this.#mapping = this.#mmap && mapWhole(this.#mmap, this.#file, this.capacity, mode)
-    // Disable readahead for a file being written: it would only load zeros and delay the writer.
+    // Disable readahead for a file that is being written. Its unwritten part holds only zeros, and loading those would
+    // delay the writer.
     if (mode === 'write') this.#mapping?.advise('random')
     // Use huge pages for a bulk write. They stay in the page cache, so later reads benefit too.
     if (this.#isBulkWrite) this.#mapping?.advise('huge-pages')
@@ -243,12 +246,14 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   /**
-   * Reads the allocated, non-resident ranges with pread, so that an unreadable sector throws. Through the mapping, that
-   * sector would kill every process that replays the segment.
+   * Reads with pread every part of the file that has disk blocks and is not in memory, so that an unreadable sector
+   * throws an error. Accessing that sector through the mapping would raise SIGBUS, and kill every process that replays
+   * the segment.
    */
   #probe(mapping: Mapping): void {
     try {
-      // Probe the entire file on a copy-on-write file system, where compression makes the block count meaningless.
+      // The file's disk block count tells how much of it must be read. On a copy-on-write file system, compression
+      // makes that count meaningless, so read the entire file.
       const end = Math.min(
         this.capacity,
         isCopyOnWrite(this.path) ? Infinity : 512 * fs.fstatSync(this.#file.fd).blocks,
@@ -279,9 +284,9 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   /**
-   * Decides whether the next 2 MiB use a huge page, which Linux provides much faster than 512 small pages. A recently
-   * synced file gets none, because each fsync writes the entire huge page. Unallocated space gets none either, because
-   * the disk may be full.
+   * Decides whether the file's next 2 MiB use a huge page, which Linux provides much faster than 512 small pages. Small
+   * pages are used if the file was fsynced recently, because each fsync writes an entire huge page. They are also used
+   * if the range has no disk space allocated yet, because the disk may be full.
    */
   #adviseNextHugePage(written: number): void {
     const start = Math.max(this.#nextHuge, Math.ceil(written / hugeBytes) * hugeBytes)
@@ -318,7 +323,7 @@ class NodeSegmentFile implements SegmentFile {
     try {
       this.#mapping.advise('dont-need', this.#released, releaseStepBytes)
     } catch {
-      // The call fails if the process has locked its memory. `close` then releases the pages.
+      // `madvise` fails if the process has locked its memory. The pages then stay mapped until `close`.
       return false
     }
     this.#released += releaseStepBytes

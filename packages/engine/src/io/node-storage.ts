@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-// Import the real timers. With a test's fake globals, an endless interval would keep the test from running all timers
-// to completion.
+// Import the real timers, because a test may replace the global ones with fakes. A fake interval never ends, so the
+// test could never finish running all pending timers.
 import { clearInterval, setInterval } from 'node:timers'
 import { isCopyOnWrite } from './copy-on-write.js'
 import { lockDirectory, lockMethods } from './file-lock.js'

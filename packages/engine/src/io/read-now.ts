@@ -9,17 +9,21 @@ export type ReadNow = (file: Descriptor, target: Uint8Array, position: number) =
 
 /** A read that takes longer than this is assumed to have gone to disk. A page cache hit takes a few microseconds. */
 const cachedReadMs = 0.05
-/** The threshold for a slow read grows by `cachedReadMs` per this many bytes. */
+/**
+ * The duration above which a read counts as a disk read grows with the read's length: by `cachedReadMs` for every this
+ * many bytes.
+ */
 const bytesPerReadTime = 64 << 10
 /**
- * After a slow read, this many further reads are assumed to miss the page cache, and return `false` without being
- * tried.
+ * After a read that was slow enough to have gone to disk, this many further reads are assumed to miss the page cache.
+ * `ReadNow` returns `false` for them without reading.
  */
 const refusedAfterWait = 64
 
 /**
- * Creates a `ReadNow`. It uses the kernel's non-blocking reads if they are supported. Otherwise it infers cache misses
- * from the duration of earlier reads, so one in 65 disk reads still blocks the thread.
+ * Creates a `ReadNow`, which uses the kernel's non-blocking reads if they are supported. Otherwise it does a blocking
+ * read, and if that was slow, reports the next 64 reads as page cache misses. One in 65 disk reads then still blocks
+ * the thread.
  */
 export function nonBlockingReader(
   native: MmapModule | undefined,

@@ -18,8 +18,8 @@ export interface Storage {
    */
   salvaging?(): Storage
   /**
-   * Creates a loader that prefaults the mapping `target`. The file's first `coldBytes` may not be cached yet, and may
-   * be evicted in order to reload them as huge pages.
+   * Creates a loader that prefaults the mapping `target`. `coldBytes` is the length of the file's prefix that may not
+   * be in the page cache yet. The loader may evict cached pages of that prefix, in order to reload them as huge pages.
    */
   pageLoader?(path: string, target: MappedPages, coldBytes: number): PageLoader | undefined
   /**
@@ -87,16 +87,16 @@ export interface Storage {
    */
   resumeSegment(path: string, allocated: number, alreadyAllocated?: number): SegmentFile
   /**
-   * Opens an entire existing segment for reading, as during recovery. Pass `false` for `loads` to open it only for
-   * syncing.
+   * Opens an entire existing segment for reading, as during recovery. If `loads` is false, the contents are not mapped
+   * or read up front, which suits a caller that only fsyncs the file.
    */
   openSegment(path: string, loads?: boolean): SegmentFile
 }
 
 /**
- * Manages witnesses: numbers in shared memory that survive a process crash but not a reboot. A record log stores its
- * end position in one, and the change history stores timestamps. The next process compares the recovered data with
- * those numbers to detect lost unsynced writes.
+ * Manages witnesses: numbers in shared memory that survive a process crash but not a reboot. A `RecordLog` (a
+ * standalone write-ahead log) stores its end position in a witness, and the change history stores timestamps. After a
+ * restart, comparing the recovered data with those numbers reveals whether unsynced writes were lost.
  */
 export interface Witnesses {
   /**
@@ -144,8 +144,8 @@ export interface AppendFile {
 }
 
 /**
- * The address range of a mapped file, as plain data that can be sent to another thread. The file must stay open while
- * the range is in use.
+ * The address range at which a file is mapped, as plain data that can be sent to another thread. The file must stay
+ * open while any thread uses the range.
  */
 export interface MappedPages {
   readonly address: number
@@ -223,8 +223,9 @@ export interface SegmentFile {
    */
   commit(start: number, end: number): void
   /**
-   * Whether the file was synced while a huge page was being filled, so that each further fsync rewrites that entire
-   * page. A new segment uses small pages until it has been written for a while without an fsync.
+   * Whether fsyncs are slow because the writer is filling a huge page, which each fsync writes in full. Set once that
+   * page has been fsynced. Switching to a new segment helps, because it uses small pages until it has been written for
+   * a while without an fsync.
    */
   readonly isSlowToSync?: boolean
   /**

@@ -4,8 +4,9 @@ const [contendedSliceMs, uncontendedSliceMs] = [0.4, 8]
 const idlePauseMsMax = 0.2
 
 /**
- * Returns how long this thread may run before it next yields the CPU, after a pause that took `pauseMs`. That time
- * grows only slowly after contention, because client requests come in bursts.
+ * Returns this thread's next time slice: how long it may run before it yields the CPU again. A long last pause
+ * (`pauseMs`) shows that the core is contended, and resets the slice to its minimum. The slice then grows only slowly,
+ * because client requests come in bursts.
  */
 const nextSliceMs = (sliceMs: number, pauseMs: number): number =>
   pauseMs > idlePauseMsMax ? contendedSliceMs : Math.min(uncontendedSliceMs, 1.03 * sliceMs)

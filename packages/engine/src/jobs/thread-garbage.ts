@@ -10,9 +10,9 @@ export interface ThreadMemory {
 }
 
 /**
- * Triggers garbage collection in a server's permanent worker thread, after large jobs and when idle. V8 alone would let
- * 64 MiB of dead buffers accumulate per thread. It also does not count shared buffers, which stay allocated until every
- * thread that received them has collected.
+ * Triggers garbage collection in a server's permanent worker thread, after large jobs and when the thread is idle. Left
+ * alone, V8 would let 64 MiB of dead buffers accumulate per thread. V8 also ignores the size of shared buffers, which
+ * are freed only after every thread that received them has run a collection.
  */
 export class ThreadGarbage {
   readonly #memory: ThreadMemory

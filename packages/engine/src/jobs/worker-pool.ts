@@ -159,7 +159,8 @@ export class WorkerPool {
       }
       clearTimeout(thread.idle)
       thread.runner = runner
-      // Ref the worker rather than its port, so that if the thread dies, the process stays alive to handle that.
+      // Ref the worker rather than its port. If the thread dies, the process then stays alive long enough to handle the
+      // worker's `error` or `exit` event.
       if (queue !== 'warmup') thread.worker.ref()
       thread.port.postMessage(runner.posted())
     }
@@ -167,7 +168,7 @@ export class WorkerPool {
 
   #start(queue: JobQueue): Thread {
     const { port1, port2 } = new MessageChannel()
-    // A program bundled as CommonJS has no `import.meta.url`.
+    // `url` falls back to `__filename`, because a program bundled as CommonJS has no `import.meta.url`.
     const workerData: ThreadStart = {
       port: port2,
       done: this.#done,

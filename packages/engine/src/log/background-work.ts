@@ -17,20 +17,21 @@ export const wakeLater: WakeLater = (run, delayMs) => {
 const wakeMsMin = 1000
 /**
  * Maximum delay of the timer that schedules work for expired records. The cap is needed because the store's clock may
- * jump forwards during the wait, as a cluster member's does once its time is confirmed.
+ * jump forwards during the wait. That happens on a cluster member once the cluster has confirmed the member's time.
  */
 const wakeMsMax = 60_000
 
 /** Controls background work right after a store is opened. See docs/engine/lsm.md#short-lived-processes. */
 export interface StartOptions {
   /**
-   * For this long after the store opens, only overdue compactions may start. A short-lived process would exit before
-   * other compactions finish.
+   * For this long after the store opens, compactions start only if they are overdue, meaning that earlier processes
+   * have left a backlog. Other compactions wait, because a short-lived process would exit before they finish.
    */
   startDelayMs: number
   /**
-   * Whether the process is long-lived. If so, all background work starts immediately, and opening the store waits for
-   * overdue compactions only if many small files have accumulated (`hasManySmallFiles`).
+   * Whether the process is long-lived. If so, background work starts without `startDelayMs`. Opening the store then
+   * waits for the compaction backlog of earlier processes only if many small files have accumulated
+   * (`hasManySmallFiles`).
    */
   isServer?: boolean
 }
@@ -96,18 +97,21 @@ export abstract class BackgroundWork implements Background {
   abstract stop(): Promise<void>
 
   /**
-   * Whether small files have accumulated because earlier processes exited before compacting them. Even a server's open
-   * then waits for overdue compactions.
+   * Whether many small files have accumulated, because earlier processes exited before compacting them. If so, opening
+   * the store waits for that compaction backlog, even in a server, which normally does not wait.
    */
   protected abstract get hasManySmallFiles(): boolean
 
-  /** Starts the overdue flushes and compactions, and resolves when they have finished. */
+  /**
+   * Runs the backlog of flushes and compactions that earlier processes left and that opening the store must wait for.
+   * Resolves when they have finished.
+   */
   protected abstract finishOwed(): Promise<void>
 
   /**
-   * Starts background work. Call it once, as the last step of opening the store. It first waits for the overdue flushes
-   * and compactions that earlier processes left, and then for `finishOthers`, which finishes the overdue work of the
-   * store's other components. It never rejects: failed work is retried in the background.
+   * Starts background work. Call it once, at the end of opening the store. It first waits for the backlog of flushes
+   * and compactions that earlier processes left. It then calls `finishOthers`, which clears the backlog of the store's
+   * other components. It never rejects: failed work is retried in the background.
    */
   async start(finishOthers?: () => Promise<void>): Promise<void> {
     const { isServer, startDelayMs, wakeLater } = this.#options
@@ -135,21 +139,28 @@ export abstract class BackgroundWork implements Background {
     this.#phase = 'closing'
   }
 
-  /** Which compactions or merges may currently start: all, only overdue ones, or none. */
+  /**
+   * Which compactions or merges may currently start. `owed` allows only urgent ones, which clear a backlog that earlier
+   * processes left.
+   */
   protected get allowedCompactions(): 'all' | 'owed' | 'none' {
     const phase = this.#phase
     if (phase === 'running' || (phase === 'starting' && this.#options.isUnderLoad())) return 'all'
     return phase === 'closing' || this.#hasOwedFailed ? 'none' : 'owed'
   }
 
-  /** Whether the store is still opening, and is waiting for overdue background work that earlier processes left. */
+  /**
+   * Whether the store is still being opened, and the open is waiting for a backlog of background work that earlier
+   * processes left.
+   */
   protected get awaitsOwed(): boolean {
     return this.#phase === 'opening' && !this.#hasOwedFailed && !this.isHalted
   }
 
   /**
-   * Handles the failure of a job that had no effect and can be retried. If opening the store is waiting for that job,
-   * the error is only logged, and the job is retried later in the background. Otherwise it calls `onError`.
+   * Handles the failure of a background job that changed nothing and can be retried. If the store is still being opened
+   * and is waiting for the job, the error is only logged, and the job is retried later. Otherwise the error goes to
+   * `onError`.
    */
   protected onJobError(error: unknown): void {
     if (this.awaitsOwed) this.#postpone(error)
@@ -173,8 +184,8 @@ export abstract class BackgroundWork implements Background {
   }
 
   /**
-   * Schedules due work, and resolves at the next `changed` call. Rejects if background work has failed or is paused for
-   * a retry.
+   * Starts any work that is due, and resolves the next time that background work makes progress (see `changed`).
+   * Rejects if background work has failed or is paused for a retry.
    */
   protected async progress(): Promise<void> {
     this.schedule()
@@ -216,8 +227,8 @@ export abstract class BackgroundWork implements Background {
   }
 
   /**
-   * Sets a timer that calls `schedule` at `time`, even if the store is idle. `schedule` passes the next time at which
-   * expiring records may make work due, or `Infinity` if there is none.
+   * Sets a timer that calls `schedule` at `time`, so that expired records are reclaimed even if the store is idle.
+   * `time` is the next moment at which an expiry may make work due. `Infinity` cancels the timer.
    */
   protected wakeAt(time: number, now: number): void {
     if (time === this.#wakeTime) return

@@ -9,11 +9,11 @@ import type { StoreEvent } from '../store.js'
 import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.js'
 
 /**
- * Persists the time by which a store expires records (`ExpiryClock`) in the CLOCK file. `LogStore` flushes the file
- * every second and closes it.
+ * Persists the time of the store's `ExpiryClock`, which decides whether records have expired, in the CLOCK file.
+ * `LogStore` flushes the file every second and closes it.
  *
- * Like a log record, a written time immediately survives a process crash, and needs no system call if files are mapped.
- * No record depends on this file, so write failures are only reported as warnings.
+ * Once written, a time survives a process crash, as a log record does. Writing it needs no system call if files are
+ * mapped. No record depends on this file, so write failures are only reported as warnings.
  */
 export class ClockFile implements ClockPersistence {
   readonly recoveredMs: number

@@ -15,7 +15,7 @@ const reserveBytesMin = 64 << 10
  * amount, and so may have a larger manifest.
  */
 const reserveBytesMax = 1 << 20
-/** Maximum fraction of a small disk for the reserve file, the placeholder that is deleted when the disk is full. */
+/** The reserve file, a placeholder that is deleted when the disk is full, takes at most this fraction of the disk. */
 const reserveRatio = 1 / 8
 
 /** The statistics that `DiskSpace` needs from its store. */
@@ -51,13 +51,13 @@ export class DiskSpace {
   /** The error with which puts are currently rejected, or `undefined` if there is enough space. */
   refusal: CaskadeError | undefined
   /**
-   * Whether `refusal` is set early, once free space falls below twice what background work needs. See
-   * `Store.keepMargin`.
+   * Whether `refusal`, the disk-full error, is set early as a warning: once free space falls below twice what
+   * background work needs. See `Store.keepMargin`.
    */
   hasMargin = false
   /**
-   * Whether the store accepts puts even if `refusal` is set. This is the case if `hasMargin` has doubled the threshold
-   * for `refusal`, and the free space still covers what background work needs.
+   * Whether `refusal`, the disk-full error, is at most an early warning (see `hasMargin`). Free space then still covers
+   * what background work needs, so the store accepts puts even if `refusal` is set.
    */
   isInMargin = false
   /**
@@ -71,8 +71,8 @@ export class DiskSpace {
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
   /**
-   * The store's `writtenBytes` at the moment when free space fell below the threshold for rejecting puts. Set only if a
-   * background job that will free space was running, in which case puts are still accepted for a while.
+   * If free space runs short while a background job is about to free some, puts are still accepted for a limited number
+   * of bytes. This is the store's `writtenBytes` at the start of that grace period, or `undefined` if there is none.
    */
   #toleratedFrom: number | undefined
 
@@ -93,8 +93,9 @@ export class DiskSpace {
     const disk = this.#storage.space(this.#directory)
     const { free } = disk
     const wasRefused = this.refusal !== undefined
-    // Hysteresis: once puts are rejected, accepting them again requires extra space, or the decision would flip every
-    // few writes. There must also be room to recreate the reserve (placeholder) file before puts fill the disk again.
+    // Hysteresis: once puts are rejected, they are accepted again only with 25 % more free space, or the decision would
+    // flip every few writes. There must also be room to recreate the reserve file, the placeholder that is deleted on a
+    // full disk.
     const neededMin = this.#consumer.neededBytes()
     const factor = (this.hasMargin ? 2 : 1) * (wasRefused ? 1.25 : 1)
     const needed = Math.ceil(neededMin * factor) + (wasRefused ? this.#reserveMissing(disk) : 0)
@@ -125,7 +126,7 @@ export class DiskSpace {
     if (this.#reserveBytes >= (written ? reserveBytesMax : reserveBytesMin) || this.refusal !== undefined) return
     const disk = this.#storage.space(this.#directory)
     const bytes = written ? reserveBytesOn(disk) : reserveBytesMin
-    // Keep a smaller reserve file until there is space for the larger one.
+    // If there is no space for a larger reserve (placeholder) file yet, keep the existing one.
     if (this.#reserveBytes >= bytes || disk.free < bytes) return
     const path = join(this.#directory, reserveName)
     // Set the size before creating the file, so that a failed creation is not retried on every write.

@@ -5,13 +5,16 @@ import type { SegmentBytes } from './segment-record.js'
 const stepBytes = 1024
 
 /**
- * Makes it cheap to reverify single records of a mapped log segment, for `SegmentReader`. A frame (one atomic batch)
- * has one checksum for all its records. For a large frame, this class caches the running CRC every `stepBytes`, and
- * verifies only the steps that contain the record.
+ * Lets `SegmentReader` reverify a single record of a mapped log segment cheaply. The log has only one checksum per
+ * frame (one atomic batch). For a large frame, this class caches the intermediate CRC at every 1 KiB boundary
+ * (`stepBytes`), so that only the 1 KiB ranges that overlap the record must be checksummed again.
  */
 export class FrameChecksums {
   readonly #salt: number
-  /** Running CRCs, indexed by file offset / `stepBytes`. 0 means not computed. */
+  /**
+   * The intermediate CRC of the enclosing frame (write batch) at each 1 KiB boundary of the file, indexed by file
+   * offset / `stepBytes`. 0 means not computed.
+   */
   #checksums: Uint32Array | undefined
 
   constructor(salt: number) {

@@ -32,8 +32,8 @@ export class FrameWindows {
   }
 
   /**
-   * Whether the `windowBytes` bytes from `start` contain at least one complete frame (write batch), and all those
-   * frames are valid. The segment's end marker, or a frame longer than `windowBytes`, is never included.
+   * Verifies the log frames (write batches) that lie entirely within the `windowBytes` bytes from `start`. Returns true
+   * if there is at least one such frame, and all are valid. The segment's end marker does not count as a frame here.
    */
   isValid(start: number): boolean {
     return this.#check(start, 0) >= 0
@@ -53,8 +53,8 @@ export class FrameWindows {
     const windowEnd = Math.min(this.#limit, start + windowBytes) & ~7
     let end = start
     let frames = 0
-    // Find the end of the last frame, and copy no further: reading a hole through a mapping can raise SIGBUS (see
-    // `bytesInUse`).
+    // Find the end of the last frame (write batch) that fits in the window, and copy only up to there. The file may be
+    // sparse beyond that, and reading a hole through a mapping can raise SIGBUS (see `bytesInUse`).
     for (; end + frameHeaderBytes <= windowEnd; frames++) {
       const payloadBytes = view.getUint32(end + 4, true)
       if (payloadBytes === 0 || payloadBytes > windowEnd - end - frameHeaderBytes) break

@@ -15,7 +15,8 @@ test('a sync seals a segment that is slow to sync, if there is something to writ
   const sync = async () => {
     await store.sync()
     await setImmediate()
-    // Count the tables, since each sealed segment is flushed to one.
+    // The number of tables shows how many log segments have been sealed, because each sealed segment is flushed to one
+    // table.
     tables.push(disk.list(store.directory).filter((name) => name.endsWith('.sst')).length)
   }
   store.putSync(Buffer.from('a'), Buffer.from('1'))

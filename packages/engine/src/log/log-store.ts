@@ -43,7 +43,10 @@ export interface LogStoreOptions extends StartOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
-  /** The error that writes throw if the store was forced to open read-only, as a cluster member's directory is. */
+  /**
+   * The error that writes throw if the store is read-only although the caller did not ask for that, as when it opens a
+   * cluster member's directory.
+   */
   refusal?: CaskadeError
   uniqueVersions?: boolean
   segmentGrowth?: number
@@ -66,7 +69,10 @@ export interface StoreRunners {
   remover: JobRunner
   /** Runs the jobs that API calls request: verification, checkpoint copies and bulk ingest. */
   onDemand: JobRunner
-  /** Builds tables for a bulk ingest while the `onDemand` runner is busy, and samples tables for obsolete records. */
+  /**
+   * Builds tables for a bulk ingest while the `onDemand` runner is busy. It also samples tables to estimate how many of
+   * their records are obsolete.
+   */
   builder: JobRunner
   /** Finds and repairs corruption while the store is open, for `StoreHealing`. */
   healer: JobRunner
@@ -89,8 +95,8 @@ export interface Background {
 }
 
 /**
- * On a full disk, a delete waits for background jobs to free space, and is retried. Each wait for a running job lasts
- * up to this long, for a total of at most two seconds per job runner.
+ * On a full disk, a delete waits for background jobs to free space, and is then retried. One wait lasts at most
+ * `deletionWaitMs` per busy job runner, and a delete waits at most `deletionWaitsMax` times (two seconds per runner).
  */
 const deletionWaitMs = 100
 const deletionWaitsMax = 20
@@ -115,8 +121,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   readonly #clockFile: ClockFile
   #stopTimer: (() => void) | undefined
   /**
-   * Numbers that change when a key is put, through which `WATCH` detects writes to an absent key. Created by the first
-   * `putMark` call.
+   * Lets `WATCH` detect writes to a key that does not exist. It maps each key to a number (a mark) that changes when
+   * the key is put. Created by the first `putMark` call.
    */
   protected marks: PutMarks | undefined
   protected readonly storage: Storage
@@ -234,8 +240,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Number of writes since the store was created: the sequence number minus the numbers that were skipped at opens to
-   * keep versions unique.
+   * Number of writes since the store was created. It can be lower than the sequence number, because a reopened store
+   * may skip sequence numbers, so that none is ever reused as a record version.
    */
   protected get writes(): number {
     const { sequence } = this.log
@@ -357,8 +363,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Starts a new segment if disk space is short, because compactions can reclaim deleted records only after their
-   * tombstones are flushed.
+   * If disk space is short, starts a new log segment so that the current one is flushed. Compactions can reclaim
+   * deleted records only after their tombstones have been flushed.
    */
   protected rotateForSpace(): void {
     if (this.isSpaceShort) this.#tryToRotate()
@@ -537,8 +543,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   /**
-   * Drops a segment that was created but never used. If it stayed in the manifest, recovery would take it for missing
-   * writes before the later segments.
+   * Deletes a log segment that was created but never used. If it stayed in the manifest, recovery would assume that its
+   * writes were lost, and see a gap before the later segments.
    */
   protected dropUnused({ number, file }: S): void {
     if (number === 0) return
@@ -648,7 +654,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       ({ number }) => number !== 0,
     )) {
       verifyFile(report, () => verifySegment(this.storage, { path: file.path, salt, end }, () => report.records++))
-      // The report counts only segments that contain records.
+      // `verifyFile` has counted the segment, but the report's `files` must count only segments that contain records.
       if (isEmpty) report.files--
       else report.bytes += end
     }
@@ -776,9 +782,10 @@ export async function openLocked<T>(
 }
 
 /**
- * Returns the time and random number that decide how many sequence numbers the store skips when it opens, to keep
- * versions unique. Returns `undefined` if the store skips none. The time comes from the system clock, because a test's
- * `clock` option could return the same time at two opens.
+ * Returns the time and random number that decide how many sequence numbers the store skips after opening, or
+ * `undefined` if it skips none. Skipping prevents the reuse of lost sequence numbers, which serve as record versions.
+ *
+ * The time comes from the system clock, because a test's `clock` option could return the same time at two opens.
  */
 export const sequenceJumpInputs = (
   options: LogStoreOptions,

@@ -110,8 +110,8 @@ export class RecordView implements RecordFields {
   }
 
   /**
-   * Returns a copy of the record with the lookup `key`, because the record's own key may not have been decoded from its
-   * block.
+   * Returns a copy of the record. The key is copied from `key`, the key that was looked up, because a lookup may not
+   * have decoded the record's own key from its table block.
    */
   ownedEntry(key: Uint8Array): Entry {
     return entryOf(this, keptCopy(key, 0, key.length), this.ownedValue())

@@ -96,9 +96,9 @@ export function replayLog<T>(
 }
 
 /**
- * Returns `{ hasLaterFrames: 1 }`, a detail for the warning event about a truncated log, if valid frames (write
- * batches) follow the point where replay stopped. A process crash tears at most one frame, so later frames indicate
- * corruption or a power loss.
+ * Checks whether valid frames (write batches) follow the offset `end`, where replay stopped. If so, returns
+ * `{ hasLaterFrames: 1 }` for the warning about the truncated log. A process crash damages only the last frame, so
+ * later valid frames indicate corruption or a power loss.
  */
 function framesAfter({ file: { bytes }, salt }: RecoveredSegment, end: number, limit: number): { hasLaterFrames?: 1 } {
   return nextFrame({ bytes, view: viewOf(bytes) }, salt, end + 8, limit) < limit ? { hasLaterFrames: 1 } : {}

@@ -14,15 +14,17 @@ export interface FrameWalk {
 }
 
 /**
- * Offset from which a segment's frames are verified in WebAssembly. JavaScript verifies a shorter segment in less time
- * than the WebAssembly module needs to start.
+ * The first this many bytes of a log segment are verified in JavaScript, and the rest in WebAssembly. For a shorter
+ * segment, starting the WebAssembly module would take longer than verifying it in JavaScript.
  */
 const kernelBytesMin = 32 << 10
 
 /**
- * Visits the records of a log segment's valid frames (write batches) in order, up to the first invalid frame, the end
- * marker or `limit`. Throws if a valid frame's records do not fill it exactly, which is corruption that the checksum
- * missed. Records that were verified in WebAssembly go to `onHashed` in batches, as pairs of offset and key hash.
+ * Calls `onRecord` for each record of a log segment, in order. It stops at the first invalid frame (write batch), at
+ * the segment's end marker, or at `limit`. Throws `CorruptionError` if a record extends beyond its frame despite a
+ * valid checksum.
+ *
+ * Records that are verified in WebAssembly go to `onHashed` instead, many at a time, as pairs of offset and key hash.
  */
 export function walkFrames(
   segment: SegmentBytes,
@@ -85,8 +87,9 @@ export function endOfSequence({ bytes, view }: SegmentBytes, salt: number, limit
 }
 
 /**
- * Verifies only the frames that contain the records at `offsets` (ascending), so corruption in overwritten records is
- * tolerated. `limit` is the end of the last frame. Returns the total number of records in all frames.
+ * Verifies only the frames (write batches) that contain the records at `offsets`, which must be ascending. Corruption
+ * in other frames, such as those with only overwritten records, is tolerated. `limit` is the end of the segment's last
+ * frame. Returns the total number of records in all frames.
  */
 export function checkFramesOf(
   segment: SegmentBytes,

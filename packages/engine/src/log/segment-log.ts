@@ -16,8 +16,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   /** Sequence number of the newest write. */
   sequence: number
   /**
-   * The next write gets a sequence number above this value. An open raises it to skip sequence numbers, which keeps
-   * versions unique.
+   * The next write gets a sequence number above this value. Opening a store may raise it, so that sequence numbers lost
+   * in a power loss or restore are not reused as record versions.
    */
   sequenceFloor = 0
   /** Whether the function given to `atomic` is running. */
@@ -28,8 +28,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   /** Called after each single write or atomic batch. */
   onWrite: (() => void) | undefined
   /**
-   * The error that made the current atomic batch lose records while it was moved to a new segment. If it is set, the
-   * batch must not be committed.
+   * Set if moving the current atomic batch to a new segment failed partway. The batch has then lost records and must
+   * not be committed, so `atomic` throws this error instead.
    */
   #frameFailure: unknown
 
@@ -110,8 +110,9 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   }
 
   /**
-   * Moves an uncommitted atomic batch that has outgrown its segment to a new segment, sized for twice the batch. If
-   * this fails partway, the entire batch fails, even if the function given to `atomic` catches the error.
+   * Moves an uncommitted atomic batch that no longer fits in its log segment to a new segment, which has room for twice
+   * the batch's size. If the move fails partway, the entire batch fails, even if the function given to `atomic` catches
+   * the error.
    */
   #moveFrame(bytes: number): void {
     const old = this.active
@@ -123,12 +124,13 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.rollBack(0)
     old.abortFrame()
     try {
-      // The segment's end marker overwrites only the header of the batch that was just aborted, so the batch's records
-      // can still be copied below.
+      // Sealing writes the segment's end marker over the header of the aborted batch. The batch's records stay intact,
+      // so they can still be copied to the new segment below.
       old.seal()
     } catch (error) {
       this.#frameFailure = error
-      // Reopen a batch in the old segment, because `atomic` will catch this error and expects an open batch to abort.
+      // Open an empty batch in the old segment again. The error propagates to `atomic`, whose cleanup aborts the open
+      // batch and so needs one to exist.
       old.openFrame()
       this.host.discard(next)
       throw error

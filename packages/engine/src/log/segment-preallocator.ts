@@ -19,8 +19,8 @@ export interface PreallocatorHost {
 }
 
 /**
- * The writer waits for the background creation of the next segment in steps of this length. After two seconds in total,
- * it creates a segment itself.
+ * If the next log segment is still being created in the background, the writer waits for `waitMs` up to `waitsMax`
+ * times. After those two seconds, it creates a segment itself.
  */
 const waitMs = 100
 const waitsMax = 20
@@ -36,14 +36,15 @@ interface NextSegment {
 }
 
 /**
- * Creates the segments of a store or record log, and moves the slow steps to background jobs: allocating space ahead of
- * the writer, and creating the next segment. Syncing the directory alone takes 0.2 to 300 ms on a busy ext4.
+ * Creates the log segments of a store or `RecordLog`. It moves two slow operations to background jobs: allocating disk
+ * space ahead of the writer, and creating the next segment. Syncing the directory alone takes 0.2 to 300 ms on a busy
+ * ext4.
  *
  * If space is not ready in time, the writer allocates it. If the next segment is not ready, the writer waits for up to
  * two seconds, because creating another would normally take longer.
  *
- * Crash safety: a prepared segment is blank and not in the manifest, so the next open deletes it. It is used either
- * before any higher-numbered segment, or never.
+ * Crash safety: a pre-created segment is blank and not in the manifest, so the next open deletes it. It is never used
+ * after a segment with a higher number, so segment numbers always follow the write order.
  */
 export class SegmentPreallocator {
   readonly #storage: Storage
@@ -82,15 +83,16 @@ export class SegmentPreallocator {
     if (ahead < capacity && end > ahead - (next - ahead) / 2) this.#allocateAhead(path, allocated, next)
     else if (this.#next === undefined && end > capacity / 4) {
       const nextCapacity = this.#capacityAfter(capacity)
-      // A writer that has filled a segment is likely to keep writing. So preallocate 1/8 of the next segment's capacity
-      // the first time, and half of it from then on.
+      // Preallocate 1/8 of the next segment's capacity, or half of it if a pre-created segment has been used before. In
+      // that case the writer has already filled a segment, and is likely to keep writing.
       this.#createNext(nextCapacity, nextCapacity >>> (this.#usedCount === 0 ? 3 : 1))
     }
   }
 
   /**
-   * Replaces the pre-created next segment with one that has minimal disk space allocated. Call it before a log rotation
-   * that is meant to free disk space. Once the promise has resolved, the rotation need not wait for an fsync.
+   * Discards the pre-created next log segment, and creates one with minimal disk space in the background. Call it
+   * before rotating the log in order to free disk space. Once the promise has resolved, that rotation need not wait for
+   * an fsync.
    */
   prepareSmall(usedBytes: number): Promise<void> {
     this.discardPrepared()
@@ -104,8 +106,8 @@ export class SegmentPreallocator {
   }
 
   /**
-   * Returns the next segment's capacity. With `stagger`, one full-size segment is randomly shortened, which is enough
-   * to keep replicas from flushing at the same time.
+   * Returns the next log segment's capacity. With the `staggersFlushes` option, one full-size segment is shortened by a
+   * random amount. Replicas that get the same writes then fill and flush their segments at different times.
    */
   #capacityAfter(usedBytes: number): number {
     const { growth, stagger } = this.#host
@@ -232,7 +234,8 @@ export class SegmentPreallocator {
   create(capacityMin: number, usedBytes = 0): { number: number; file: SegmentFile } {
     const { manifest } = this.#host
     try {
-      // The previous segment must be durably listed before a new one exists (see `CreateJob`).
+      // Fsync the manifest, which lists the previous segment, before creating a new one. Otherwise a power loss could
+      // keep the new segment and lose the previous one (see `CreateJob`).
       manifest.sync()
     } catch (error) {
       this.#host.onFailure(error)

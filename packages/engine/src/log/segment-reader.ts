@@ -62,9 +62,9 @@ export class SegmentReader implements SegmentBytes {
   #retired: SegmentFile | ReadFile | undefined
   #resident: boolean
   /**
-   * Bitmap with one bit per 32 bytes of the file, set if the checksum of the records that start there is verified. A
-   * bit never covers two checksummed frames, because records of different frames start at least 36 bytes apart. If it
-   * is `undefined`, `load` trusts all records that are in memory.
+   * Tracks which records have had their checksum verified, with one bit per 32 bytes of the file. Each checksum covers
+   * a frame (write batch). Records of different frames start at least 36 bytes apart, so they never share a bit. If the
+   * bitmap is `undefined`, `load` does not verify records that are in memory.
    */
   #verified: Uint8Array | undefined
   readonly #window: ReadWindow
@@ -77,8 +77,8 @@ export class SegmentReader implements SegmentBytes {
     source: SegmentFile | ReadFile,
     window: ReadWindow,
     /**
-     * Object whose `end` is the end offset of the file's records. For a file that is still being written, this is the
-     * file's writer, whose `end` advances.
+     * Supplies the end offset of the file's records. For a file that is still being written, pass its writer, so that
+     * `end` stays current.
      */
     extent: { readonly end: number },
   ) {
@@ -128,8 +128,9 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Makes `load` verify checksums even though this process is still writing the file. `capacity` is the file's maximum
-   * size. Afterwards, `load` must not be called for records of an uncommitted batch, which has no checksum yet.
+   * Makes `load` verify checksums, which it normally skips for a file that this process is still writing. `capacity` is
+   * the file's maximum size. After this call, do not `load` a record of an uncommitted batch, because it has no
+   * checksum yet.
    */
   enableVerification(capacity: number): void {
     this.#verified = new Uint8Array((capacity >>> 8) + 1)
@@ -151,8 +152,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Like `load`, but also verifies records that this process has written or already verified. `from` and `to` may limit
-   * the check to a range of the record, as in `RecordLog.read`.
+   * Loads a record like `load`, but verifies its checksum even if this process wrote the record or has verified it
+   * before. `from` and `to` may limit the check to a byte range of the record, as `RecordLog.read` does.
    */
   loadVerified(offset: number, from?: number, to = Infinity): number {
     // A record in an uncommitted batch has no checksum yet.
@@ -197,7 +198,8 @@ export class SegmentReader implements SegmentBytes {
 
   /** Prefetches a record into the CPU cache ahead of `load`. */
   prefetch(offset: number): void {
-    // The result is stored so that the compiler does not remove the reads.
+    // Reading the record's bytes loads them into the CPU cache. Store the result, or the compiler would remove the
+    // reads.
     if (this.#resident && (this.#verified === undefined || this.isReadable(offset, 65)))
       this.#prefetched ^= this.bytes[offset]! ^ this.bytes[offset + 64]!
   }
@@ -245,8 +247,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Unmaps some pages of the file's old writable mapping, which reads have stopped using since `finalize`. Returns
-   * `false` if no further call is needed before `closeRetired`.
+   * Unmaps some pages of the mapping through which the file was written. Reads no longer use that mapping once
+   * `finalize` has been called. Returns `false` when the rest can be left to `closeRetired`.
    */
   releaseRetiredPages(): boolean {
     const retired = this.#retired
@@ -256,8 +258,8 @@ export class SegmentReader implements SegmentBytes {
   }
 
   /**
-   * Closes the file's old writable handle, which reads have stopped using since `finalize`. If this reader still has
-   * other references, a later `release` closes the handle instead.
+   * Closes the handle through which the file was written. Reads no longer use that handle once `finalize` has been
+   * called. If others still hold references to this reader, it does nothing, and a later `release` closes the handle.
    */
   closeRetired(): void {
     if (this.#references > 1) return

@@ -27,7 +27,10 @@ export function recordKeyStart(view: DataView, offset: number): number {
   return offset + recordHeaderBytes + timeBytes(view.getUint8(offset + flagsAt))
 }
 
-/** Returns the key space of the record's key. See `spaceOf`. */
+/**
+ * Returns the key space of the record's key: the number of its Redis database or kind of internal record, or 0 for an
+ * ordinary key. See `spaceOf`.
+ */
 export function recordSpace({ bytes, view }: SegmentBytes, offset: number): number {
   const start = recordKeyStart(view, offset)
   return spaceOf(bytes, start, start + view.getUint16(offset + keyLengthAt, true))

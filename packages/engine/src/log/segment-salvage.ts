@@ -8,8 +8,9 @@ export interface SalvagedFrame {
 }
 
 /**
- * Yields every valid frame of a segment except the seal, resuming after corruption by trying each aligned offset. It
- * computes checksums only for plausible frame headers, so it is barely slower than a normal walk.
+ * Yields every valid frame (write batch) of a log segment, but not the segment's end marker. After a corrupt frame, it
+ * tries each aligned offset to find the next valid one. It computes checksums only for plausible frame headers, so it
+ * is barely slower than reading an intact segment.
  */
 export function* salvageFrames(segment: SegmentBytes, salt: number): Generator<SalvagedFrame> {
   const limit = segment.bytes.length
@@ -49,16 +50,16 @@ export const nextFrame = (segment: SegmentBytes, salt: number, start: number, li
   findFrame(segment, salt, start, limit, 0)?.start ?? limit
 
 /**
- * Finds the end of a segment like `walkFrames`, but skips corrupt frames (write batches) before `syncedEnd`, the
- * fsynced offset.
+ * Finds the end of a log segment's data. Corrupt frames (write batches) before `syncedEnd`, the fsynced offset, are
+ * skipped. The first invalid frame at or after that offset marks the end.
  */
 export function walkReadable(segment: SegmentBytes, salt: number, syncedEnd: number): FrameWalk {
   const { bytes, view } = segment
   let frames = 0
   for (let position = framesStart; ; frames++) {
     const end = frameEnd(view, bytes, salt, position)
-    // It is unknown here whether the segment had an end marker (seal). Report it as sealed, because replay drops all
-    // segments after an unsealed one.
+    // This function cannot tell whether the segment was completely written. It reports the segment as complete
+    // (`sealed`), because replay would otherwise drop all later segments.
     if (end === 0 && position >= syncedEnd) return { end: position, sealed: true, frames }
     position = end === 0 ? nextFrame(segment, salt, position + 8, syncedEnd) : align8(end)
   }

@@ -128,8 +128,9 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Appends a record and returns its offset. Outside an atomic batch (an open frame), it is committed immediately. The
-   * caller must have checked `hasRoom`. For `previous`, see `previousAt`.
+   * Appends a record and returns its offset. Outside an atomic batch, the record is committed immediately. The caller
+   * must have checked `hasRoom`. `previous` is an offset for the record header: that of the key's previous record, or
+   * of the record's batch (see `previousAt`).
    */
   append(
     keySource: Uint8Array,
@@ -276,8 +277,8 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Writes the end marker (seal) of a recovered, read-only segment through `file`, a writable handle to the same file.
-   * `end` is not advanced past the marker.
+   * Writes the end marker (seal) of a segment that recovery opened read-only. `file` must be a second, writable handle
+   * to the same file. Unlike `seal`, this does not advance `end` past the marker.
    */
   sealIn(file: SegmentFile): void {
     const end = this.#end + frameHeaderBytes
@@ -287,9 +288,9 @@ export class SegmentWriter implements SegmentBytes {
   }
 
   /**
-   * Stores in the segment's header that the segment is fsynced up to `syncedEnd`. This header field needs no fsync of
-   * its own, because a stale value is still a valid lower bound. A segment that was replayed during recovery will be
-   * flushed soon, and keeps the value only in memory.
+   * Records that the segment is fsynced up to `syncedEnd`, by writing that offset to the segment's header. This write
+   * needs no fsync of its own, because a stale offset is still a valid lower bound. A segment that recovery replayed is
+   * read-only and will be flushed soon, so it keeps the offset only in memory.
    */
   markSynced(syncedEnd: number): void {
     this.#watermark = { generation: this.#watermark.generation + 1, syncedEnd }

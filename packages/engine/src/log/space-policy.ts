@@ -16,9 +16,9 @@ const delayMsAtHalf = 12
 const throttledHeadroomBytes = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
 
 /**
- * Returns the write delay in milliseconds per MiB. `headroomBytes` is the disk space that can still be used before puts
- * are rejected. The delay grows as that space shrinks, so writers settle at the rate at which eviction, expiry and
- * compaction free space.
+ * Returns the write delay for a nearly full disk, in milliseconds per MiB. `headroomBytes` is the disk space that can
+ * still be used before puts are rejected. The delay grows as that space shrinks, until writers use space no faster than
+ * eviction, expiry and compaction free it.
  */
 export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number {
   if (headroomBytes <= 0) return delayMsMax

@@ -5,20 +5,23 @@ const owedPauseMsMin = 1
 /** Maximum pause for a small write. Any remaining delay carries over to later writes. */
 const pauseMsMax = 25
 /**
- * A large write may pause for `pauseMsMax` per this many bytes. With a fixed limit per write, large writes would be
- * throttled too little.
+ * The maximum pause grows with the size of a write: by `pauseMsMax` for every this many bytes. With the same limit for
+ * all writes, large writes would be throttled too little.
  */
 const pauseBytes = 64 << 10
 /**
- * Maximum length of the pause that all writers share when disk space is low. It is long because many concurrent writers
- * would write too much between short pauses.
+ * Maximum length of the pause that all writers share when disk space is low. The limit is high because many concurrent
+ * writers add a lot of data between two pauses, so short pauses would not slow them enough.
  */
 const spacePauseMsMax = 2000
 
 export interface ThrottleOptions {
   /** Number of written bytes between throttling checks. */
   everyBytes: number
-  /** Accumulated delay at which the writing thread is blocked, for callers that never await `pause`. */
+  /**
+   * Once the accumulated write delay reaches this many milliseconds, `throttle` blocks the thread. That slows down
+   * writers that never await `pause`.
+   */
   owedPauseMsMax: number
   /** Whether all writers await the same pause. Otherwise one writer takes the pause while the others continue. */
   sharesPauses?: boolean

@@ -143,7 +143,7 @@ export class KeydirMemory {
 
   #beginChunk(linesMin: number): void {
     const old = this.#current
-    // The unused remainder of the old chunk counts as dead.
+    // Allocation moves on to a new memory chunk, so count the unused rest of the previous chunk as dead space.
     if (old >= 0) this.#deadLines += this.#end - this.#next
     const lines = Math.min(Math.max(this.#totalLines, 2 * linesMin, firstChunkLines), chunkLines)
     const pooled = lines === chunkLines ? this.#pooledChunk : undefined

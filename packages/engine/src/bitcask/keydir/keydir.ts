@@ -8,8 +8,8 @@ export const offsetLimit = 0x8000_0000
 
 const entriesPerLine = lineWords / 2
 /**
- * Width of a key's *fingerprint*, the upper bits of its hash. The fingerprint selects the key's home line (its bucket),
- * and distinguishes most keys.
+ * Width of a key's *fingerprint*, the upper bits of its hash. The fingerprint selects the key's hash bucket, and tells
+ * most keys apart without reading their records.
  */
 const fingerprintBits = 22
 const fingerprintShift = 32 - fingerprintBits
@@ -21,9 +21,9 @@ const loadMax = 0.8
 const loadMin = 0.4
 const growth = 1.25
 /**
- * Number of cache lines that defragmentation (`#clean`) may move for each line that a hash table resize releases. The
- * chunk being emptied has at most six live lines per dead one, so at this rate memory is reclaimed as fast as resizes
- * waste it.
+ * Defragmentation budget: for each cache line that a hash table resize frees, `#clean` may move this many live lines
+ * out of a fragmented memory chunk. Such a chunk has at most six live lines per dead one, so this rate reclaims memory
+ * as fast as resizes waste it.
  */
 const movedPerDeadLine = 8
 
@@ -36,8 +36,8 @@ const homeLine = (fingerprint: number, lines: number) => ((fingerprint * lines) 
  */
 interface SavedTable {
   /**
-   * Number of the newest read view (keydir snapshot) that uses this copy. Older views use it too, unless an older copy
-   * was saved for them.
+   * Number of the newest read view (keydir snapshot) that was opened before this copy of a hash table was made. That
+   * view reads this copy, and so does any older view for which no earlier copy was saved.
    */
   view: number
   words: Uint32Array
@@ -116,7 +116,10 @@ export class Keydir {
   #newestView = 0
   readonly #openViews = new Set<number>()
   readonly #saved = new Map<number, SavedTable[]>()
-  /** The newest read view at the time each slot's hash table was last copied, indexed by slot. */
+  /**
+   * For each hash slot, the number of the newest read view (keydir snapshot) for which a copy of the slot's hash table
+   * has been saved.
+   */
   readonly #savedUpTo = new Float64Array(slotCount)
 
   get size(): number {
@@ -230,8 +233,9 @@ export class Keydir {
   }
 
   /**
-   * Fills a vacated cell with the last entry of its bucket (one cache line). If the bucket was full, an entry that
-   * overflowed from it moves back into the last cell, and the process repeats for that entry's old cell.
+   * Closes the gap that a removed entry leaves in its hash bucket (one cache line), by moving the bucket's last entry
+   * there. If the bucket was full, an entry that had overflowed into a later bucket then moves back. That leaves a gap
+   * in the later bucket, which is closed in the same way.
    */
   #closeGap(from: number): void {
     const words = this.#words

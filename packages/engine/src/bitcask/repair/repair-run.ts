@@ -28,15 +28,16 @@ const recordsMax = offsetLimit / (frameHeaderBytes + recordHeaderBytes)
 
 /**
  * Repairs a Bitcask store so that it can be opened, keeping every record with a valid checksum. File order is
- * irrelevant, because each record carries its sequence.
+ * irrelevant, because each record carries its sequence number.
  *
- * - The valid frames of a corrupt data file are copied to a new file.
- * - A corrupt hint is deleted, and the next open rebuilds it.
- * - If the manifest is corrupt, all data files are kept, except those that its readable part drops.
+ * - The intact records of a corrupt data file are copied to a new file.
+ * - A corrupt hint file is deleted, and the next open rebuilds it.
+ * - If the manifest is corrupt, all data files are kept, except those that its readable part lists as deleted.
  *
- * An interrupted repair can be rerun, because only hints are deleted before the new manifest takes effect. If the
- * store's hash secret is lost, all hints are deleted first: a hint does not identify its secret, so the next open would
- * otherwise trust it.
+ * An interrupted repair can be rerun, because only hint files are deleted before the new manifest takes effect.
+ *
+ * Hint files identify keys by a hash that is keyed with a secret from the manifest. If that secret is lost, all hint
+ * files are deleted first, because the next open could not tell that they were written with another secret.
  */
 export async function repairBitcask(
   storage: Storage,
@@ -144,8 +145,8 @@ class BitcaskRepair {
   }
 
   /**
-   * Reports a log segment whose tail is missing although a later segment was fsynced. Opening a store with such a gap
-   * fails.
+   * Reports a gap in the log: a segment whose tail is missing although a later segment was fsynced. A store with such a
+   * gap cannot be opened.
    */
   #reportHoles(checks: readonly FileCheck[]): void {
     let torn: FileCheck | undefined
@@ -161,8 +162,9 @@ class BitcaskRepair {
   }
 
   /**
-   * Returns a sequence number above that of any lost record, for the repaired store to continue from. Readers of
-   * `changes` then get an error rather than silently missing those records.
+   * Returns the sequence number from which the repaired store continues, which is higher than that of any lost record.
+   * Readers of the `changes` feed then see a gap in the numbers and get an error, instead of silently missing the lost
+   * records.
    */
   #newestSequence(checks: readonly FileCheck[]): number {
     const newest = Math.max(this.#state.sequence, ...checks.map(({ largestSequence }) => largestSequence))

@@ -34,8 +34,8 @@ export class IndexEntryOrder {
   }
 
   /**
-   * Adds up to `count` more index entries to the sorted runs. Returns whether all entries before offset `end` and up to
-   * `sequenceMax` are now sorted. See `MemtableOrder.sort`.
+   * Adds up to `count` more secondary index entries to the sorted runs. It stops at offset `end`, or at the first entry
+   * newer than `sequenceMax`. Returns whether it has reached that point. See `MemtableOrder.sort`.
    */
   sort(end: number, sequenceMax: number, count: number): boolean {
     const { view, verifier } = this.#segment
@@ -54,7 +54,10 @@ export class IndexEntryOrder {
     return fresh.length < count
   }
 
-  /** Returns shared cursors over the sorted entries. The caller must finish its read before the next one begins. */
+  /**
+   * Returns one cursor per sorted run of secondary index entries. The cursors are reused across calls, so the caller
+   * must be done with them before the next call.
+   */
   cachedCursors(): readonly RunCursor[] {
     this.sorted.recordSearch()
     const { runs } = this.sorted

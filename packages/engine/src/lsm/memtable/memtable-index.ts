@@ -12,7 +12,8 @@ export class MemtableIndex {
   #used = 0
   #growAt: number
   /**
-   * Key count at which `insert` must next do extra work: growing the hash table, or preparing the larger array for it.
+   * The key count at which `insert` must next do extra work: allocating or prefaulting a larger array in advance, or
+   * rehashing into it.
    */
   #stepAt: number
   #next: PreallocatedCells | undefined
@@ -21,7 +22,8 @@ export class MemtableIndex {
 
   /**
    * Creates a hash index that holds `keysExpected` keys before it grows. All record offsets must be below
-   * `segmentBytes`. Unused parts of a new array take no physical memory, unlike those of an array reused from `pooled`.
+   * `segmentBytes`. If `pooled` has an array of the right size, that array is reused. It takes physical memory in full,
+   * whereas a new array takes memory only where it is used.
    */
   constructor(segmentBytes: number, keysExpected = 0, pooled?: PooledCells) {
     this.#segmentBytes = segmentBytes
@@ -75,7 +77,7 @@ export class MemtableIndex {
     }
   }
 
-  /** Returns a cell's record offset, or 0 if the record was rolled back. */
+  /** Returns the record offset stored in the hash table entry `cell`, or 0 if that record was rolled back. */
   offsetAt(cell: number): number {
     return recordAt(this.#cells[2 * cell + 1]!)
   }
@@ -98,13 +100,17 @@ export class MemtableIndex {
     else this.#next = new PreallocatedCells(this.#grownCapacity(offset), this.#growAt - this.#used)
   }
 
-  /** Estimates how many keys the segment will hold when full, by extrapolating from the write position `offset`. */
+  /**
+   * Estimates the memtable's key count once its log segment is full, by extrapolating from the current key count and
+   * the write position `offset`.
+   */
   #expectedKeys(offset: number): number {
     return this.#used * (this.#segmentBytes / offset)
   }
 
   /**
-   * Returns the capacity to grow to. Growth should be rare, because the writer stalls while all entries are rehashed.
+   * Returns the hash table's next capacity, based on the memtable's estimated final key count. The aim is to grow
+   * rarely, because the writer stalls while all entries are rehashed.
    */
   #grownCapacity(offset: number): number {
     const old = this.#cells.length
@@ -135,8 +141,9 @@ export class MemtableIndex {
 }
 
 /**
- * The larger array into which the hash index will grow, allocated in advance. Each insert before the growth prefaults a
- * few of its pages. A page fault takes about 10 µs, so a single put that faulted in 2,048 pages would take 25 ms.
+ * The larger array into which the hash index will grow. It is allocated in advance, and each insert until the growth
+ * prefaults a few of its pages. Otherwise one put would take all the page faults: at about 10 µs each, 25 ms for 2,048
+ * pages.
  */
 class PreallocatedCells {
   readonly cells: Uint32Array
@@ -171,7 +178,7 @@ export class PooledCells {
     return this.#cells?.byteLength ?? 0
   }
 
-  /** Adds cells to the pool. The caller must not use them afterwards. */
+  /** Keeps a memtable's hash index array for reuse. The caller must not use the array afterwards. */
   recycle(cells: Uint32Array): void {
     this.#cells = cells
     this.#cleared = 0
@@ -203,8 +210,8 @@ export function newestOffsets(cells: Uint32Array): Uint32Array {
 
 const capacityMin = 4096
 /**
- * While the hash index's array has at most this many 32-bit words, it grows at most eightfold at a time. It then holds
- * too few keys for a good estimate of the memtable's final key count.
+ * While the hash index's array has at most this many 32-bit words, the index has too few keys to predict the memtable's
+ * final key count. Its growth is then limited to eightfold at a time.
  */
 const roughEstimateLengthMax = 2 * 4096
 /** Returns how many keys an index with `capacity` cells holds before it grows. */
@@ -220,8 +227,8 @@ function capacityFor(keys: number): number {
 const newCells = (capacity: number) => new Uint32Array(new SharedArrayBuffer(capacity * 8))
 const freeCell = 0
 /**
- * Stored instead of an offset when a key's record was rolled back. No record has offset 1, because the log segment
- * starts with its header.
+ * Marks a hash index entry whose record was rolled back. It is stored in place of the record's offset. No record has
+ * offset 1, because the log segment starts with its header.
  */
 const rolledBack = 1
 const recordAt = (offset: number) => (offset === rolledBack ? 0 : offset)

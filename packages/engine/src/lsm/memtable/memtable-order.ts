@@ -12,8 +12,8 @@ export class MemtableOrder {
   readonly sorted: RunSet
   readonly #segment: MemtableBytes
   /**
-   * Offset of the first record that is not yet sorted. Once the offset reaches `#frameEnd`, the end of the current log
-   * frame (checksummed write or batch), sorting continues with the next frame's first record.
+   * Offset of the first record that is not yet sorted. `#frameEnd` is the end of the log frame (write batch) that is
+   * being sorted. If the two are equal, sorting continues with the first record of the next frame.
    */
   #next = framesStart
   #frameEnd = framesStart
@@ -43,8 +43,8 @@ export class MemtableOrder {
         frameEnd = record + view.getUint32(frame + 4, true)
         continue
       }
-      // If an earlier call verified this record's frame (write batch), the bytes may have been corrupted since, so
-      // verify the record again.
+      // A frame (write batch) is verified when sorting enters it. If that happened in an earlier call, the record may
+      // have been corrupted since, so verify it again.
       if (frameEnd === this.#frameEnd) verifier?.verifyRecord(record)
       if (recordSequence(view, record) > sequenceMax) break
       if (!isRangeRecord(view, record) && recordSpace(segment, record) !== hiddenSpace.index) fresh.push(record)

@@ -11,8 +11,8 @@ const shortRange = 16
  */
 const wordBytes = 6
 /**
- * The sort compares numbers that pack six key bytes and a three-bit length. This length value means that the key
- * continues after those six bytes.
+ * A special value for the three-bit length that the sort packs into one number with six key bytes. It means that the
+ * key is longer than those six bytes.
  */
 const moreBytes = 7
 
@@ -45,9 +45,12 @@ class RecordSort {
   readonly #segment: SegmentBytes
   readonly #offsets: Uint32Array
   /**
-   * For each record, the number by which it is currently compared: the next six key bytes as a zero-padded big-endian
-   * integer, times eight, plus a length code. The code is the number of key bytes included, or `moreBytes` if the key
-   * continues. So a key sorts before its longer extensions, and two keys that end with equal numbers are identical.
+   * Each record's current sort key, as one number: `8 * prefix + length`. `prefix` is the next six bytes of the
+   * record's key, as a zero-padded big-endian integer. `length` is the number of key bytes in `prefix`, or `moreBytes`
+   * if the key continues after them.
+   *
+   * A key thus sorts before longer keys that start with it. If two keys end within these six bytes and have equal
+   * numbers, they are identical.
    */
   readonly #words: Float64Array
 

@@ -45,8 +45,8 @@ export class Memtable extends SegmentWriter {
   readonly #order: MemtableOrder = new MemtableOrder(this)
   readonly indexEntries: IndexEntryOrder = new IndexEntryOrder(this)
   /**
-   * One flag per key space (a Redis database or a kind of internal record), set to 1 once the memtable has received a
-   * record in that space.
+   * Tracks which key spaces (Redis databases or kinds of internal record) the memtable has received records for. The
+   * array is indexed by key space number, and 1 means at least one record.
    */
   readonly #spaces = new Uint8Array(256)
   #rangeTombstones = noRangeTombstones
@@ -55,15 +55,15 @@ export class Memtable extends SegmentWriter {
   /** The smallest and largest sequence before the uncommitted atomic batch, which a rollback restores. */
   #sequencesBefore: readonly [smallest: number, largest: number] = [0, 0]
   /**
-   * Undo log for the range deletions in the uncommitted atomic batch. Each entry holds a deletion's record index within
-   * the batch, and the memtable's range tombstones as they were before that deletion.
+   * Undo log for the range deletions in the uncommitted atomic batch. In each entry, `record` is the deletion's
+   * position within the batch, and `rangeTombstones` is the state to restore if that deletion is rolled back.
    */
   #rangeTombstonesBefore: { record: number; rangeTombstones: RangeTombstones }[] = []
   /** Running estimate of how much this memtable changes the store's live key count. It ignores range tombstones. */
   #liveKeys = 0
   /**
-   * Offsets of the log frames that hold a batch of several records. It stays empty for a segment that was replayed
-   * during recovery.
+   * Offsets of the log frames that hold an atomic batch of several records, for the checksum verifier. The list stays
+   * empty for a memtable that recovery replayed, whose verifier finds the batches itself.
    */
   readonly #batches: number[] = []
   verifier: MemtableVerifier = new MemtableVerifier(this, this.#batches)
@@ -109,8 +109,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Makes every read verify checksums. That includes lookups whose result goes only to a client, which normally skip
-   * verification. Any corruption is reported to `onDamage`.
+   * Makes every read of this memtable verify checksums. By default, a lookup skips verification if its result is only
+   * returned to a client, and not stored again. Any corruption is reported to `onDamage`.
    */
   verifyReads(onDamage: (error: Error) => void): void {
     this.verifier.onDamage = onDamage
@@ -123,9 +123,9 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Estimates this memtable's contribution to the store's live key count. The result is negative if the memtable
-   * deletes more older keys than it adds. The estimate ignores range tombstones, so if a small memtable has range
-   * tombstones, its live keys are counted exactly instead.
+   * Estimates by how much this memtable changes the store's live key count. The result is negative if the memtable
+   * deletes more older keys than it adds. The estimate ignores range tombstones. For a small memtable that has any, the
+   * result is therefore an exact count of its own live keys.
    */
   get liveKeys(): number {
     const { size } = this.#index
@@ -198,11 +198,11 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Prefetches the hash index entries and records of a batch of keys into the CPU cache. Keys whose hash is found in
-   * this memtable are removed from `keys`.
+   * Prefetches the hash index entries and records of a batch of keys into the CPU cache. Keys whose hash is found here
+   * are removed from `keys`, which leaves those to prefetch from older memtables and tables.
    *
-   * The loads that cause cache misses are in loops of their own, so that the misses overlap. A mispredicted branch that
-   * depends on such a load would delay the following loads.
+   * The memory reads that miss the cache run in loops of their own, so that the misses overlap. A branch that depends
+   * on such a read could be mispredicted, which would delay the following reads.
    */
   prefetch(keys: PrefetchedKeys): void {
     const { count, hashes, numbers, offsets } = keys
@@ -321,8 +321,8 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Indexes replayed records, which `walkFrames` supplies as pairs of offset and key hash. The first loop prefetches
-   * their index cells.
+   * Adds replayed records to the hash index. `records` holds pairs of offset and key hash, from `walkFrames`. The first
+   * loop only prefetches the hash index entries into the CPU cache.
    */
   #indexHashed(records: Uint32Array): void {
     const index = this.#index
@@ -419,7 +419,10 @@ export class Memtable extends SegmentWriter {
     return records === 0 ? 0 : Math.ceil((within / records) * (committedEnd - framesStart))
   }
 
-  /** Does one bounded step of the sorting that `cursors` needs, and returns whether sorting is complete. */
+  /**
+   * Sorts a batch of up to `count` records, to spread out the sorting that `cursors` would otherwise do in one call.
+   * Returns whether sorting is complete.
+   */
   sortSome(sequenceMax: number, space = 0, count: number = recordsPerSort): boolean {
     const { committedEnd } = this
     if (!this.indexEntries.sort(committedEnd, sequenceMax, count)) return false
@@ -433,8 +436,9 @@ export class Memtable extends SegmentWriter {
   }
 
   /**
-   * Returns cursors that together cover every record up to `sequenceMax`. With a nonzero `space`, they need cover only
-   * that key space (a Redis database or a kind of internal record). Later puts do not affect the cursors.
+   * Returns cursors that together cover every record up to `sequenceMax`. Later puts do not affect them. A nonzero
+   * `space` selects one key space (a Redis database or a kind of internal record), and the cursors may then omit the
+   * records of other key spaces.
    */
   cursors(sequenceMax = Infinity, space = 0): RunCursor[] {
     const cursors = this.#runs(sequenceMax, space).map((run) => new RunCursor(run))

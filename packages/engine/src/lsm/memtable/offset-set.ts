@@ -12,13 +12,19 @@ export class OffsetSet {
     this.#bits = new Int32Array((end >>> 7) + 1)
   }
 
-  /** Adds an offset. Values below 128 are ignored, because they lie in the segment's header and cannot be records. */
+  /**
+   * Adds a record offset. Values below 128 are left out of the results, because they lie in the log segment's header
+   * and so cannot be record offsets.
+   */
   add(offset: number): void {
     if (offset >= this.#end) throw new RangeError(`a record at ${offset} lies behind the end of its segment`)
     this.#bits[offset >>> 7]! |= 1 << (offset >>> 2)
   }
 
-  /** Adds the offset of each key's newest record, from the cells of a `MemtableIndex`. */
+  /**
+   * Adds the offset of each key's newest record. `cells` is the hash table of a `MemtableIndex`: an array of hash and
+   * offset pairs.
+   */
   addNewest(cells: Uint32Array): void {
     for (let i = 1; i < cells.length; i += 2) this.add(cells[i]!)
   }

@@ -3,15 +3,15 @@ import { isProcessDedicated } from '../../dedicated-process.js'
 /** Each chunk holds the checksums for 256 KiB of a segment. */
 const chunkShift = 18
 /**
- * There is one checksum cell per 16 bytes of the log segment. Records start at least 20 bytes apart, so no two share a
- * cell.
+ * The checksum array has one element per 16 bytes of the log segment. Records start at least 20 bytes apart, so no two
+ * share an element.
  */
 const cellShift = 4
 const chunkCells = 1 << (chunkShift - cellShift)
 
 /**
- * Pool of unused checksum arrays. A server process reuses them, because V8 starts a full garbage collection for every
- * 64 MiB of new buffers.
+ * Checksum arrays of released memtables, which a server reuses for new memtables. Allocating new arrays would cause
+ * more full garbage collections, because V8 starts one for every 64 MiB of new buffers.
  */
 const pooledChunks: Uint16Array[] = []
 

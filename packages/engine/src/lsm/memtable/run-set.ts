@@ -3,8 +3,8 @@ import type { MemtableBytes } from './memtable-verifier.js'
 import { SortedRun } from './sorted-run.js'
 
 /**
- * Merge budget of one `add` call, in records: `mergedPerCall`, plus `mergedPerRecord` for each new record. A record
- * takes part in fewer than `mergedPerRecord` merges of sorted runs, so merging keeps up with new records.
+ * Each `add` call merges sorted runs for at most `mergedPerCall` records, plus `mergedPerRecord` for each record that
+ * it adds. A record is merged fewer than `mergedPerRecord` times in total, so this budget lets merging keep up.
  */
 const [mergedPerCall, mergedPerRecord] = [512, 24]
 /** Cost of searching one extra run, expressed as the number of records that could be merged in the same time. */
@@ -24,8 +24,8 @@ export class RunSet {
   readonly #items: (SortedRun | RunMerge)[] = []
   #runs: readonly SortedRun[] | undefined
   /**
-   * Extra cost that searches have paid, since a record was last added, because there are several sorted runs instead of
-   * one. It is measured as the number of records that could have been merged in that time.
+   * The time that searches have lost, since the last record was added, by searching several sorted runs instead of one.
+   * Its unit is the time needed to merge one record.
    */
   #searchCost = 0
 
@@ -62,8 +62,9 @@ export class RunSet {
   }
 
   /**
-   * Records that the sorted runs were searched, which costs more than searching a single run. Once the extra cost since
-   * the last added record reaches the cost of merging the last two runs, they are merged regardless of their sizes.
+   * Counts one search of the sorted runs. Searching several runs is slower than searching one. Once the time lost that
+   * way, since the last record was added, would suffice to merge the last two runs, they are merged regardless of their
+   * sizes.
    */
   recordSearch(): void {
     const items = this.#items
@@ -91,7 +92,8 @@ export class RunSet {
         if (item.remaining > 0) return
         items[at] = new SortedRun(this.#segment, item.merged)
         this.#runs = undefined
-        // Check again from the last (newest) run, because newer runs may have grown while this merge was in progress.
+        // Look for runs to merge from the newest run again, because newer runs may have grown while the merge that just
+        // finished was in progress.
         at = items.length - 1
       } else if (before instanceof SortedRun && before.offsets.length < 2 * item.offsets.length)
         items.splice(--at, 2, new RunMerge(before, item))

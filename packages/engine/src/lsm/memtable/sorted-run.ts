@@ -4,15 +4,15 @@ import { compareRecordKey, recordKeyStart } from '../../log/segment-record.js'
 import type { MemtableBytes } from './memtable-verifier.js'
 
 /**
- * Minimum distance, in records, between the keys that are sampled for a sorted run's search index (`KeyLayers`). Long
- * runs use a larger stride to stay within `samplesMax` keys, which take about 1 ms to index.
+ * A sorted run's search index (`KeyLayers`) contains every n-th key, where n is at least `strideMin`. A long run uses a
+ * larger n, so that the index has at most `samplesMax` keys. Indexing that many takes about 1 ms.
  */
 const strideMin = 4
 const samplesMax = 8192
 /**
- * A sorted run builds its search index (`KeyLayers`), which holds a sample of its keys, after about n /
- * `samplesPerSearch` searches for a sample of n keys. By then, searching without the index has cost about as much as
- * building it. Most runs are merged before that.
+ * A sorted run builds its search index (`KeyLayers`) only after many searches: `searchesMin`, plus one for every
+ * `samplesPerSearch` keys that the index would hold. By then, searching without the index has cost about as much as
+ * building it. Most runs are merged before that, and never need an index.
  */
 const samplesPerSearch = 8
 const searchesMin = 32
@@ -40,8 +40,9 @@ export class SortedRun {
   }
 
   /**
-   * Returns the position of the first record whose key is >= `source[start, end)`. If a corrupt key has misled the
-   * binary search, that key is at the result or just before it, so the caller need verify only those two records.
+   * Returns the position of the first record whose key is >= `source[start, end)`. The binary search verifies no
+   * checksums. If a corrupt key misleads it, that key ends up at the returned position or just before it, so the caller
+   * need verify only those two records.
    */
   lowerBound(source: Uint8Array, start: number, end: number): number {
     const { length } = this.offsets
@@ -52,8 +53,8 @@ export class SortedRun {
       const low = Math.max(0, (less - 1) * this.#stride)
       const high = Math.min(length, (less + layers.tied) * this.#stride + 1)
       const position = this.#search(low, high, source, start, end)
-      // The result lies strictly inside the range that the search index (`KeyLayers`) gave, unless that index was built
-      // from a corrupt key. In that case, search the entire run.
+      // If the result lies on the edge of the range that the search index (`KeyLayers`) gave, that index was built from
+      // a corrupt key. In that case, search the entire run instead.
       if ((position > low || low === 0) && (position < high || high === length)) return position
     }
     return this.#search(0, length, source, start, end)

@@ -51,9 +51,9 @@ export class BlockBuilder {
   }
 
   /**
-   * Appends a record whose uncompressed value has `size` bytes. If the value in `fields` is shorter, it is already
-   * compressed. Otherwise `compressor`, if given, compresses it when that saves enough. `view` is a view of
-   * `fields.valueBytes`.
+   * Appends a record. `size` is the uncompressed length of its value, so a shorter value in `fields` is already
+   * compressed. If `compressor` is given, the value is compressed unless that saves too little. `view` is a `DataView`
+   * of `fields.valueBytes`.
    */
   add(
     fields: RecordFields,

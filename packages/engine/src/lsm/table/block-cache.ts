@@ -46,7 +46,7 @@ export class BlockCache {
   #fileOf: (Int32Array | undefined)[] = [undefined]
   #blockOf: Int32Array = new Int32Array(1)
   #visited = new Uint8Array(1)
-  /** Links of the doubly linked eviction queue, indexed by cell. */
+  /** Links of the doubly linked eviction queue: for each cache entry, the numbers of its newer and older neighbours. */
   #newer: Int32Array = new Int32Array(1)
   #older: Int32Array = new Int32Array(1)
   #newest = none

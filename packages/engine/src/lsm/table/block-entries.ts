@@ -1,8 +1,8 @@
 import type { IndexColumns } from './index-section.js'
 
 /**
- * Size of a block's in-memory index entry, in 32-bit words. An entry holds the block's file offset and flags. One extra
- * entry marks the end of the last block.
+ * Each table block has an in-memory index entry of this many 32-bit words, which hold the block's file offset and
+ * flags. One extra entry holds the end offset of the last block.
  */
 const entryWords = 2
 /** Index of the word with the low 32 bits of the block's file offset. */

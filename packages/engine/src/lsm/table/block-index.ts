@@ -47,7 +47,7 @@ export class BlockIndex {
 
   /**
    * Returns the first block that may hold a key >= `source[start, end)`, or the last block if the key is beyond the
-   * table. Passing `group` from `groupOf` skips part of the search.
+   * table. If the caller has already narrowed the search with `groupOf`, it may pass the result as `group`.
    */
   locate(source: Uint8Array, start: number, end: number, group = -1): number {
     const commonPrefix = this.#commonPrefix
@@ -69,12 +69,18 @@ export class BlockIndex {
     return this.#layers.groupOf(source, start + this.#commonPrefix.length, end)
   }
 
-  /** Starts a stepwise `groupOf`, so that the searches for several keys can be interleaved. */
+  /**
+   * Starts narrowing the search for a key to one group of adjacent index entries, as `groupOf` does. The caller
+   * advances `search` one comparison at a time, so that it can interleave the searches for several keys.
+   */
   beginSearch(search: GroupSearch, source: Uint8Array, start: number, end: number): void {
     this.#layers.beginSearch(search, source, start + this.#commonPrefix.length, end)
   }
 
-  /** Prefetches a group of index entries into the CPU cache. The return value is meaningless. */
+  /**
+   * Prefetches the adjacent index entries that `groupOf` has selected (`group`) into the CPU cache. The return value is
+   * meaningless.
+   */
   touch(group: number): number {
     return this.#layers.touch(group, this.entries)
   }

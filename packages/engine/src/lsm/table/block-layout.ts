@@ -24,8 +24,8 @@ const metaStamp = 1 << 6
 const metaCompressed = 1 << 7
 
 /**
- * Returns the one-byte fingerprint by which a block finds a key's record: the low byte of the key's hash. The Bloom
- * filter uses the high bits to select its cache line.
+ * Returns the one-byte fingerprint by which a block finds a key's record. It is the low byte of the key's hash, whereas
+ * the Bloom filter selects its cache line by the high bits.
  */
 export function fingerprintOf(hash: number): number {
   return hash & 0xff
@@ -61,7 +61,7 @@ export function encodeRecordHeader(
 
 /**
  * Writes a signed difference as a zigzag varint. The zigzag value may need 54 bits, one more than a double holds
- * exactly.
+ * exactly, so for a large difference the first byte is encoded separately.
  */
 export function putDifference(bytes: Uint8Array, at: number, difference: number): number {
   const sign = difference < 0 ? 1 : 0
@@ -72,9 +72,9 @@ export function putDifference(bytes: Uint8Array, at: number, difference: number)
 }
 
 /**
- * Decodes the record at `at` into `target` without copying. The block must have passed `checkBlock`. If the value is
- * compressed, `target` points at the compressed bytes, and the result is the uncompressed size. Otherwise the result is
- * 0.
+ * Decodes the record at `at` into `target` without copying. The block must have passed `checkBlock`. Returns 0 if the
+ * value is not compressed. Otherwise it returns the value's uncompressed size, and `target` points at the compressed
+ * bytes.
  */
 export function decodeRecord(
   bytes: Uint8Array,

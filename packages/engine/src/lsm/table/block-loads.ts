@@ -1,7 +1,7 @@
 /**
- * Maximum number of block loads that run concurrently. Each occupies one of libuv's four threads, and the others must
- * stay free to fsync the log. Queued loads still make progress, because the OS started reading each block when it was
- * found missing.
+ * Maximum number of table blocks that are loaded concurrently. Each load occupies one of libuv's four threads, and the
+ * others must stay free to fsync the log. A queued load still makes progress, because the OS began reading its block
+ * when the lookup missed the page cache.
  */
 const runningMax = 2
 /** Minimum number of recently loaded blocks that `begin` remembers. */
@@ -25,9 +25,11 @@ export class BlockLoads {
   }
 
   /**
-   * Starts loading a block, unless it was loaded recently, in which case it returns `undefined` and the caller does a
-   * blocking read. Such a block may be unreadable or have been evicted again, so a caller that retries after each load
-   * could otherwise loop forever.
+   * Starts loading a block asynchronously. If the block was already loaded recently, it returns `undefined` instead,
+   * and the caller does a blocking read.
+   *
+   * This prevents an endless loop in a caller that retries its read after each load, since the block may be unreadable
+   * or be evicted again each time.
    */
   begin(block: number, load: () => Promise<void>): Promise<void> | undefined {
     if (this.#loaded.has(block) || this.#loadedBefore.has(block)) return undefined

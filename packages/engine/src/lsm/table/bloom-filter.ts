@@ -105,8 +105,8 @@ function lineOf(hash: number, lines: number): number {
 }
 
 /**
- * Remixes a hash to derive the probe positions. Keys in one line share their high bits, so they would otherwise share
- * their first probe too.
+ * Remixes a hash to derive the positions of a key's Bloom filter bits. The hash's high bits select a 64-byte line of
+ * the filter, so without remixing, all keys of a line would get the same first position.
  */
 function mix(hash: number): number {
   const mixed = Math.imul(hash ^ (hash >>> 16), 0x7feb352d)

@@ -3,8 +3,8 @@ import { viewOf } from '../../bytes/bytes.js'
 import { crc32 } from '../../bytes/checksum.js'
 
 /**
- * Below this size the JavaScript CRC-32 is faster than zlib's, whose call into native code has a fixed cost. Both
- * compute the same checksum.
+ * Minimum length for zlib's native CRC-32. Shorter inputs use the JavaScript CRC-32, which gives the same result and
+ * avoids the fixed cost of a native call.
  */
 const nativeBytesMin = 256
 

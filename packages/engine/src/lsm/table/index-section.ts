@@ -4,7 +4,8 @@ import { putVarint } from './block-layout.js'
 /*
  * The index section holds the common prefix of all the table's keys, followed by each block's stored length, flags and
  * separator (without that prefix). A separator is the shortest key that is greater than every key of the previous
- * block, and not greater than its own block's first key. Block 0 has none.
+ * block, and not greater than its own block's first key. If a key's versions span both blocks, the separator is that
+ * key. Block 0 has none.
  */
 /** Block flag: the block starts with an older version of the previous block's last key. */
 export const blockContinues = 1
@@ -94,8 +95,8 @@ export function decodeIndex(bytes: Uint8Array, firstOffset: number, checksumByte
   }
   let at = prefixEnd
   let offset = firstOffset
-  // Varints are decoded inline: Node 26.10 (V8 14.6, Maglev, on-stack replacement) miscompiles a closure that advances
-  // `at`.
+  // The varints are decoded inline rather than in a local helper function. Node 26.10 (V8 14.6, Maglev, on-stack
+  // replacement) miscompiles such a closure, which would have to advance `at`.
   for (let i = 0; i < count; i++) {
     let storedBytes = 0
     let byte = 0x80

@@ -21,20 +21,25 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 const verifiedFlag = 0x80
 const readaheadBytes = 256 * 1024
 /**
- * A scan over already verified blocks requests readahead only after this many bytes of a table. A request makes the OS
- * check every page in its range, which is wasteful for a short scan over many tables.
+ * While a scan reads blocks whose checksums were verified earlier, it requests no readahead for its first this many
+ * bytes of a table. Each request makes the OS check every page in the range, which is wasteful for a short scan over
+ * many tables.
  */
 const readaheadAfterBytes = 128 * 1024
 /**
- * A mapped table is cold while more than a sixteenth of its blocks are unread. Below that, preloading blocks is not
- * worthwhile, since it costs a third as much as a read.
+ * A mapped table counts as cold, meaning that reads may wait for the disk, while more than a sixteenth of its blocks
+ * have never been read by this process. With fewer such blocks, loading blocks ahead of each lookup is not worthwhile,
+ * since that costs a third as much as the lookup itself.
  */
 const coldShift = 4
-/** Maximum number of times that the load of a mapped block polls for its residency, at 1 ms intervals. */
+/**
+ * While the OS reads a mapped block from disk, the store checks every millisecond whether the block is in memory yet.
+ * It gives up after this many checks.
+ */
 const pollsMax = 1000
 /**
- * Number of polls after which a load tests whether the block is readable, since an unreadable block never becomes
- * resident.
+ * If a mapped block is still not in memory after this many checks, the store tests whether the disk can read it at all.
+ * Otherwise it would keep waiting for an unreadable block.
  */
 const pollsBeforeProbe = 20
 /** A block's id in `BlockLoads` is `fileNumber * blocksPerTableMax + block`. */
@@ -115,9 +120,9 @@ export class TableBlocks {
   }
 
   /**
-   * Points `blockRef` at a block for a point read, either in the mapping or in the block cache. It stays valid until
-   * the next read of any table that shares the cache. With `isPlain`, an already verified mapped block is not verified
-   * again.
+   * Points `blockRef` at a block for a point read, either in the mapping or in the block cache. `blockRef` stays valid
+   * until the next read of any table that shares the cache. Pass `isPlain` if the result is only returned to a client:
+   * a mapped block that was verified earlier is then not verified again.
    */
   read(block: number, blockRef: BlockRef, isPlain: boolean): void {
     if (this.#mapping !== undefined) {
@@ -142,9 +147,10 @@ export class TableBlocks {
   }
 
   /**
-   * Starts fetching a block from disk ahead of `read`. For an unmapped block that is not cached, it returns a promise
-   * that resolves once the block is. Otherwise it returns `undefined`, after requesting readahead for an unverified
-   * mapped block. The later `read` reports an unreadable block.
+   * Starts fetching a block from disk ahead of `read`. Only `read` reports an unreadable block.
+   * - In an unmapped table, it returns a promise that resolves once the block is cached, or `undefined` if it already
+   *   is.
+   * - In a mapped table, it requests readahead unless the block was verified earlier, and returns `undefined`.
    */
   fetch(block: number): Promise<void> | undefined {
     if (this.#mapping !== undefined) {
@@ -156,14 +162,17 @@ export class TableBlocks {
   }
 
   /**
-   * Starts loading a block if `read` would block on the disk, and returns a promise for that load. Returns `undefined`
-   * if there is nothing to wait for. With `isMemoryShort`, previously read mapped blocks may have been evicted, and
-   * neighbouring blocks are not read ahead.
+   * Starts loading a block if `read` would have to wait for the disk, and returns a promise for that load. Returns
+   * `undefined` if there is nothing to wait for.
+   *
+   * Pass `isMemoryShort` under memory pressure. A mapped block that was read before is then not assumed to be in
+   * memory, and neighbouring blocks are not read ahead.
    */
   load(block: number, loads: BlockLoads, isMemoryShort: boolean): Promise<void> | undefined {
     const isMapped = this.#mapping !== undefined
-    // Treat a running `Warmup` like memory pressure: it evicts small pages to replace them with huge pages, and will
-    // read the neighbouring blocks anyway.
+    // Treat background prefaulting of the table (`Warmup`) like memory pressure. It may evict this block, because it
+    // replaces small pages with huge pages. It also makes readahead unnecessary, because it reads the entire table
+    // anyway.
     const mayBeEvicted = isMemoryShort || (this.#isWarming && this.#unverifiedCount > 0)
     if (isMapped ? !mayBeEvicted && hasFlag(this.#entries, block, verifiedFlag) : this.#cache.has(this.#cached, block))
       return undefined
@@ -172,7 +181,8 @@ export class TableBlocks {
     if (pending !== undefined) return pending
     if (!isMapped) return this.#fetchIfResident(block) ? undefined : loads.begin(number, () => this.#fetchAsync(block))
     if (this.#isResident(block)) return undefined
-    // Read around the block as a page fault would, so that a store that fits in memory is loaded in few reads.
+    // Also read the neighbouring blocks, as the kernel does on a page fault. A store that fits in memory is then loaded
+    // with few disk reads.
     const around = mayBeEvicted ? 0 : readaheadBytes / 2
     const from = Math.max(0, this.offsetOf(block) - around)
     this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
@@ -226,7 +236,8 @@ export class TableBlocks {
   }
 
   /**
-   * Whether reads may often wait for the disk, because the table is unmapped or many of its blocks are still unread.
+   * Whether reads may often wait for the disk. That is the case if the table is not mapped, or if many of its blocks
+   * have never been read by this process.
    */
   get anyCold(): boolean {
     return this.#mapping === undefined || this.#unverifiedCount > this.#count >>> coldShift
@@ -290,8 +301,8 @@ export class TableBlocks {
   }
 
   /**
-   * Marks all mapped blocks as verified, so that lookups for clients (plain reads) skip their checksums. Call it only
-   * if another reader in this process has verified them.
+   * Marks all mapped blocks as verified, so that lookups whose result is only returned to a client skip the checksum
+   * check. Call it only if another reader in this process has verified the blocks.
    */
   markVerified(): void {
     if (this.#mapping === undefined) return
@@ -358,7 +369,10 @@ export class TableBlocks {
     this.#verifyAndCache(block, content)
   }
 
-  /** Reads a block synchronously into the cache. Its checksum is cached too, although it is not used again. */
+  /**
+   * Reads a block synchronously, verifies it and caches it. The cached buffer includes the block's trailing checksum,
+   * which is not used again.
+   */
   #fetch(block: number): CachedBlock {
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
@@ -421,7 +435,8 @@ export class TableBlocks {
 
   damaged(block: number, reason: string): CorruptionError {
     this.#isWarming = false
-    // Clear the verified flag, or lookups for clients (plain reads) would keep skipping this block's checksum.
+    // Mark the corrupt block as unverified. Otherwise lookups for clients, which trust an earlier verification, would
+    // keep reading it without checking its checksum.
     if (hasFlag(this.#entries, block, verifiedFlag)) this.#unverifiedCount++
     clearFlag(this.#entries, block, verifiedFlag)
     const error = new CorruptionError(this.#file.path, this.offsetOf(block), reason)

@@ -46,7 +46,10 @@ export class TableBuilder {
   #lastKey: Uint8Array = new Uint8Array(0)
   #lastSequence = 0
   #olderVersions = 0
-  /** Number of internal change history and secondary index records in the table, minus their tombstones. */
+  /**
+   * Counts the table's internal records for the change history and secondary indexes. Each put adds 1, and each
+   * tombstone subtracts 1.
+   */
   derivedKeys = 0
   /**
    * Number of records added. Unlike `properties.entries`, it includes those still buffered for choosing the compression
@@ -120,7 +123,8 @@ export class TableBuilder {
   #endSample(): void {
     const sample = this.#sample!
     this.#sample = undefined
-    // A small table does not reuse another table's dictionary, which may be larger than all its values.
+    // A table that is too small to fill the sample always builds its own dictionary, because another table's dictionary
+    // may be larger than all of this table's values.
     const dictionary = chooseDictionary(sample.values(), sample.full ? this.#dictionaries : [])
     this.#dictionary = dictionary
     this.#compressor = new ValueCompressor(dictionary)

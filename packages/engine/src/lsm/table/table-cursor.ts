@@ -102,8 +102,8 @@ export class TableCursor extends RecordView implements RecordCursor {
 
   seek(source: Uint8Array, start: number, end: number): void {
     const block = this.#table.index.locate(source, start, end)
-    // Force a reload, because a reused cursor may be in a block that must be verified again. See
-    // `TableBlocks.distrust`.
+    // Reload the block even if the cursor is already in it. The cursor may be reused for a long time, and the block may
+    // since have been marked for another checksum verification (see `TableBlocks.distrust`).
     if (this.#pattern === 'random') this.#block = -1
     if (!this.#enter(block, false)) {
       this.#toFirstFrom(block + 1)
@@ -111,8 +111,9 @@ export class TableCursor extends RecordView implements RecordCursor {
     }
     let low = 0
     let high = this.#entries
-    // Track how many leading bytes the target shares with each bound. Keys between the bounds share at least the
-    // smaller count, so comparisons skip those bytes.
+    // Binary search that skips known common prefixes. `lowShared` and `highShared` count the leading bytes that the
+    // searched key shares with the keys at the lower and upper bound. Every key in between shares at least the smaller
+    // of the two counts.
     let lowShared = 0
     let highShared = 0
     while (low < high) {
@@ -199,7 +200,10 @@ export class TableCursor extends RecordView implements RecordCursor {
     return sameSlices(bytes, previousRecord.keyStart, previousRecord.keyEnd, bytes, this.keyStart, this.keyEnd)
   }
 
-  /** Moves to the first record at or after the start of `block`. Skips corrupt blocks if the guard allows it. */
+  /**
+   * Moves to the first record at or after the start of `block`. A corrupt block is skipped if the cursor's
+   * `DamageGuard` callback allows that.
+   */
   #toFirstFrom(block: number): void {
     for (let next = block; next < this.#table.index.blocks; next++) {
       if (!this.#enter(next, false)) continue
@@ -210,7 +214,10 @@ export class TableCursor extends RecordView implements RecordCursor {
     else this.valid = false
   }
 
-  /** Moves to the last record at or before the end of `block`. Skips corrupt blocks if the guard allows it. */
+  /**
+   * Moves to the last record at or before the end of `block`. A corrupt block is skipped if the cursor's `DamageGuard`
+   * callback allows that.
+   */
   #toLastFrom(block: number): void {
     for (let next = block; next >= 0; next--) {
       if (!this.#enter(next, true)) continue
@@ -221,7 +228,10 @@ export class TableCursor extends RecordView implements RecordCursor {
     else this.valid = false
   }
 
-  /** Loads a block. Returns false if it is corrupt and the guard allows skipping it. */
+  /**
+   * Loads a block. If the block is corrupt, it returns false if the cursor's `DamageGuard` callback allows skipping it,
+   * and otherwise throws.
+   */
   #enter(block: number, backward: boolean): boolean {
     if (block === this.#block) return true
     this.valid = false

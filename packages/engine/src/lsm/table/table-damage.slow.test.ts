@@ -38,7 +38,7 @@ function corruptionOr<T>(read: () => T): T | undefined {
   }
 }
 
-/** Recomputes the checksum of a modified part, as an attacker would. */
+/** Recomputes the checksum of a modified block or section of a table, as an attacker would. */
 function reseal(table: Uint8Array, kind: number, offset: number, length: number): void {
   const view = new DataView(table.buffer, table.byteOffset)
   const checksum = new PartChecksum(fileNumber).of(kind, offset, table.subarray(offset, offset + length))
@@ -173,8 +173,8 @@ describe.each([true, false])('malformed blocks with a valid checksum, mapped: %s
     const length = blocks.offsets[1]! - checksumBytes - start
     for (let at = 0; at < length; at++) {
       for (const value of [0, 0xff]) {
-        // With a valid checksum, a changed value byte just yields a different value. Only a changed key may fail to
-        // match its fingerprint.
+        // The checksum is recomputed, so a changed byte in a value is not detected, and just yields a different value.
+        // Only a changed key may fail to match the hash byte (fingerprint) that the block stores for it.
         const reader = withBlock((stored) => stored.fill(value, at, at + 1), 'lz4', mapped)
         expect(corruptionOr(() => scan(reader))?.length ?? model.length).toBe(model.length)
         corruptionOr(() => model.map((r) => find(reader, r.key)))

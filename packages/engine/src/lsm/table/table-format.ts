@@ -16,7 +16,10 @@ const magic = Uint8Array.of(0x43, 0x41, 0x53, 0x4b, 0x53, 0x53, 0x54, 0x89)
 export const headerBytes = 24
 export const footerBytes = 64
 export const checksumBytes = 4
-/** The filter's file offset is a multiple of this, so that each filter line occupies exactly one cache line. */
+/**
+ * The Bloom filter's file offset is a multiple of this, so that each 64-byte group of filter bits occupies exactly one
+ * CPU cache line.
+ */
 export const filterAlignment = 64
 
 /** The kinds of table parts. Each part's checksum covers its kind. */

@@ -33,7 +33,10 @@ export class TableReader {
   readonly #fileNumber: number
   readonly #sections: TableSections
   readonly #filter: Uint8Array
-  /** Number of Bloom filter probes per key, or 0 if the filter is absent or corrupt. */
+  /**
+   * Number of Bloom filter bits that a lookup tests. 0 disables the filter, because the table has none or it is
+   * corrupt.
+   */
   #filterProbes: number
   readonly #filterChecksums: FilterChecksums | undefined
   readonly #baseStamp: number
@@ -99,7 +102,10 @@ export class TableReader {
     this.#contents = { blocks: this.#blocks, index: this.#index, sections, sequenceShift }
   }
 
-  /** Sets the sequence shift of an ingested table. Call it before the first read. */
+  /**
+   * Sets the offset that is added to every sequence number in an ingested table, which was written before its sequence
+   * number was known. Call it before the first read.
+   */
   shiftSequences(sequenceShift: number): void {
     this.#sequenceShift = sequenceShift
     this.#contents = { blocks: this.#blocks, index: this.#index, sections: this.#sections, sequenceShift }
@@ -134,8 +140,8 @@ export class TableReader {
   }
 
   /**
-   * Returns whether the table has a record of the key. If the lookup would block on the disk, it instead returns a
-   * promise for loading the block. See `TableBlocks.load`.
+   * Makes sure that a key's block is in memory. If that needs a disk read, it returns a promise for loading the block.
+   * Otherwise it returns whether the table has a record of the key. See `TableBlocks.load`.
    */
   load(
     hash: number,
@@ -161,7 +167,10 @@ export class TableReader {
     return this.#blocks.peek(block, blockRef)
   }
 
-  /** Whether reads may often wait for the disk. */
+  /**
+   * Whether reads may often wait for the disk, because the table is not mapped or many of its blocks have never been
+   * read by this process.
+   */
   get anyCold(): boolean {
     return this.#blocks.anyCold
   }
@@ -190,8 +199,9 @@ export class TableReader {
   }
 
   /**
-   * Like `find`, for a key that is probably in the table: it skips the Bloom filter if the key's block is mapped and
-   * verified. Use it only for client lookups (plain reads), which trust earlier checksum checks.
+   * Like `find`, for a key that is probably in the table. It skips the Bloom filter if the key's block is mapped and
+   * was verified earlier. It trusts earlier checksum checks, so use it only for results that are returned to a client
+   * and not stored again.
    */
   findLikely(
     hash: number,
@@ -320,7 +330,8 @@ export class TableReader {
   }
 
   /**
-   * Marks all mapped blocks as verified. Call it only if another reader has verified them since the file was written.
+   * Marks all mapped blocks as having valid checksums, so that lookups for clients skip the check. Call it only if
+   * another reader has verified the blocks since the file was written.
    */
   markVerified(): void {
     this.#blocks.markVerified()

@@ -25,8 +25,8 @@ import type { AccessPattern } from './table-blocks.js'
 import { TableBuilder } from './table-builder.js'
 
 /**
- * Keys with a small alphabet and shared prefixes, so that some keys are prefixes of others, separators tie, and keys
- * have many versions.
+ * Generates keys from a small alphabet and shared prefixes. Some keys are thus prefixes of others, some index
+ * separators share their leading bytes, and a key may have many versions.
  */
 const key = fc
   .tuple(
@@ -297,6 +297,6 @@ test('a short scan reads ahead only from blocks that are new to the process, and
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([1, 1])
   expect([advicesOf(0, 2), advicesOf(300, 2)]).toEqual([0, 0])
   expect([advicesOf(0, 50), advicesOf(300, 50), advicesOf(0, 50)]).toEqual([1, 1, 1])
-  // A scan of 100 KB still counts as short.
+  // A scan of 100 KB still counts as short, so it requests no readahead for blocks that were read before.
   expect([advicesOf(300, 25), advicesOf(0, 25)]).toEqual([0, 0])
 })

@@ -94,7 +94,7 @@ test('the kernel decodes and refuses the same long values as JavaScript', () => 
       fc.pre(storedBytes > 0)
       const stored = compressor.output.subarray(0, storedBytes)
       for (const [at, byte] of changes) stored[at % storedBytes] = byte
-      // The `decode` helper checks that the kernel and JavaScript produce the same bytes.
+      // The `decode` helper checks that the WebAssembly and JavaScript decoders produce the same bytes.
       const decoded = decode(dictionary, stored, value.length)
       if (changes.length === 0) expect(value.equals(decoded!)).toBe(true)
       const decoder = new ValueDecoder(dictionary)

@@ -27,8 +27,9 @@ export class ValueCompressor {
   /** Maps the hash of four bytes to their dictionary offset plus 1, or to 0 if there is none. */
   readonly #dictionaryOffsets = new Uint16Array(1 << hashBits)
   /**
-   * Maps the hash of four bytes to their latest offset in the value, plus `#epoch`. Entries below `#epoch` belong to
-   * earlier values, so the table need not be cleared between values.
+   * Maps the hash of four bytes to their latest offset in the current value, plus `#epoch`. `#epoch` grows by each
+   * value's size, so entries from earlier values are below it and are ignored. The table thus need not be cleared
+   * between values.
    */
   readonly #valueOffsets = new Int32Array(1 << hashBits)
   #epoch = 1

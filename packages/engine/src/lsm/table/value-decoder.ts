@@ -9,8 +9,8 @@ import type { RecordFields } from '../../log/record.js'
  */
 export const kernelValueBytesMin = 512
 /**
- * Number of bytes of large values that this thread will still decode in JavaScript before it switches to WebAssembly. A
- * process that does only a few reads thus avoids the WebAssembly startup cost.
+ * Countdown of the bytes of large values that this thread decodes in JavaScript. Once it reaches 0, large values are
+ * decoded in WebAssembly. A process that does only a few reads thus avoids the WebAssembly startup cost.
  */
 let bytesUntilKernel = 256 << 10
 
@@ -20,8 +20,8 @@ let bytesUntilKernel = 256 << 10
  */
 export class ValueDecoder {
   /**
-   * The dictionary and output buffer. It must be a plain `Uint8Array` like all other arrays at the call sites that copy
-   * values. Mixing in a `Buffer` there slows a get by 60 ns.
+   * The dictionary, followed by the decoded value. This must be a plain `Uint8Array`, not a `Buffer`. The code that
+   * copies values otherwise sees only plain arrays, and a second array type there slows a get by 60 ns.
    */
   bytes: Uint8Array
   view: DataView
@@ -82,8 +82,8 @@ export class ValueDecoder {
   }
 
   /**
-   * Like `decode`, but always in JavaScript, and into `view[start, start + size)`. It may overwrite up to `wideBytes`
-   * bytes past that range.
+   * Decompresses `source[at, end)` into `view[start, start + size)`, always in JavaScript. Returns false if the value
+   * is malformed. It may overwrite up to 16 bytes (`wideBytes`) past that range.
    */
   decodeTo(
     view: DataView,
