@@ -231,8 +231,8 @@ export class RespConnection implements SessionLink {
     }
     this.#received.add(bytes, length, this.#parser)
     if (this.#received.capacity !== 0 && !this.#withinLimits(length)) return
-    // A read that fills the buffer means that the socket has more bytes ready. Node would read those before serving
-    // other connections, unless this connection yields.
+    // A read that fills the buffer means that the socket probably has more bytes ready. Node would read those before
+    // serving other connections, unless this connection yields.
     this.#wasReadFull = length >= receiveBytes
     if (!this.#waiting) this.#process(this.#wasReadFull)
     else if (this.#received.end > receivedAheadMax) this.#socket.pause()

@@ -125,8 +125,8 @@ export class RespServer {
     const limits: RespLimits = { ...defaultLimits, ...options.limits }
     limits.queryBytesMax = Math.max(limits.queryBytesMax, 2 * valueBytesMax)
     limits.outputBytesMax = Math.max(limits.outputBytesMax, 2 * valueBytesMax)
-    // Enforce a minimum for the soft output limit. Below it, a connection would wait for a 'drain' event that its
-    // socket never emits.
+    // Enforce a minimum for the soft output limit. A socket emits 'drain' only if its write buffer has reached its
+    // high-water mark. With a limit below that mark, a connection could wait for a 'drain' that never comes.
     limits.outputBytesSoft = Math.max(limits.outputBytesSoft, outputBytesSoftMin)
     const random = options.random ?? (() => router.runtime.random())
     const machineClock = options.clock ?? (() => router.runtime.wallMs())
