@@ -95,7 +95,7 @@ function* censusUnlessDamaged(store: Store, scope: CensusScope): Steps<KeyCount[
 
 /**
  * Whether the store may have a key with this prefix. A scan normally sorts the memtables first. This probe skips that
- * for memtables that have no records in the region of keys to which the prefix belongs.
+ * for memtables that have no records in the prefix's key space (a Redis database or a kind of internal record).
  */
 function* mayHavePrefix(store: Store, prefix: Uint8Array): Steps<boolean> {
   try {
