@@ -8,7 +8,7 @@ const product = readSourceTree(fileURLToPath(new URL('../../..', import.meta.url
 const ofNode = product.filter(({ path }) => /^(server\/(?!cli\/)|cluster\/|engine\/database\/)/.test(path))
 
 /** The first argument of a scan of a `ReplicaStore` or of a collection tells it from that of a store. */
-const scansAlone = /\.(scan|borrowRange)\((?!partition,|Number\()|import \{[^}]*\batOnce\b/
+const scansAlone = /\.(scan|borrowRange)\((?!partition,|Number\()|import \{[^}]*\brunToCompletion\b/
 const comparesHiddenTag =
   /(?:[=!]==|[<>]=| [<>]|case) valueTag\.(page|derived|hidden)|valueTag\.(page|derived|hidden) [=!<>]/
 
