@@ -156,7 +156,10 @@ class EncryptedFiles {
     }
   }
 
-  /** Reads the state of an existing segment. Returns `undefined` if the segment is blank. */
+  /**
+   * Reads the state of an existing segment. Returns `undefined` if the segment is blank, or if both copies of its
+   * encryption header are corrupt.
+   */
   #resumed(path: string, encryptable: EncryptableFile): ResumedSegment | undefined {
     const [file, header] = this.#open(path, encryptable)
     if (header === undefined) {

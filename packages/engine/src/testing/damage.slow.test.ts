@@ -183,7 +183,7 @@ describe.each(cases)('$name, mapped $mapped', ({ backend, mapped }) => {
 
   test('a file of another store with the same number is refused', async () => {
     const intact = await makeIntact(backend, mapped)
-    // Build two other stores with different salts, because real stores choose their salts at random.
+    // Give two other stores salts that differ from the first store's, because real stores choose their salts at random.
     const others = [
       await makeIntact(backend, mapped, { firstSalt: 100 }),
       await makeIntact(backend, mapped, { firstSalt: 100, word: 'in' }),

@@ -99,8 +99,8 @@ test('after the damaged range is deleted and written again, scans, compactions a
 test('a get of an absent key fails only if a damaged block could have it and its range is not deleted', async () => {
   const store = await openInline(await damagedDisk(), options)
   const get = (key: string) => store.getSync(bytes(key))
-  // Read many absent keys, so that the bloom filter's 1 % false positives make some reads search a table's last block
-  // or the damaged block. None of them may fail.
+  // These absent keys sort after all tables, and so lie outside the damaged block's key range. No read of them may
+  // fail.
   const others = Array.from({ length: 2000 }, (_, i) => `zzz${i}`)
   for (const key of others) expect(get(key)).toBeUndefined()
   const [range] = scan(store).damaged
