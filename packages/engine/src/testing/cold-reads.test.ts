@@ -58,8 +58,8 @@ test('the tables that a compaction writes are mapped when those that it replaces
     await store.compactRange()
   }
   await fill(200)
-  // Check the test's premise: the mmap limit (`mappedBytes`) has room for this data twice, as a compaction's input and
-  // output, but not three times.
+  // Check the test's premise: the mmap limit (`mappedBytes`) has room for two copies of this data, the old and the
+  // newly written tables, but not for their compaction's output as a third copy.
   expect(store.stats().diskBytes).toBeGreaterThan(60_000)
   const { open } = storage
   const unmapped: string[] = []

@@ -13,8 +13,9 @@ import { SeededRandom } from './seeded-random.js'
 const directory = '/store'
 const now = 1_800_000_000_000
 /**
- * Key and value sizes at which the implementation changes its behavior: around the width of a SIMD vector, the lengths
- * at which a varint grows, the size of a processing buffer, and the longest compression match.
+ * Key and value sizes around the implementation's boundaries: the widths of a 64-bit word and a SIMD vector, the
+ * lengths at which a varint or an LZ4 literal length needs another byte, the default block size, and the maximum key
+ * length.
  */
 const edges = [1, 7, 8, 14, 15, 16, 17, 31, 32, 127, 128, 270, 4096, 16_383, 16_384, keyBytesMax]
 const longValueSizes = [65_536, 70_000, 200_000, (1 << 20) - 1, 1 << 20, (2 << 20) + 1]

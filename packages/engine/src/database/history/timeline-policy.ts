@@ -13,8 +13,8 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
 const timelinesMax = 1000
 /**
  * Normally each open of the store starts a new timeline, a part of the history with its own id. A frequently started
- * program would thus soon reach `timelinesMax`. Once there are more timelines than this, an open therefore continues
- * the previous timeline, provided that nothing has read the history during that timeline.
+ * program would thus soon reach `timelinesMax`. The first open that exceeds this number of timelines therefore starts a
+ * shared timeline. Later opens continue that timeline, provided that nothing has read the history during it.
  */
 const sharingThreshold = 100
 
