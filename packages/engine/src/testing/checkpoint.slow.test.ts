@@ -153,8 +153,8 @@ describe.each(cases)('checkpoint, $name, mapped $mapped', ({ backend, mapped }) 
       else if (more) {
         expect(error, label).toMatchObject({ code: 'CASKADE_DISK_FULL' })
         if (!disk.makeDirectory(target)) {
-          // A failed checkpoint normally removes its files. If the injected fault hit that cleanup, a marker file must
-          // flag the directory as unfinished.
+          // A failed checkpoint normally removes its files. If any remain besides `LOCK`, a marker file must flag the
+          // directory as unfinished.
           const names = disk.list(target)
           expect(
             names.length === 0 || names.includes('UNFINISHED') || names.join() === 'LOCK',

@@ -26,7 +26,9 @@ interface WorkloadState {
    * the log.
    */
   committed: number
-  /** The record count at the start of each commit: the only counts at which a recovered log may end. */
+  /**
+   * The total number of appended records as of each `commit` call: the only counts at which a recovered log may end.
+   */
   commits: Set<number>
   /** Records before this log position are no longer needed. */
   dropped: number
