@@ -48,8 +48,8 @@ export class ForwardedCommand {
   /** Whether the command is a step: one leader's part of a cross-partition transaction. See transaction-format.ts. */
   isStep = false
   /**
-   * Whether the forwarding node has no earlier command in flight for this partition. Transaction steps and ordinary
-   * commands count separately.
+   * Whether the forwarding node has no earlier command in flight for this partition. Client commands and the requests
+   * of cross-partition transactions (`isStep`) are queued separately, so only commands of the same kind count.
    */
   isFirst = false
   /** Id of the client whose commands must stay in order, or 0 for none. See `Asker.client`. */
@@ -84,8 +84,8 @@ export class CommandResponse {
   partition = 0
   status: CommandStatus = 'ok'
   /**
-   * The partition version up to which the client has now seen all writes, for `session` reads. 0 if the command has not
-   * run.
+   * The partition's version (a hybrid time) up to which the client has now seen all writes. The client's later reads at
+   * `session` consistency must see at least this version. 0 if the command has not run.
    */
   version = 0
   reply: ByteRange = new ByteRange()

@@ -364,7 +364,7 @@ export class CommandRouter implements PendingCommandHost {
     this.#pendingCommands.answered(replySlot, status)
   }
 
-  // Keeping a client's commands in order when a leader sends one back to be run as a transaction
+  // Keeping a client's commands in order when a leader returns one of them unexecuted, to be run as a transaction
 
   refuseAfter(command: Command): void {
     this.#refuse(this.#routeOf(command))
@@ -418,8 +418,8 @@ export class CommandRouter implements PendingCommandHost {
 
   /**
    * Starts the queued commands that are marked to run in a worker thread. Called once no command from this queue is in
-   * flight (rule 17 of docs/cluster/transactions.md). If an earlier command of the same client is still waiting, the
-   * marked command loses its mark and is resent to the leader after that command.
+   * flight (rule 17 of docs/cluster/transactions.md). A marked command must not overtake an earlier waiting command of
+   * the same client. In that case it is unmarked, and is resent to the leader in its normal order.
    */
   #beginLarge(route: Route): void {
     const clients = new Set<number>()
@@ -550,8 +550,8 @@ export class CommandRouter implements PendingCommandHost {
   // Work done in each event loop turn: timeouts and sending
 
   /**
-   * Expires overdue commands, and sends or runs the waiting ones. Call it after `StrongNode.tick`, because a read that
-   * runs here must have its lease checked against a later clock reading.
+   * Expires overdue commands, and sends or runs the waiting ones. Call it after `StrongNode.tick`. The lease for a read
+   * that runs here is then checked in the next `StrongNode.tick`, against a time taken after the read.
    */
   tick(now: Now): void {
     this.now = now

@@ -63,8 +63,8 @@ export interface Asker {
   readonly client?: number
   /**
    * Receives a command's outcome. Called once for each command, possibly before `submit` returns, and must not submit
-   * commands. `replySlot` is the value that was submitted with the command. `version` is the version for `session`
-   * reads: see `StrongPartitions.readHere`.
+   * commands. `replySlot` is the value that was submitted with the command. `version` is the partition version that the
+   * client's later reads at `session` consistency must see: see `StrongPartitions.readHere`.
    */
   answered(replySlot: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void
   /**
@@ -83,7 +83,10 @@ export interface CommandSink {
   sendResponses(to: MemberNumber, body: Uint8Array): boolean
 }
 
-/** A command submitted by a client of this node. `place` is the reply slot that is passed back to the `Asker`. */
+/**
+ * A command submitted by a client of this node. `place` is a number of the requester's choice, which it gets back as
+ * `replySlot` in `Asker.answered`.
+ */
 export class Command implements EncodedCommand {
   /** Sequence number, assigned by the router in submission order. */
   id = 0

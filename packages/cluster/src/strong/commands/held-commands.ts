@@ -4,14 +4,15 @@ import type { PendingCommand } from './pending-command.js'
 /** Maximum number of commands that wait in one partition. Further commands are rejected. */
 const countMax = 50_000
 /**
- * Maximum number of cross-partition transaction requests (steps) that wait in one partition. They get a lock one at a
- * time, so a longer queue would take too long. The limit does not apply if the lock belongs to a command that runs in a
- * worker thread.
+ * Maximum number of requests of cross-partition transactions that wait for locks in one partition. The requests get a
+ * lock one after another, so the last ones of a longer queue would wait too long. The limit does not apply if the lock
+ * belongs to a command that runs in a worker thread.
  */
 const stepsMax = 1000
 /**
- * Throttles rescans of a long wait queue while a command in a worker thread holds a lock: a queue with more than this
- * many `HeldBatch` objects is rescanned at a rate of only `batchesCheckedPerMs`.
+ * A wait queue counts as long if it has more than `manyBatches` batches (runs of one client's commands). While a
+ * command in a worker thread holds the blocking lock, a long queue is rescanned at a rate of only
+ * `batchesCheckedPerMs`.
  */
 const manyBatches = 1000
 const batchesCheckedPerMs = 100
@@ -21,7 +22,7 @@ const senderOf = ({ from, client }: PendingCommand): number => client * 2 ** 16 
 /** Consecutive waiting commands of one client, whose `heldUntilMs` never decreases. */
 export interface HeldBatch {
   readonly commands: PendingCommand[]
-  /** Index of the first command that is still waiting. */
+  /** Index in `commands` of the first command that is still waiting. */
   first: number
 }
 
@@ -54,9 +55,9 @@ export class HeldCommands {
   }
 
   /**
-   * Returns a lock if rescanning this queue should be skipped for as long as that lock is held. That applies if the
-   * queue is long, was scanned recently, and has been blocked by a command in a worker thread. Otherwise returns
-   * `undefined`.
+   * Throttles rescans of a long wait queue. If the queue is long, was scanned recently, and has been blocked by a
+   * command in a worker thread, returns that command's lock. The caller then skips the rescan if the lock is still
+   * held. Otherwise returns `undefined`.
    */
   throttledBy(nowMs: number): TransactionRecord | undefined {
     const { length } = this.#batches

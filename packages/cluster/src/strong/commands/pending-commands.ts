@@ -65,8 +65,9 @@ const prefetchedMax = 32
  * `CommandRouter`.
  *
  * A command that runs into a lock waits here, and only the same client's later commands wait behind it (rule 8 of
- * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, it also rejects the later
- * commands from the same queue of the sender, until the sender starts over. This preserves their order.
+ * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, this class preserves the order
+ * by also rejecting the later commands from the same queue of the sender. That ends when the sender resends them,
+ * beginning with a command marked `isFirst`.
  */
 export class PendingCommands {
   readonly #strong: StrongNode
@@ -200,8 +201,8 @@ export class PendingCommands {
     }
     if (store.isHandedBack) this.#rejectLaterCommands(pending)
     const hasLongReply = pending.command === undefined && reply.length > forwardedBytesMax
-    // An oversized reply or entry would not fit into a message. Transaction steps check the size of their writes
-    // themselves.
+    // An oversized reply or entry would not fit into a message. For the requests of cross-partition transactions
+    // (`isStep`), `runStep` checks the size of the writes.
     if (hasLongReply || (!isStep && store.isTooLong)) {
       this.#strong.abort()
       this.#tooLong(store, pending)
@@ -267,7 +268,8 @@ export class PendingCommands {
   #finish(pending: PendingCommand, status: CommandStatus): void {
     const { command, partition, reply } = pending
     if (status !== 'ok') pending.dropReply()
-    // Everything that the command has read or written is applied by now, so the applied time covers it.
+    // Every entry that the command has read or written is applied by now. So the time of the last applied entry is at
+    // least the version of any record that the client has seen.
     const version = status === 'ok' ? this.#strong.appliedTime(partition) : 0
     if (command !== undefined) this.#host.finish(command, status, reply, version)
     else {
@@ -379,8 +381,9 @@ export class PendingCommands {
   }
 
   /**
-   * Removes the partition's waiting commands and passes each to `visit`, which may requeue it. Later commands of a
-   * requeued command's client stay queued without a visit, unless their wait has timed out.
+   * Removes the partition's waiting commands and passes each to `visit`, which may requeue it. Once a command is
+   * requeued, the same client's later commands are requeued behind it without a call of `visit`, unless their wait has
+   * timed out.
    */
   #drainHeld(partition: number, visit: (pending: PendingCommand) => void): void {
     const nowMs = this.#host.now.monotonicMs
@@ -398,9 +401,9 @@ export class PendingCommands {
   }
 
   /**
-   * Whether a command that the sender of `pending` has sent from the same per-partition queue was rejected. The sender
-   * then pauses that queue until all its commands in flight are answered, so `pending` must not keep waiting for a
-   * lock.
+   * Whether this leader has rejected another command from the same sender and queue as `pending`. If so, `pending` must
+   * stop waiting for its lock: the sender sends nothing more from that queue until all its commands in flight,
+   * including `pending`, are answered.
    */
   #isRouteRefused(pending: PendingCommand): boolean {
     const { command, from } = pending

@@ -9,7 +9,7 @@ const slotCount = 8192
 export class SentCommands {
   size = 0
   readonly #slots = new Array<Command | undefined>(slotCount).fill(undefined)
-  /** The commands whose slot was already occupied. */
+  /** The in-flight commands whose element of the `#slots` array was occupied by another command, by id. */
   readonly #overflow = new Map<number, Command>()
   /** A lower bound on the deadlines of all commands in the table. */
   #deadlineMs = Number.POSITIVE_INFINITY

@@ -1,17 +1,17 @@
 const checkEveryMs = 1000
 /**
- * Number of checks, one per second, that must find writes waiting and none completing before a partition counts as
- * stalled. This is longer than a leader change takes, so a normal failover is not reported.
+ * `StallWatch` checks each partition once a second. A partition counts as stalled once this many checks have found
+ * writes waiting and none completing. A leader change takes less time, so a normal failover is not reported.
  */
 const stalledChecks = 10
 /**
- * A partition's count of checks that found writes waiting is reset after this many consecutive checks that found none.
+ * If this many consecutive stall checks find no write waiting in a partition, its count towards a stall is reset to 0.
  */
 const idleChecks = 15
 
 /**
- * Counts, per partition, the periodic stall checks that found writes waiting. Checks are counted instead of elapsed
- * time, so that a pause of this process does not look like a stall.
+ * Counts, per partition, how often the once-a-second stall check has found writes waiting. Elapsed time is not used,
+ * because a pause of this process would then look like a stall.
  */
 class WaitCounters {
   readonly checks: Uint32Array
@@ -53,7 +53,8 @@ export class StallWatch {
   readonly #sources: StallSources
   readonly #clientWaits: WaitCounters
   /**
-   * Per partition, the number of consecutive checks at which this leader had pending entries and had committed none.
+   * Per partition, the number of consecutive stall checks at which this node, as leader, had uncommitted entries and
+   * its commit index had not advanced.
    */
   readonly #pendingChecks: Uint32Array
   readonly #commits: Float64Array
@@ -87,7 +88,8 @@ export class StallWatch {
       const hasCommitted = commit !== this.#commits[partition]
       this.#commits[partition] = commit
       this.#pendingChecks[partition] = isPending && !hasCommitted ? this.#pendingChecks[partition]! + 1 : 0
-      // While writes are waiting, a commit does not prove progress, because every new leader commits an empty entry.
+      // Let a commit clear the stall count only if no client write is waiting. Every new leader commits an empty entry,
+      // so a commit does not prove that client writes succeed.
       if (hasCommitted && !awaited.has(partition)) this.#clientWaits.checks[partition] = 0
       this.#clientWaits.check(partition, awaited.has(partition))
     }

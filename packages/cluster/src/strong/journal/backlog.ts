@@ -11,8 +11,8 @@ import type { StrongDeps } from './strong-deps.js'
  */
 const chunksPerMessage = 32
 /**
- * Paces the copying of entries to the backlog by the write rate: the copying finishes by the time the journal has grown
- * by this fraction of `checkpointBytes`.
+ * Sets the speed at which journal entries are copied to the backlog (the log kept for absent replicas). The copying
+ * keeps pace with new writes, and finishes by the time the journal has grown by this fraction of `checkpointBytes`.
  */
 const checkpointShare = 0.6
 /** Limits the bytes copied to the backlog per event loop turn, as a multiple of `messageBytes`. */
@@ -21,17 +21,17 @@ const messagesPerTurn = 8
 const chunkEveryMs = 10
 const never = Number.POSITIVE_INFINITY
 
-/** In-memory index of one partition's consecutive chunks. */
+/** In-memory index of one partition's backlog records (chunks), which together hold a gapless run of entries. */
 interface ChunkChain {
-  /** For each chunk, the index of the preceding entry and the chunk's offset in the backlog. */
+  /** For each chunk of entries, the index of the entry before its first one, and the chunk's offset in the backlog. */
   readonly prevIndexes: number[]
   readonly offsets: number[]
   last: EntryId
 }
 
 /**
- * Keeps committed entries on disk for absent or lagging replicas, so that they can catch up without a snapshot (rule
- * 42).
+ * Keeps committed entries on disk for absent or lagging replicas, so that they can catch up without a snapshot
+ * (strong.md, rule 42).
  *
  * Before `ReplicaData` trims the journal, the entries that such a replica is missing are copied here in per-partition
  * chunks and fsynced. `LeaderRole` reads them back. A partition's chunks are used only if they connect to its journal
@@ -55,7 +55,10 @@ export class Backlog {
    */
   #dueAtMs = 0
   #dueAtWritten = 0
-  /** Paces the copying: for each entry copied, the journal may grow by this many bytes before the next chunk is due. */
+  /**
+   * Number of bytes by which the journal may grow for each entry that is copied to the backlog. This ties the speed of
+   * the copying to the write rate.
+   */
   #writtenPerEntry = 0
   #releasesAtMs = 0
 
@@ -71,7 +74,7 @@ export class Backlog {
     return this.#storage?.bytes ?? 0
   }
 
-  /** Whether the chunks of earlier processes are still being loaded. */
+  /** Whether the backlog records that were written before this node's restart are still being loaded. */
   get isLoading(): boolean {
     if (!this.#isLoading) return false
     const stored = this.#storage!.stored()
@@ -186,7 +189,7 @@ export class Backlog {
       isDone = this.#copy(storage, isUrgent ? 0 : chunkEveryMs) && storage.sync()
     } catch (error) {
       const failure = storeErrorCode(error)
-      // Rethrow corruption: the node handles unreadable journal entries separately (rule 34).
+      // Rethrow corruption: the node handles unreadable journal entries separately (strong.md, rule 34).
       if (failure === undefined || failure === 'CASKADE_CORRUPTION') throw error
       for (const replica of this.#replicas)
         if (replica !== undefined) this.#dropSlowestReplica(replica, `the disk has failed: ${failure}`)
@@ -252,7 +255,7 @@ export class Backlog {
 
   // Deleting chunks that are no longer needed
 
-  /** Drops the chunks that no replica needs any more. Call it periodically. */
+  /** Drops the backlog records whose entries no replica needs any more. Call it periodically. */
   release(): void {
     const { now, config } = this.#deps
     if (this.isLoading || this.bytes === 0 || now.monotonicMs < this.#releasesAtMs) return

@@ -26,8 +26,9 @@ interface SenderState {
 const none: readonly number[] = []
 
 /**
- * Replication fast path at a follower (rules 35 to 37): logs a block with entries of many partitions as one record,
- * acknowledges it once, and applies it when a later block announces the commit. `StrongNode` passes it every `Block`.
+ * Replication fast path at a follower (strong.md, rules 35 to 37): logs a block with entries of many partitions as one
+ * record, acknowledges it once, and applies it when a later block announces the commit. `StrongNode` passes it every
+ * `Block`.
  *
  * An entry is accepted only if the replica is intact and caught up, has promised the entry's term, and its journal ends
  * with the preceding entry. For any rejected partition, the leader falls back to appends, which `FollowerRole` handles.
@@ -167,8 +168,9 @@ export class BlockReceiver {
   }
 
   /**
-   * After a failed write, rewinds each affected partition's last index or commit index (`PartitionTable` column `at`)
-   * to just before its entries in this byte range.
+   * Undoes the counter updates for `entries[start, end)` after a failed write. `at` is the `PartitionTable` column to
+   * rewind: the last index or the commit index. Each partition's counter returns to the index before its first entry in
+   * that byte range.
    */
   #rollBack(at: number, entries: Uint8Array, start: number, end: number): void {
     const { numbers } = this.#deps.table
@@ -182,8 +184,8 @@ export class BlockReceiver {
   // Applying entries
 
   /**
-   * Applies the earlier batches of entries that this `Block` announces as committed (rule 37). Returns how many of
-   * their entries are now applied.
+   * Applies the earlier batches of entries that this `Block` announces as committed (strong.md, rule 37). Returns how
+   * many of their entries are now applied.
    */
   #applyCommitted({ blocks }: SenderState, { committedAfter, committedUpTo, uncommitted }: Block): number {
     const { storage } = this.#deps

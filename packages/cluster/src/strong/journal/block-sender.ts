@@ -79,9 +79,9 @@ class FollowerQueue {
 const none: readonly never[] = []
 
 /**
- * Replication fast path at the leader (rules 35 to 37). In each event loop turn, a caught-up follower gets one batch (a
- * block) with the new entries of all partitions, and replies once. No partition is processed individually. `StrongNode`
- * calls `add` for each write, and `commit` and `send` at the end of each turn.
+ * Replication fast path at the leader (strong.md, rules 35 to 37). In each event loop turn, a caught-up follower gets
+ * one batch (a block) with the new entries of all partitions, and replies once. No partition is processed individually.
+ * `StrongNode` calls `add` for each write, and `commit` and `send` at the end of each turn.
  *
  * Blocks are never retransmitted. They update the same `Progress` as `LeaderRole`, so after a rejection or timeout it
  * is enough to mark the partition dirty: `LeaderRole` resends from there. Entries held only as bytes (packed) therefore
@@ -147,9 +147,9 @@ export class BlockSender {
   }
 
   /**
-   * Tries to switch the partition to holding its uncommitted entries as bytes rather than objects (see
-   * `Replica.unpack`), and returns whether it did. That requires that nothing is pending and that batch
-   * acknowledgements alone can commit the next entries.
+   * Tries to put the partition on the replication fast path, where its uncommitted entries exist only as bytes rather
+   * than objects (see `Replica.unpack`). Returns whether it did. No entry or read may be pending, and the followers'
+   * acknowledgements of batches must be enough to commit the next entries, without an fsync at the leader.
    */
   #pack(replica: Replica): boolean {
     const { self, storage, table } = this.#deps
@@ -159,8 +159,8 @@ export class BlockSender {
     if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
       return false
     if (progress.length !== partitionConfig.owners.length - 1 || !partitionConfig.owners.includes(self)) return false
-    // Stay off the fast path if there is a new learner: it gets its `Progress` only when the partition is processed
-    // individually, which the fast path would delay.
+    // Stay off the fast path while a new learner has no `Progress` yet. `LeaderRole.replicate` creates it, and that
+    // method is not called while the fast path works.
     if (this.#leaderRole.followersOf(replica, replica.leaderState!).length !== progress.length) return false
     for (const { member, window } of progress)
       if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
@@ -184,8 +184,9 @@ export class BlockSender {
   }
 
   /**
-   * Adds an entry that the partition also holds as an object to each follower's next batch. Returns false if the
-   * partition also needs individual processing by `LeaderRole`.
+   * Adds an entry to each follower's next batch, for a partition that keeps its uncommitted entries as objects rather
+   * than only as bytes. Returns false if `LeaderRole` must also process the partition, to replicate or commit the
+   * entry.
    */
   #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
     const { progress, termStartIndex, partitionConfig } = replica.leaderState!
@@ -249,7 +250,7 @@ export class BlockSender {
 
   /**
    * Handles a follower's acknowledgement of a batch, which covers all its entries except those of the partitions listed
-   * in `refused` (rule 36).
+   * in `refused` (strong.md, rule 36).
    */
   onBlockAck(from: MemberNumber, { boot, number, refused, applied }: BlockAck): void {
     const queue = this.#queueOf(from)
@@ -293,9 +294,10 @@ export class BlockSender {
   }
 
   /**
-   * Records which entries the follower has applied. `applied` is how many it reports, out of the entries in the
-   * `announced` batches, which it was told are committed. If that is all of them, its applied indexes advance.
-   * Otherwise the affected partitions are marked dirty, so that `LeaderRole` handles them one by one.
+   * Updates the follower's applied indexes from its acknowledgement of a batch. That batch told the follower that the
+   * earlier batches in `announced` are committed, and `applied` is how many of their entries the follower has applied.
+   * If it has not applied them all, their partitions are marked dirty instead, so that `LeaderRole` handles them one by
+   * one.
    */
   #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
     let count = 0
@@ -339,7 +341,7 @@ export class BlockSender {
     return true
   }
 
-  /** Whether the entry is of the leader's current term and a majority of the replicas has it (rule 21). */
+  /** Whether the entry is of the leader's current term and a majority of the replicas has it (strong.md, rule 21). */
   #isOnMajority(serial: number): boolean {
     const partition = this.#ring.partition(serial)
     const number = this.#ring.number(serial)
@@ -361,7 +363,7 @@ export class BlockSender {
    */
   send(): void {
     const { now, config } = this.#deps
-    // Batches of entries that were sent at or before this time have timed out.
+    // A batch of entries has timed out if it was sent at or before `overdueMs`.
     const overdueMs = now.monotonicMs - config.retryMs
     // The `EntryRing` must keep the entries that were added after `commit` ran. There can be such entries with a single
     // replica, because the replies sent during `commit` may trigger further commands.
@@ -389,7 +391,7 @@ export class BlockSender {
 
   /**
    * Builds the follower's next `Block` message. Besides new entries, it announces which earlier batches are committed.
-   * A timed-out batch is announced too, with its uncommitted partitions listed as exceptions (rule 37).
+   * A timed-out batch is announced too, with its uncommitted partitions listed as exceptions (strong.md, rule 37).
    */
   #nextBlock(queue: FollowerQueue, overdueMs: number): Block {
     const { entries, bytes, unannounced, lastAnnounced: committedAfter } = queue

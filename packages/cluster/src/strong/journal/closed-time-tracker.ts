@@ -51,8 +51,9 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Whether to stop waiting for the latest round of `TimeFloor` requests: at least one follower has responded, and
-   * those still missing also missed the previous round.
+   * Whether to stop waiting for acknowledgements of the latest `TimeFloor` request. That is so once at least one
+   * follower has acknowledged it, and every follower that has not done so has also failed to acknowledge the previous
+   * request.
    */
   get isRoundComplete(): boolean {
     const rounds = [...this.#ackedRounds.values()]
@@ -66,7 +67,8 @@ export class ClosedTimeTracker {
   onTimeFloor(from: MemberNumber, { boot, round, timeMs: requestedMs }: TimeFloor): void {
     const { now, leases, catalog } = this.#deps
     // Ignore the request until this node has the catalog (index and history settings). A power loss can erase the
-    // logged lower bound on timestamps, and the node allows for that only if it has a catalog.
+    // logged lower bound on timestamps. A follower guards against that (`FollowerRole.#regainIntactLog`) only if it has
+    // a catalog.
     if (catalog === undefined) return
     const timeMs = Math.min(requestedMs, Math.floor(Math.max(now.wallMs, this.#deps.expiryClockMs)))
     const lsn = this.#data.saveTimeFloor(timeMs)
@@ -82,8 +84,8 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Returns a closed time for all these partitions, which is valid once the log is fsynced up to `lsn` (rule 2 of
-   * docs/engine/history.md). Throws if the disk is full.
+   * Returns a closed timestamp: no future entry of these partitions will have a time at or below it. This holds once
+   * the log is fsynced up to `lsn` (rule 2 of docs/engine/history.md). Throws if the disk is full.
    */
   close(replicas: readonly Replica[]): { readonly time: number; readonly lsn: number } {
     let time = Number.MAX_SAFE_INTEGER
@@ -103,8 +105,9 @@ export class ClosedTimeTracker {
   }
 
   /**
-   * Returns the highest lower bound on future timestamps (time floor) that a majority has logged. This node counts with
-   * the time that it requested, because `close` logs the result locally.
+   * Returns the highest lower bound on future timestamps (time floor) that a majority of the replicas has logged. This
+   * node's own bound is taken to be the time that it has asked the followers to log, because `close` then logs the
+   * result here too.
    */
   quorumTimeFloorMs({ partition }: Replica, { partitionConfig, sinceTerm }: LeaderState): number {
     const { self, leases } = this.#deps

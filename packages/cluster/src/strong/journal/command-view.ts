@@ -36,8 +36,8 @@ export type CommandStore = Pick<
   Partial<Pick<Store, 'prefetch'>>
 
 /**
- * The store as a command sees it in a strong partition, where time never goes backwards. If `loader` has to load a key
- * from disk, the command is postponed.
+ * The store as a command sees it in a strong partition, where time never goes backwards. If the command needs a record
+ * that `loader` must first read from disk, the command has no effect and runs again later.
  */
 export interface PartitionStore extends CommandStore {
   /**
@@ -75,7 +75,10 @@ const writtenBytesMax = 12 << 20
 /** Dummy lock on which a postponed command waits. No transaction ever holds it, so the command is simply retried. */
 const postponeLock: TransactionRecord = { name: '', kind: 0, sinceMs: 0, wasLoaded: false, keys: [], isEarly: false }
 
-/** Dummy lock for a command that waits for a disk read. Such a command is retried more often than a postponed one. */
+/**
+ * Dummy lock that blocks a command while it waits for a disk read. Such a command is retried more often than one that
+ * has called `postpone`.
+ */
 export const diskLock: TransactionRecord = { ...postponeLock }
 
 /**
@@ -102,9 +105,9 @@ export function writeNothing(store: PartitionStore): void {
 }
 
 /**
- * Marks the running command as handed back: it has written nothing, and its reply asks the forwarding node to run it as
- * a transaction. To preserve pipeline order, the leader also returns the commands that the node sent after it (see
- * `CommandRouter.holdBack`). Must not be used in transactions.
+ * Returns the running command to the node that forwarded it. The command has written nothing, and its reply asks that
+ * node to run it as a transaction. To preserve pipeline order, the leader also rejects the commands that the node sent
+ * after it (see `CommandRouter.holdBack`). Must not be used in transactions.
  */
 export function handBack(store: CommandStore): void {
   const view = store as CommandView
@@ -127,15 +130,15 @@ export function hasEffect(store: PartitionStore): boolean {
 }
 
 /**
- * Returns the sorted keys of the partition that the running command or earlier commands have written, but that are not
- * in the store yet. Blocks the command while a transaction holds a lock and may have committed without writing its keys
- * here.
+ * Returns the partition's keys that the running command or uncommitted entries have written, and that are therefore not
+ * in the store yet, in sorted order. Blocks the command if a transaction that holds locks here may already have
+ * committed, because that transaction's writes would be missing.
  */
 export const unappliedKeys = (store: PartitionStore): Uint8Array[] => (store as CommandView).unappliedKeys()
 
 /**
- * Kind byte of the keys that `markKey` makes. It follows the prefix of internal records like a `hiddenKind`, but no
- * record is ever stored under such a key.
+ * Kind byte in the keys of the virtual records with which a transaction watches an absent key (see `markKey`). Like a
+ * `hiddenKind`, the byte follows the key prefix of internal records, but no record is ever stored under such a key.
  */
 const markKind = 0x77
 const markNameBytes = 4
@@ -266,7 +269,7 @@ export class CommandView implements PartitionStore {
     return (this.#derived?.catalog?.indexes?.length ?? 0) > 0
   }
 
-  /** Adds the history record for the command's writes. Call it once, after the command has run. */
+  /** Adds the change history record that lists the command's writes. Call it once, after the command has run. */
   derive(): void {
     this.#derived?.end(this.version, this.#markOf(this.#replica!))
   }
@@ -284,8 +287,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Returns the writes of a marker that tells change stream readers to reread all records. The leader puts them into an
-   * entry that belongs to no command.
+   * Returns a write list with one change history record, which tells change stream readers to reread all records. The
+   * leader puts it into an entry that belongs to no command.
    */
   historyResetWrites(replica: Replica, time: number): Uint8Array {
     this.clear()
@@ -313,8 +316,8 @@ export class CommandView implements PartitionStore {
     this.isHandedBack = false
     this.#isDeferredAsLarge = false
     // The version must also exceed the store's clock. The store hides records that have expired by that clock, so with
-    // an earlier time a new record could be invisible from the start. The + 1 skips the first version of that
-    // millisecond, which records from before the cluster may have.
+    // an earlier time a new record could be invisible from the start. Add 1, because records that were written before
+    // the store joined a cluster may have the lowest version of the clock's millisecond.
     const storeMs = this.#records.clock?.latestMs ?? 0
     this.version = Math.max(time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
     this.nowMs = wallMsOf(this.version)
@@ -421,7 +424,10 @@ export class CommandView implements PartitionStore {
     return record
   }
 
-  /** Returns the virtual record for a key made by `markKey`, or `undefined` for any other key. */
+  /**
+   * Returns the virtual record with which a transaction watches an absent key, if the given key was made by `markKey`.
+   * Returns `undefined` for any other key.
+   */
   #mark(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (source[start] !== 0) return undefined
     const { partition, promisedTerm: term } = this.#replica!
@@ -554,8 +560,9 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Returns a substitute version for a key that has no record. The result changes whenever any key of the partition may
-   * have been created and removed again since the previous call.
+   * Returns a stand-in version for keys that have no record, so that a transaction can detect that such a key was
+   * created and removed again between two reads. The result changes whenever any record of the partition may have been
+   * deleted or have expired.
    */
   absentVersion(): readonly [term: number, removals: number] {
     const replica = this.#replica!
@@ -604,7 +611,10 @@ export class CommandView implements PartitionStore {
     }
   }
 
-  /** Omits the writes so far from the history record, because another partition has already recorded them. */
+  /**
+   * Leaves the command's writes so far out of the change history, because the partition that committed their
+   * transaction has already recorded them there.
+   */
   discardHistory(): void {
     this.#derived?.takeBack()
   }
@@ -615,8 +625,8 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Disables lock checks. The running transaction step may then use only internal (hidden) records and keys that its
-   * transaction has locked.
+   * Disables lock checks for the running request of a transaction. The request may then use only internal (hidden)
+   * records, and keys that its own transaction has locked.
    */
   ignoreLocks(): void {
     this.#locks = undefined

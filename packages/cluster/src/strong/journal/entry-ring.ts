@@ -59,7 +59,7 @@ export class EntryRing {
     this.#floats[row + floatColumn.deadlineMs] = deadlineMs
   }
 
-  /** Returns the number of entries from `serial` through the newest entry. */
+  /** Returns the number of entries in the ring from the one with serial number `serial` through the newest. */
   countFrom(serial: number): number {
     return (this.#next - serial) & serialMax
   }

@@ -13,8 +13,9 @@ import type { Append, SnapshotChunk } from './strong-message.js'
 /** State of a snapshot that this replica is receiving to replace its records. */
 export interface IncomingSnapshot {
   /**
-   * The leader that is sending the snapshot. 0 if no snapshot is being sent yet, but this replica keeps records for one
-   * to build on: those that it received before a restart, or those that survived corruption.
+   * The leader that is sending the snapshot, or 0 if no leader is sending one yet. With 0, this replica is keeping some
+   * records so that a later snapshot can skip them: records that it received before a restart, or records that survived
+   * corruption.
    */
   readonly leader: MemberNumber
   readonly snapshot: number
@@ -32,13 +33,13 @@ export interface IncomingSnapshot {
  * per-partition state is in `Replica`.
  *
  * A follower rejects lower terms, accepts entries only if it has the preceding entry, and applies them only as far as
- * it has matched the current leader (rules 17 to 22).
+ * it has matched the current leader (strong.md, rules 17 to 22).
  */
 export class FollowerRole {
   /**
-   * Whether this node has applied entries that the other nodes have lost without noticing. Their topology may also have
-   * been rolled back and may reuse terms, so none of this node's journals can be compared with theirs. `Healing` then
-   * marks all local journals as damaged and clears the flag.
+   * Whether this node has applied entries that the other nodes have lost without noticing. Their topology may have been
+   * rolled back too, so they may reuse term numbers. Equal terms then do not prove equal entries, in any partition.
+   * `Healing` therefore marks all local journals as damaged, and clears this flag.
    */
   isForked = false
   readonly #deps: StrongDeps
@@ -68,7 +69,7 @@ export class FollowerRole {
 
   /**
    * Handles an append, like Raft's AppendEntries: checks the term and the preceding entry, appends and applies entries,
-   * and replies (rules 17 to 22).
+   * and replies (strong.md, rules 17 to 22).
    */
   onAppend(replica: Replica, from: MemberNumber, message: Append): void {
     const { term, prevIndex, prevTerm, entries, commit, last, followerBoot, partition } = message
@@ -76,8 +77,9 @@ export class FollowerRole {
     const { journal } = replica
     if (replica.commit >= replica.leaderCommit) replica.laggingSinceMs = this.#deps.now.monotonicMs
     replica.leaderCommit = commit
-    // Clear `wasCaughtUp` until the leader has seen this node's latest restart. Before that, an append may be stale, so
-    // matching it does not prove that the replica caught up.
+    // Forget that the replica has caught up, unless the leader has seen this node's latest restart. Until then, an
+    // append may have been queued since before the restart, so matching it does not prove that the replica has the
+    // leader's current entries.
     replica.wasCaughtUp &&= this.#deps.leases.isKnownTo(from)
     if (!this.#checkAppliedEntries(replica, prevIndex, prevTerm, entries)) return
     // Drop an earlier leader's unfinished snapshot if the current leader sends the journal from its start instead.
@@ -109,20 +111,24 @@ export class FollowerRole {
   }
 
   /**
-   * Marks the log as intact again, now that the replica has the leader's entire journal up to `matchIndex` (rule 26).
+   * Marks the log as intact again, now that the replica has the leader's entire journal up to `matchIndex` (strong.md,
+   * rule 26).
    */
   #regainIntactLog(replica: Replica, matchIndex: number): void {
     const { acknowledged, journal, appliedTime } = replica
-    // Wait until the replica again has every entry that it once acknowledged. If it lost entries without restarting, a
-    // matching boot number does not prove that this append was sent after the loss.
+    // Wait until the replica again has every entry that it once acknowledged. The caller has checked that the append
+    // carries this node's boot number. But entries can also be lost without a restart, and the append may then be older
+    // than the loss.
     if (matchIndex < acknowledged) return
-    // The replica may also have lost the lower bound on its timestamps that it logged for change streams. Wait for a
-    // heartbeat sent since its restart, whose time is later than that bound.
+    // Along with its entries, the replica may have lost the lower bound on its future timestamps that it had logged for
+    // change streams. So wait for a heartbeat that the leader has sent since this node's restart. That heartbeat's time
+    // is later than the lost bound, and replaces it.
     const { leases, catalog } = this.#deps
     const mayHaveTimeFloor = catalog !== undefined
     if (mayHaveTimeFloor && !leases.isKnownTo(replica.leader)) return
-    // Set the replica's hybrid time back to that of its last entry. While entries were missing, it was an upper bound
-    // on their times (`reservedTime`), which lies in the future and would make records expire early.
+    // Set the replica's hybrid time back to that of its last entry. While entries were missing, the replica used an
+    // upper bound on their times instead (`reservedTime`). That bound lies in the future, and would make records expire
+    // early.
     const time = journal.entry(journal.last)?.time ?? (appliedTime || replica.time)
     this.#data.save(replica, {
       hasIntactLog: true,
@@ -133,11 +139,12 @@ export class FollowerRole {
   /**
    * Checks a leader's message for conflicts with entries that this node has applied. Returns false if the message must
    * be ignored for now: all its entries precede the journal's base, this node does not know yet whether it is a voting
-   * replica, or its records are not saved yet.
+   * replica, or the checkpoint that backs up its records is not finished.
    *
-   * On a conflict, this node discards its state and starts over. Leader recovery does not consult learners (rule 13),
-   * so a learner may have entries that all voting replicas have lost. A restarted learner must assume that its store
-   * has any of its entries. At a voting replica, a conflict means that acknowledged writes were lost (rule 33).
+   * On a conflict, this node discards its journal and records, and catches up from scratch. Leader recovery does not
+   * consult learners (strong.md, rule 13), so a learner may have entries that all voting replicas have lost. A
+   * restarted learner must assume that any entry in its journal has reached its store. At a voting replica, a conflict
+   * means that acknowledged writes were lost (strong.md, rule 33).
    */
   #checkAppliedEntries(replica: Replica, prevIndex: number, prevTerm: number, entries: readonly Entry[]): boolean {
     const { journal, commit, maybeAppliedIndex, promisedTerm, partitionConfig } = replica
@@ -157,7 +164,7 @@ export class FollowerRole {
         // write (strong.md, rule 43).
         if (!this.#lastCopySaver.save(replica)) return false
         if (replica.isInConfig || partitionConfig === undefined) this.#reportOverwritten(replica)
-      } else if (replica.isInConfig) break // Not applied, so truncating the journal is enough.
+      } else if (replica.isInConfig) break // The conflicting entry was never applied, so truncating the journal is enough.
       this.#data.setLogIntact(replica, false)
       this.discardState(replica)
       return true
@@ -166,12 +173,13 @@ export class FollowerRole {
   }
 
   /**
-   * Reports that the leader has overwritten applied entries, which means that acknowledged writes were lost (rule 33).
+   * Reports that the leader has overwritten applied entries, which means that acknowledged writes were lost (strong.md,
+   * rule 33).
    */
   #reportOverwritten({ partition, requestedTerm, promisedTerm }: Replica): void {
     this.#deps.sink.hasLost(partition, 'overwritten')
-    // A leader that knows that writes may be lost requests promises from all replicas. This leader requested none from
-    // this node, so it is unaware of the loss.
+    // A leader that suspects lost writes first requests promises from all replicas. This leader has requested none from
+    // this node, so the leader does not know that writes were lost.
     if (requestedTerm < promisedTerm) this.isForked = true
   }
 
@@ -218,8 +226,8 @@ export class FollowerRole {
   }
 
   /**
-   * Discards a damaged replica's state (rule 31). If the damage is confined to a known range, only that range is
-   * deleted, and the intact records then count as a partly received snapshot (rule 38).
+   * Discards a damaged replica's state (strong.md, rule 31). If the damage is confined to a known range, only that
+   * range is deleted, and the intact records then count as a partly received snapshot (strong.md, rule 38).
    */
   #discardDamagedState(replica: Replica): void {
     const { intactKeys, commit, maybeAppliedIndex, journal } = replica
@@ -251,13 +259,13 @@ export class FollowerRole {
       this.#data.setResume(replica, resume)
     }
     replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted, retainedKeys)
-    // At a voting replica, always delete without a rate limit. A quorum may be waiting for this replica, and only the
-    // leader would know.
+    // At a voting replica, always delete without a rate limit. The partition may be unable to commit until this replica
+    // has recovered, and a follower cannot tell whether that is so.
     replica.rangeDeleter.isUrgent = () => replica.isInConfig
     this.#passes.join(replica.rangeDeleter)
   }
 
-  /** Handles a snapshot chunk: ignores, starts, resumes or continues the snapshot (rule 27). */
+  /** Handles a snapshot chunk: ignores, starts, resumes or continues the snapshot (strong.md, rule 27). */
   onSnapshotChunk(replica: Replica, from: MemberNumber, chunk: SnapshotChunk): void {
     if (!this.#acceptLeader(replica, chunk.term, from)) return
     const { number, term } = chunk.from
@@ -317,8 +325,9 @@ export class FollowerRole {
       if (!replica.partial || replica.rangeDeleter !== undefined || durableLsn < storeLsn) return
       this.#data.save(replica, { partial: false })
     } else if (incomingSnapshot.complete === undefined) {
-      // Abandon the snapshot if this node is to lead and no committed (`settled`) configuration is left. That happens
-      // only when an operator has forced a reconfiguration without the snapshot's sender.
+      // Abandon the unfinished snapshot if this node is becoming the leader and the topology has no committed
+      // (`settled`) configuration for the partition. That happens only if an operator has forced a new replica set that
+      // excludes the snapshot's sender.
       if (replica.leaderState !== undefined && !replica.partitionConfigs[0]!.settled) this.deleteRecords(replica)
     } else if (durableLsn >= incomingSnapshot.complete.lsn) {
       const { leader, complete } = incomingSnapshot

@@ -29,8 +29,8 @@ export interface HealingNode {
 }
 
 /**
- * Handles corruption in a node's store or journal (rules 29, 38 and 39). `StrongNode` calls `work` in each turn while
- * `hasWork` is true.
+ * Handles corruption in a node's store or journal (strong.md, rules 29, 38 and 39). `StrongNode` calls `work` in each
+ * turn while `hasWork` is true.
  *
  * A table block mixes keys of all partitions, so the node first logs all keys of all its partitions as damaged. Only
  * after that is fsynced does the store remove the corruption and report which keys it lost. A crash in between can make
@@ -46,8 +46,8 @@ export class Healing {
   readonly #followerRole: FollowerRole
   readonly #node: HealingNode
   /**
-   * Partitions whose only replica is this node. While there are any, corruption is left in place, because a read error
-   * is better than a missing record.
+   * Partitions whose only replica is this node. While there are any, the store does not remove corrupt data, because a
+   * read error is better than a silently missing record.
    */
   readonly #soleReplicaPartitions = new Set<number>()
   /** Partitions that were damaged and have not fully recovered yet. */
@@ -157,8 +157,8 @@ export class Healing {
   }
 
   /**
-   * Removes journal entries that could not be read, and returns whether there were any (rule 34). Call it after a
-   * corruption error. A follower that needs a removed applied entry gets a snapshot instead.
+   * Removes journal entries that could not be read, and returns whether there were any (strong.md, rule 34). Call it
+   * after a corruption error. A follower that needs a removed applied entry gets a snapshot instead.
    */
   dropUnreadableEntries(): boolean {
     const replicas = [...this.#node.replicas()].filter(({ journal }) => journal.unreadable > 0)
@@ -212,8 +212,9 @@ export class Healing {
       this.#checksAll = false
       return
     }
-    // If earlier corruption is still being repaired, keys outside the newly corrupt range may be bad too, so no
-    // partition may rely on them. After such a second failure, the store also verifies all its files.
+    // Normally, a partition can keep its records outside the corrupt key range. If earlier corruption is still being
+    // repaired, those records may be bad too, so no partition keeps them. In that case the store also verifies all its
+    // files.
     const intact = this.#recovering.size > 0 ? [] : [...this.#node.replicas()].filter(({ partial }) => !partial)
     for (const replica of this.#node.replicas()) this.distrust(replica)
     this.#otherwiseIntact = new Set(intact)
@@ -241,8 +242,8 @@ export class Healing {
       const { hasIntactLog, damaged, needsRepair, partial, isInConfig, partitionConfig, learners } = replica
       // A partition that has moved away is only deleted, so there is nothing to fetch.
       const isDropped = partitionConfig !== undefined && !isInConfig && !learners.includes(this.#deps.self)
-      // A learner with an incomplete snapshot counts as recovered: it repairs its ranges after the snapshot, and its
-      // copy is unusable until then anyway.
+      // A learner that is still receiving a snapshot counts as recovered, even if it has damaged key ranges. It repairs
+      // those ranges after the snapshot, and until then its records are unusable anyway.
       if (hasIntactLog && !damaged && (needsRepair ? partial && !isInConfig : !partial || isDropped))
         this.#recovering.delete(replica)
     }

@@ -50,8 +50,8 @@ export const isBlock = (bytes: Uint8Array, start: number): boolean => bytes[star
 export const writeBlockHeader = (writer: ByteWriter): void => writer.u32(recordType.block)
 
 /**
- * Completes one part of a multi-record log block by setting its length prefix and adding the padding. The writer must
- * hold space for the length, followed by one record.
+ * Finishes the framing of one journal record within a log block (a batch of records): sets its length prefix and adds
+ * the padding. `writer` must hold space for the length, followed by the record.
  */
 export function sealPart(writer: ByteWriter): void {
   writer.setU32(0, writer.length - partHeaderBytes)

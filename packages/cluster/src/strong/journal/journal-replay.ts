@@ -57,8 +57,8 @@ export class JournalReplay {
     const { applied, last } = state
     replayed.state = state
     replayed.commit = state.commit
-    // If the log was trimmed, the replayed entries may begin after the `applied` entry. In that case, a later state
-    // record in the log supersedes this one.
+    // If the log was trimmed, the first replayed entry may come after the `applied` entry of this state record. The
+    // state record is then outdated, and a later one in the log replaces it.
     const isInJournal =
       applied.number < journal.base ? last >= journal.base : journal.termAt(applied.number) === applied.term
     if (isInJournal) journal.truncateAfter(last)

@@ -32,7 +32,10 @@ export interface JournalStorage {
   readonly version: number
   /** Raises the format version. Call it only once no member needs an earlier version. */
   raiseVersion(version?: number): void
-  /** Records that all partition states have been saved with the consequences of `hadPowerLoss` and `isDamaged`. */
+  /**
+   * Records that recovery from a power loss or log corruption is complete: the saved state of every partition now
+   * reflects `hadPowerLoss` and `isDamaged`.
+   */
   markRecovered(): void
   /**
    * Upper bound on entry times that earlier processes logged in advance, as a hybrid time. No lost entry has a later
@@ -78,8 +81,8 @@ export interface JournalStorage {
   /** Starts a new log file, so that `trimBefore` can remove everything written so far. */
   rotate(): void
   /**
-   * Rewrites the records that belong to no partition, so that they survive a trim. Call it with the last `save` before
-   * `trimBefore`.
+   * Logs again the node-wide log records, which belong to no partition, so that they survive a trim. Call it together
+   * with the last `save` before `trimBefore`.
    */
   rewriteMetadata(): void
   /**
@@ -104,13 +107,13 @@ export interface PartitionState {
   /** Index of the journal's last entry. Previously logged entries with higher indexes have been truncated. */
   readonly last: number
   /**
-   * Whether the store has an incomplete set of records that corresponds to no entry. Those records must be deleted,
-   * unless there is a `resume` point.
+   * Whether the store has only some of the partition's records, as during a snapshot or a deletion. Those records must
+   * be deleted, unless `resume` lets a snapshot continue from them.
    */
   readonly partial: boolean
   /**
-   * How much of an unfinished snapshot has arrived. It allows the partial records to be kept, except after a power
-   * loss.
+   * How much of an unfinished snapshot has arrived. After a restart, the records received so far are kept and the
+   * snapshot continues from here, unless there was a power loss.
    */
   readonly resume?: ResumePoint | undefined
   /** Whether the records are untrustworthy. If `hasIntactLog` is false, parts of the journal may be lost too. */
@@ -122,7 +125,7 @@ export interface PartitionState {
 export interface StoredPartition {
   readonly partition: number
   readonly state: PartitionState
-  /** The last commit index that was logged. */
+  /** The partition's commit index, as last written to the log. */
   readonly commit: number
   readonly journal: PartitionJournal
 }
@@ -180,7 +183,7 @@ export interface StrongStore {
   fullError(): Error | undefined
   /**
    * Saves a checkpoint of all records for an operator, and calls `done` once it is durable or has failed, possibly
-   * synchronously (rule 43). If this method is absent, records are erased without a checkpoint.
+   * synchronously (strong.md, rule 43). If this method is absent, records are erased without a checkpoint.
    */
   keep?(wallMs: number, done: (result: SaveResult) => void): void
   /** Where the store has found corruption, or `undefined`. A read that hits corruption sets this field and throws. */

@@ -28,7 +28,10 @@ export const keyAfter = (key: string): string => `${key}\0`
 
 export const lowerKey = (a: string, b: string): string => (a < b ? a : b)
 
-/** Converts lost keys to ranges. If `lost` is `undefined`, any key may be affected, so the result covers all keys. */
+/**
+ * Converts the store's report of the keys lost to corruption into key ranges. If `lost` is `undefined`, any key may be
+ * affected, so the result covers all keys.
+ */
 export function rangesOf(lost: LostKeys | undefined): KeyRanges {
   if (lost === undefined) return allKeys
   return (lost.ranges ?? [lost]).map(({ gte, lte }) => ({ gte: keyOf(gte), lt: keyAfter(keyOf(lte)) }))

@@ -7,8 +7,8 @@ const retryDelayFactor = 5
 
 /**
  * Saves a checkpoint of the store before a replica erases records that may be the last copy of acknowledged writes
- * (rule 43). `FollowerRole` and `LeaderRecovery` call it. One checkpoint serves every partition that has applied no
- * entry since.
+ * (strong.md, rule 43). `FollowerRole` and `LeaderRecovery` call it. One checkpoint serves every partition that has
+ * applied no entry since.
  *
  * Which partitions are saved is tracked only in memory. After a crash, the records are still there, and the node saves
  * them again.

@@ -15,10 +15,10 @@ import type { FetchEntries, FetchEntriesResponse, Prepare, PrepareAck, SaveRecor
 const prepareBackoffFactorMax = 10
 
 /**
- * Leader recovery, which takes the place of Raft's election and corresponds to the prepare phase of Paxos (rules 9 to
- * 15). The leader that the topology appoints collects promises, fetches the best journal, and then hands over to
- * `LeaderRole`. This class implements both the leader's and the other replicas' side. `StrongNode` passes it the
- * messages, and `ReplicaScheduler` starts and retries it.
+ * Leader recovery, which takes the place of Raft's election and corresponds to the prepare phase of Paxos (strong.md,
+ * rules 9 to 15). The leader that the topology appoints collects promises, fetches the best journal, and then hands
+ * over to `LeaderRole`. This class implements both the leader's and the other replicas' side. `StrongNode` passes it
+ * the messages, and `ReplicaScheduler` starts and retries it.
  *
  * A replica promises a term only after its leases to other leaders have expired. The leader proceeds only if some
  * promised journal must have every acknowledged write, or if all remaining replicas have responded.
@@ -49,7 +49,7 @@ export class LeaderRecovery {
 
   /**
    * Handles a request for a promise. The replica stops granting leases for lower terms, and promises once its leases
-   * have expired (rules 11 and 12).
+   * have expired (strong.md, rules 11 and 12).
    */
   onPrepare(replica: Replica, from: MemberNumber, { term }: Prepare): void {
     if (term < replica.promisedTerm) return
@@ -119,8 +119,9 @@ export class LeaderRecovery {
   // Collecting promises and fetching the best journal, at the new leader
 
   /**
-   * Starts leading if the newest configuration names this node and its term is not yet promised. The serving leader of
-   * the preceding term continues directly, and any other node starts leader recovery (rules 9 to 11).
+   * Starts leading if the newest configuration names this node as leader, and the node has not promised that
+   * configuration's term yet. If the node is already the serving leader of the preceding term, it simply continues.
+   * Otherwise it starts leader recovery (strong.md, rules 9 to 11).
    */
   maybeStart(replica: Replica): void {
     const { self, config } = this.#deps
@@ -151,7 +152,8 @@ export class LeaderRecovery {
     )
     const isFirst = partitionConfig.term > replica.requestedTerm
     if (!this.#mayPromise(replica, partitionConfig.term, self, isSoleReplica)) {
-      // Send the prepares without waiting, so that the other replicas wait out their leases in parallel.
+      // This node must wait for the leases that it has granted to expire. Send the `Prepare` messages now, so that the
+      // other replicas wait for their own leases at the same time.
       if (isFirst) this.#sendPrepares(replica, partitionConfig.term)
       return
     }
@@ -195,8 +197,9 @@ export class LeaderRecovery {
   }
 
   /**
-   * Once there are enough promises, adopts the eligible journal with the highest last term, then the longest (rules 13,
-   * 14 and 30).
+   * Once enough replicas have promised, adopts the best of their journals: the one with the highest last term, then the
+   * longest (strong.md, rules 13, 14 and 30). Damaged journals are considered only if too few replicas have intact
+   * logs.
    */
   #chooseJournal(replica: Replica, leaderState: LeaderState): void {
     const { promises, term } = leaderState
@@ -236,8 +239,9 @@ export class LeaderRecovery {
   }
 
   /**
-   * Returns whether this node, which has the best journal but damaged records, starts leading with those records now.
-   * If possible, it proposes an intact replica as leader instead (strong.md, rule 29).
+   * Called if this node has the best journal but damaged records. If possible, it proposes a replica with intact
+   * records as leader instead (strong.md, rule 29). Returns true if this node starts leading now, with its damaged
+   * records.
    */
   #leadsWithDamage(replica: Replica, leaderState: LeaderState, isCertain: boolean): boolean {
     const { partition, hasIntactLog, laggingReplicas, storeLsn } = replica
@@ -250,8 +254,8 @@ export class LeaderRecovery {
       return false
     }
     if (!this.#haveAllPromised(replica, leaderState)) return false
-    // Report the loss of records now. If this waited until the term's first entry commits, another leader could take
-    // over first, and would not know about the loss.
+    // Report the loss of records now, rather than when the term's first entry commits. Another leader could take over
+    // before that commit, and the loss would then never be reported.
     if (isCertain && storeLsn === 0 && !isHealing(this.#deps.store)) sink.hasLost(partition, 'damaged')
     return this.#data.adoptDamagedRecords(replica, leaderState.term)
   }
@@ -309,8 +313,8 @@ export class LeaderRecovery {
     const { journal } = replica
     const { isCertain } = leaderState.source!
     if (!isCertain) leaderState.lostAfter = journal.last
-    // A replica that may have lost entries promises with an upper bound on their times, which lies in the future. Use
-    // such a time only if the recovered journal may be missing entries too.
+    // A replica that may have lost entries does not know their times. Its promise instead reports an upper bound on
+    // them, which lies in the future. Use that bound only if the recovered journal may be missing entries too.
     const times = [...leaderState.promises.values()]
       .filter(({ hasIntactLog }) => hasIntactLog || !isCertain)
       .map(({ time }) => time)
@@ -336,9 +340,9 @@ export function isServing({ commit, needsRepair }: Replica, leaderState: LeaderS
 }
 
 /**
- * Whether the promises prove that no earlier leader can continue and that some promised journal has every acknowledged
- * write. In each active configuration, the replicas that have not promised or may have lost entries must be fewer than
- * a majority.
+ * Whether the promises prove that no earlier leader can continue, and that some replica that has promised has every
+ * acknowledged write. For that, every majority of every active configuration must include a replica that has promised
+ * and has lost no entries.
  */
 function hasIntactQuorum({ partitionConfigs }: Replica, { promises, term, partitionConfig }: LeaderState): boolean {
   const promisedMembers = partitionConfig.owners.filter((member) => promises.has(member))

@@ -42,8 +42,8 @@ const probeIntervalFactor = 20
 const resendBytesMax = 1024
 
 /**
- * This number has two uses. It is the maximum number of snapshots with a chunk in flight to one node. It also divides
- * `messageBytes` to give the bytes that each partition may always have in flight to a follower.
+ * Maximum number of snapshots that may have a chunk in flight to one node. The same number also sets `#shareBytes`, the
+ * bytes that each partition may always have in flight to a follower: `messageBytes / sharesMax`.
  */
 const sharesMax = 16
 
@@ -59,8 +59,8 @@ const newLearnerEntriesMax = 16
  * answers reads under leases. Its per-partition state is in `LeaderState` and `Progress`.
  *
  * `StrongNode` calls it for commands and messages, and `ReplicaScheduler` at the end of a turn. `BlockSender` is its
- * fast path. Only entries of the current term commit by counting replicas (rule 21), and a read needs leases from a
- * majority (rule 24).
+ * fast path. Only entries of the current term commit by counting replicas (strong.md, rule 21), and a read needs leases
+ * from a majority (strong.md, rule 24).
  */
 export class LeaderRole {
   readonly #deps: StrongDeps
@@ -80,7 +80,10 @@ export class LeaderRole {
   #ownMatchIndex = 0
   #snapshots: number
   readonly #windows = new Map<MemberNumber, PeerWindow>()
-  /** Bytes that each partition may always have in flight to a follower. A snapshot chunk is an eighth of this size. */
+  /**
+   * Bytes that each partition may have in flight to a follower, however much the other partitions have in flight. A
+   * snapshot chunk is an eighth of this size.
+   */
   readonly #shareBytes: number
 
   constructor(
@@ -197,8 +200,8 @@ export class LeaderRole {
   }
 
   /**
-   * Whether a read may be answered immediately (rule 24). It must not overtake an earlier command that is waiting for a
-   * lease, because that command may run again and write.
+   * Whether a read may be answered immediately (strong.md, rule 24). That needs a lease, and no earlier read may still
+   * be waiting for one. Such a waiting command may be run again and then write, so a later read must not overtake it.
    */
   #canAnswerNow(replica: Replica, leaderState: LeaderState): boolean {
     return leaderState.reads.length === 0 && this.hasLease(replica, leaderState)
@@ -243,9 +246,9 @@ export class LeaderRole {
   }
 
   /**
-   * Appends an encoded entry to the journal as an object, rather than on the bytes-only fast path. Its outcome is later
-   * reported under `id` to `StrongSink.answer`. If the storage throws, the command has written nothing and gets no
-   * outcome.
+   * Appends an encoded entry to the journal on the general path, which creates an `Entry` object (the fast path keeps
+   * only bytes). The command's outcome is later reported under `id` to `StrongSink.answer`. If the storage throws, the
+   * command has written nothing and gets no outcome.
    */
   append(sealed: SealedEntry, id: number, deadlineMs: number): void {
     const replica = this.running
@@ -266,8 +269,8 @@ export class LeaderRole {
   }
 
   /**
-   * Starts leading by appending the term's first entry (rule 15). The entry is empty or, if writes may have been lost,
-   * tells change stream readers to reread all records.
+   * Starts leading by appending the term's first entry (strong.md, rule 15). The entry is empty or, if writes may have
+   * been lost, tells change stream readers to reread all records.
    */
   becomeLeader(
     replica: Replica,
@@ -291,8 +294,9 @@ export class LeaderRole {
     if (replica.commit >= leaderState.termStartIndex) leaderState.lostAfter = undefined
     this.becomeLeader(replica, leaderState, true)
     leaderState.hasMerged = true
-    // A repair has merged records from several corrupt replicas. Make every snapshot of those records include the entry
-    // just appended, so that no replica gets them without the marker that tells change stream readers to reread.
+    // A repair has merged records from several corrupt replicas, so some writes may be lost. The entry just appended
+    // tells change stream readers to reread all records. Make every snapshot include that entry, so that no replica
+    // gets the merged records without it.
     replica.maybeAppliedIndex = leaderState.termStartIndex
   }
 
@@ -365,8 +369,9 @@ export class LeaderRole {
     }
     progress.needsSnapshot = false
     if (replica.needsRepair && this.#withholdsAppends(replica, leaderState, progress)) return false
-    // A follower that has lost entries counts its log as intact again only after an append echoes its boot number. That
-    // must not happen before this leader has reported possible losses, so send 0 until the term's first entry commits.
+    // A follower that has lost entries counts its log as intact again only after an append carries the follower's own
+    // boot number. That must not happen before this leader has reported possible losses, which it does when the term's
+    // first entry commits. Until then, send 0 as the boot number.
     const boot = commit < leaderState.termStartIndex ? 0 : (this.#boots.get(member) ?? 0)
     const isCaughtUp = progress.matchIndex === journal.last && progress.applied === commit && progress.boot >= boot
     const isUnresponsive = (refuses || progress.timeouts > timeoutsMax) && commit === journal.last
@@ -388,7 +393,8 @@ export class LeaderRole {
     }
     const isNewLearner =
       progress.nextIndex === 1 && commit > newLearnerEntriesMax && !leaderState.partitionConfig.owners.includes(member)
-    // Resume the snapshot, because the follower would have to erase its partial records before it could accept entry 1.
+    // If the follower has part of an interrupted snapshot, resume that snapshot instead of sending the journal from
+    // entry 1. To accept entry 1, the follower would first have to erase the records that it has received.
     const resumes = progress.nextIndex === 1 && commit > 0 && progress.resume !== undefined
     if (progress.nextIndex <= journal.base && this.#backlog.isLoading) return false
     if ((progress.nextIndex <= journal.base && !this.#canUseBacklog(replica, progress)) || isNewLearner || resumes) {
@@ -433,9 +439,10 @@ export class LeaderRole {
   }
 
   /**
-   * Returns whether a leader under repair must send no appends to the follower. An append makes a replica with a
-   * damaged journal erase its records (rule 31), which the repair may still need. The follower's promise shows whether
-   * it is damaged, so this requests one if necessary.
+   * Returns whether this leader, which is repairing its own records, must send no appends to the follower. An append
+   * makes a follower with a damaged journal erase its records (strong.md, rule 31), and the leader's repair may still
+   * need those records. A follower reports such damage in its promise (`PrepareAck`), so this method requests a promise
+   * if it has none.
    */
   #withholdsAppends(
     replica: Replica,
@@ -456,13 +463,14 @@ export class LeaderRole {
 
   /**
    * Whether the `Backlog` still has the entries that a follower needs and the journal has trimmed, so that no snapshot
-   * is required (rule 42).
+   * is required (strong.md, rule 42).
    */
   #canUseBacklog(replica: Replica, progress: Progress): boolean {
     if (!this.#backlog.isEnabled || progress.resume !== undefined) return false
     const base = this.#backlog.baseOf(replica)
-    // After a power loss, the follower's journal extends far beyond the applied index that it reports, so the entries
-    // in the backlog may be enough. Try sending from the oldest entry that this node still has.
+    // A follower that rejects an append reports only its applied index. After a power loss, its journal extends far
+    // beyond that index, so it may need only entries that the backlog still has. Try sending from the oldest entry that
+    // this node has.
     if (base < progress.rejectedIndex) progress.nextIndex = Math.max(progress.nextIndex, base + 1)
     return progress.nextIndex > base
   }
@@ -487,9 +495,8 @@ export class LeaderRole {
     const { now, config } = this.#deps
     progress.needsSnapshot = replica.needsRepair
     if (replica.damaged || replica.needsRepair) return
-    // Delay the snapshot until the term's first entry commits, because only then can an interrupted snapshot be
-    // resumed. That commit may need a voting replica to get its snapshot first, so delay a voting replica's snapshot
-    // only briefly.
+    // Wait for the term's first entry to commit, because only a snapshot that starts after that commit can be resumed.
+    // A voting replica may need its snapshot before that entry can commit, so it waits only briefly.
     const mayWait =
       !leaderState.partitionConfig.owners.includes(member) ||
       (resume !== undefined && now.monotonicMs < leaderState.requestedAtMs + config.chunkRetryMs)
@@ -505,7 +512,8 @@ export class LeaderRole {
   #timeoutAtMs({ journal }: Replica, { matchIndex, sentAtMs, window }: Progress): number {
     if (sentAtMs === Number.NEGATIVE_INFINITY) return sentAtMs
     const { retryMs, leaseMs } = this.#deps.config
-    // While the follower acknowledges no heartbeats, each timeout is twice as long as the previous one.
+    // Exponential backoff: wait for as long as the follower's heartbeat acknowledgement was overdue at the last send.
+    // While the follower stays silent, this doubles the timeout each time.
     const unresponsiveMs = sentAtMs - window.heartbeatAckedAtMs - leaseMs / 4
     const slowMs = Math.min(Math.max(window.responseTimeMs, unresponsiveMs), probeIntervalFactor * retryMs)
     // A follower with all entries only needs the commit index, which the next entry will probably carry, so wait
@@ -629,8 +637,8 @@ export class LeaderRole {
   onRestart(replica: Replica, from: MemberNumber, wasKnown: boolean): void {
     const progress = replica.leaderState?.progressOf(from)
     if (progress === undefined) return
-    // Abort the snapshot: the new process would ignore its remaining chunks, which would block the snapshots of other
-    // partitions.
+    // Abort any snapshot to the restarted follower. The follower would ignore the remaining chunks, and those
+    // unacknowledged chunks would block the snapshots of other partitions.
     if (wasKnown && progress.snapshot !== undefined) this.#abortSnapshot(progress)
     progress.applied = 0
     progress.sentAtMs = Number.NEGATIVE_INFINITY
@@ -657,8 +665,8 @@ export class LeaderRole {
   // Advancing the commit index and answering reads
 
   /**
-   * Commits and applies the entries that a majority has, provided that the last of them is of the current term (rule
-   * 21).
+   * Commits and applies the entries that a majority has, provided that the last of them is of the current term
+   * (strong.md, rule 21).
    */
   maybeCommit(replica: Replica, leaderState: LeaderState): void {
     const { journal, commit } = replica
@@ -707,7 +715,7 @@ export class LeaderRole {
 
   /**
    * Answers the pending reads that have a lease and depend only on committed entries. The lease is checked after the
-   * reads have run (rule 24). Other reads keep waiting until their deadline.
+   * reads have run (strong.md, rule 24). Other reads keep waiting until their deadline.
    */
   answerReads(replica: Replica, leaderState: LeaderState): void {
     const { reads } = leaderState
@@ -736,8 +744,9 @@ export class LeaderRole {
   }
 
   /**
-   * Resolves the pending reads of a leader that is stepping down (rule 24). A read is normally retried at the next
-   * leader. If a write followed it, the read instead waits for that write, and keeps its reply if the write commits.
+   * Resolves the reads that are waiting for a lease check when the leader steps down (strong.md, rule 24). Such a read
+   * is normally retried at the next leader. But if this leader has appended an entry after the read, the read waits for
+   * that entry. If the entry commits, the read's original reply is valid.
    */
   drainReads({ journal, commit, waiters }: Replica, { reads }: LeaderState): void {
     const { sink } = this.#deps
@@ -752,7 +761,10 @@ export class LeaderRole {
   }
 }
 
-/** Frees the snapshot's slot for a chunk in flight, and wakes the next queued snapshot. */
+/**
+ * Stops counting the snapshot towards the limit on chunks in flight to the peer, and wakes the next snapshot that is
+ * waiting to send.
+ */
 function releaseChunkSlot({ sending, queued }: PeerWindow, snapshot: SnapshotSender): void {
   queued.delete(snapshot)
   const [next] = queued

@@ -23,7 +23,7 @@ export class LeaderState {
   hasAdoptedDamage = false
   /**
    * Whether the leader has reported a possible loss because it continues with records merged from several corrupt
-   * replicas (rule 41).
+   * replicas (strong.md, rule 41).
    */
   hasMerged = false
   /**
@@ -49,10 +49,7 @@ export class LeaderState {
   /** Cached result of `LeaderRole.followersOf`, with the learner list from which it was computed. */
   followers: { readonly learners: readonly MemberNumber[]; readonly members: readonly MemberNumber[] } | undefined
   readonly pending: PendingWrites
-  /**
-   * Bytes of the uncommitted entries that are held as objects. Those held only as bytes are counted in the
-   * `PartitionTable`.
-   */
+  /** Bytes of the uncommitted entries, except those on the replication fast path, which the `PartitionTable` counts. */
   pendingBytes = 0
   /**
    * Commands that wrote nothing and are waiting for a lease check. Each takes four numbers: its id, the last entry that
@@ -62,7 +59,10 @@ export class LeaderState {
   /** Cached time until which the leader holds leases from a majority, on `Leases.leaseClockMs`. */
   leasedUntilMs = Number.NEGATIVE_INFINITY
 
-  /** `previous` is this node's state from the preceding term, if it continues to lead without recovery. */
+  /**
+   * If this node also led the preceding term and continues without leader recovery, `previous` is its state from that
+   * term.
+   */
   constructor(partitionConfig: PartitionConfig, fetchTimeoutMs: number, previous?: LeaderState) {
     this.partitionConfig = partitionConfig
     this.term = partitionConfig.term

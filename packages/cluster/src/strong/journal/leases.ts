@@ -41,7 +41,7 @@ const noLease: GrantedLease = { atMs: Number.NEGATIVE_INFINITY, time: 0 }
  *
  * Leases are granted per node pair, for all partitions together, in the heartbeats of `Heartbeats`. A heartbeat
  * acknowledgement lists the partitions in which the node follows the leader, but only if that list has changed. A lease
- * always expires at the leader first (rule 23), and is not persisted.
+ * always expires at the leader first (strong.md, rule 23), and is not persisted.
  */
 export class Leases {
   readonly #self: MemberNumber
@@ -115,9 +115,9 @@ export class Leases {
   }
 
   /**
-   * Returns the latest clock value, as a hybrid time, that the leader may have used to expire records while it held
-   * this node's lease. The result is no later than the leader's current clock, so the next leader expires nothing
-   * early.
+   * Returns the latest time, as a hybrid time, up to which the leader may have expired records while it held this
+   * node's lease. The result is never ahead of that leader's current clock, so the next leader can continue from it
+   * without expiring records early.
    */
   expiryTimeUnderLease(replica: Replica, nowMs: number): number {
     const { atMs, time } = this.#lastLeaseOf(replica)
@@ -214,9 +214,9 @@ export class Leases {
   }
 
   /**
-   * Records the lower bound that a follower has logged for its future timestamps. The bound counts only for the terms
-   * that the follower was following then. `version` identifies that list of terms, and the bound is ignored if this
-   * node has a different version.
+   * Records the lower bound that a follower has logged for its future timestamps. The bound is valid only for the
+   * partitions and terms that the follower was following when it logged the bound. `version` identifies that list (see
+   * `HeartbeatAck`). The bound is ignored if this node knows a different version of the list.
    */
   recordTimeFloor(from: MemberNumber, version: number, timeMs: number): void {
     const received = this.#received.get(from)

@@ -47,9 +47,9 @@ export interface TransactionRecord {
   /** The record's key, as a Latin-1 string. */
   readonly name: string
   readonly kind: number
-  /** Monotonic time at which this node first saw the record. */
+  /** Monotonic time at which this node first saw this lock or commit decision. */
   readonly sinceMs: number
-  /** Whether the record was loaded from the store, and so may be older than `sinceMs`. */
+  /** Whether this lock or commit decision was loaded from the store, and so may be older than `sinceMs`. */
   readonly wasLoaded: boolean
   /** The locked keys. The transaction may add more later. */
   keys: readonly string[]
@@ -117,9 +117,10 @@ export class Locks {
   }
 
   /**
-   * Returns the lock that prevents a transaction from locking any more keys. A lock on the entire partition
-   * (`everyKey`) excludes the locks of all other transactions. To keep a request for it from starving, transactions
-   * that hold no lock queue behind that request. `own` is the key of the transaction's own lock record.
+   * Returns the lock, if any, that a transaction must wait for before it locks more keys. A lock on the entire
+   * partition (`everyKey`) conflicts with the locks of all other transactions. While a request for that lock is
+   * waiting, transactions that hold no lock here yet wait too, so that the request does not starve. `own` is the key of
+   * the transaction's own lock record.
    */
   findConflict(own: Uint8Array, wantsEveryKey: boolean): TransactionRecord | undefined {
     const name = keyText(own, 0, own.length)
@@ -168,14 +169,16 @@ export class Locks {
     sinceMs: number,
     wasLoaded: boolean,
   ): void {
-    // Records that expire need no cleanup, so they are not tracked.
+    // Do not track internal records that have an expiry time, such as the stored replies of idempotency tokens. They
+    // disappear without any cleanup.
     if (expiresAt !== 0) return
     const kind = name.charCodeAt(this.#prefix.length)
     const keys = kind === hiddenKind.lock ? lockedKeys(bytes, start, end) : []
     const isEarly = kind === hiddenKind.lock && readLock(bytes.subarray(start, end)).isEarly === true
     const record = this.#open.get(name) ?? { name, kind, sinceMs, wasLoaded, keys, isEarly }
     record.isEarly &&= isEarly
-    // Never shrink the key list: a replica may apply an entry after it has already tracked that entry and later ones.
+    // Never shrink a lock's key list. An entry can be tracked twice, when it is appended and when it is applied. In
+    // between, a later entry may have added keys to the lock.
     if (keys.length > record.keys.length) record.keys = keys
     this.#open.set(name, record)
     for (const key of keys) this.#byKey.set(key, record)
@@ -192,8 +195,8 @@ export class Locks {
   }
 
   /**
-   * Whether the store, as of index `applied`, may be missing the writes of a transaction that locked keys before
-   * `beforeMs`.
+   * Whether a transaction that locked keys before `beforeMs` may have committed writes that are not in the store yet.
+   * `applied` is the index of the last entry that the store has.
    */
   mayMissTransaction(beforeMs: number, applied: number): boolean {
     const isEarlier = ({ sinceMs, wasLoaded, isEarly }: TransactionRecord) =>

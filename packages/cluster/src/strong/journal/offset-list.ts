@@ -5,7 +5,7 @@ const none = new Float64Array(0)
  * at each checkpoint, and the garbage collector would pause for 20 ms to copy them.
  */
 export class OffsetList {
-  /** Number of offsets. Callers may reduce it to truncate the list. */
+  /** Number of log offsets in the list. Callers may reduce it to truncate the list. */
   length = 0
   #offsets = none
 

@@ -182,8 +182,8 @@ test('a learner gets its copy, although the turn in which it was added has faile
   })
   history.turn(1)
   history.write(1, 'b')
-  // Drop the heartbeats to the learner. Its first acknowledgement would also mark the partition dirty, but in a real
-  // cluster that happens long before.
+  // Drop the heartbeats to the learner. Its first heartbeat acknowledgement would make the leader process the
+  // partition, which would hide the case under test. In a real cluster, that acknowledgement arrives much earlier.
   history.work(300, [...all, 4], (message, to) => to === 4 && !('partition' in message))
   expect(Object.keys(history.member(4).store.contents(1)).sort()).toEqual(['a', 'b'])
 })

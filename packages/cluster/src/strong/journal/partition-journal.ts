@@ -17,7 +17,7 @@ export class PartitionJournal {
   #line = this.#table.add(0)
   #base = 0
   #lastTerm = 0
-  /** First index that has the last term. */
+  /** Index of the first entry whose term is `#lastTerm`, or `base` if that term began at or before `base`. */
   #lastTermFrom = 0
   #baseTerm = 0
   readonly #storage: Pick<JournalStorage, 'read'>

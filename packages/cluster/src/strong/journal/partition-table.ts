@@ -27,8 +27,8 @@ export const column = {
   packedLast: 9,
   packedBytes: 10,
   /**
-   * While `ReplicaData.applyEntries` combines entries into one store write: the index of this partition's last entry in
-   * that write. 0 if no such write has an entry of the partition.
+   * Scratch value of `ReplicaData.applyEntries`, which combines several entries into one store write. It is the index
+   * of this partition's last entry in the write being built, or 0 if there is none.
    */
   applying: 11,
 } as const
@@ -39,8 +39,9 @@ export const lineLength = 12
 const bufferedOffsetsMax = 16_384
 
 /**
- * The hot-path counters of all partitions of a node, in one array with a line of columns per partition. A node has
- * about a thousand partitions with some twenty objects each, so most of those objects are not in the CPU cache.
+ * The hot-path counters of all partitions of a node, in one array with one row (line) per partition. This avoids cache
+ * misses: a node has about a thousand partitions with some twenty objects each, so most of those objects are not in the
+ * CPU cache.
  *
  * `Replica` and `PartitionJournal` store these values only here, behind accessors. The replication fast path reads and
  * writes them directly.
@@ -55,8 +56,8 @@ export class PartitionTable {
   /** For each partition, the log offsets of its entries. */
   readonly #offsets: OffsetList[] = []
   /**
-   * Buffered pairs of partition and offset. Adding them in bulk causes one cache miss per partition instead of one per
-   * entry.
+   * Log offsets of new entries, as pairs of partition and offset, that have not been added to the lists in `#offsets`
+   * yet. Adding them in bulk causes one cache miss per partition instead of one per entry.
    */
   #buffer = new Float64Array(2)
   #bufferLength = 0
@@ -65,7 +66,7 @@ export class PartitionTable {
   add(partition: number): number {
     const line = partition * lineLength
     if (line >= this.numbers.length) {
-      // Fill unused lines with NaN, so that every fast-path comparison fails for them.
+      // Fill the rows of unknown partitions with NaN, so that every fast-path comparison fails for them.
       const larger = new Float64Array(2 * line + lineLength).fill(Number.NaN)
       larger.set(this.numbers)
       this.numbers = larger
@@ -86,8 +87,8 @@ export class PartitionTable {
   }
 
   /**
-   * Flushes the buffer and grows it in proportion to the number of partitions, because each journal starts with a
-   * private table that should stay small.
+   * Flushes the buffer of log offsets and enlarges it. Its size is limited in proportion to the number of partitions.
+   * That keeps it small in the single-partition table with which each `PartitionJournal` starts.
    */
   #growBuffer(): void {
     this.#flushBuffer()

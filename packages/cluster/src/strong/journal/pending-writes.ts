@@ -30,7 +30,7 @@ const isPage = (source: Uint8Array, start: number, end: number): boolean =>
  */
 export class PendingWrites {
   readonly #byKey = new Map<string, PendingWrite>()
-  /** Index of the last entry whose ordinary keys have been added. */
+  /** Index of the last entry whose writes have been added to `#byKey`, apart from writes to collection B-tree pages. */
   #keysIndexedUpTo = 0
   /**
    * Index of the last entry whose writes to collection B-tree pages have been added. Pages are indexed separately,

@@ -32,11 +32,11 @@ export class PeerWindow {
   newestBlock = 0
   /** Snapshots with a chunk in flight. */
   readonly sending: Set<SnapshotSender> = new Set()
-  /** Snapshots whose next chunk is waiting for a slot in `sending`, oldest first. */
+  /** Snapshots whose next chunk must wait because too many chunks are in flight to this peer, oldest first. */
   readonly queued: Set<SnapshotSender> = new Set()
   /**
-   * The counters of each `Progress`, which are stored only here, with one line per partition. As in `PartitionTable`,
-   * this avoids cache misses.
+   * The counters of this peer's `Progress` objects, with one row per partition. They are stored only here, in one
+   * array, to avoid cache misses, as in `PartitionTable`.
    */
   numbers: Float64Array = new Float64Array(0)
 
@@ -72,8 +72,9 @@ export class PeerWindow {
   }
 
   /**
-   * Whether replication batch number `block` was built after the partition's current `Progress` was created. The
-   * acknowledgement of an older batch, from an earlier leadership or before the peer started over, must be ignored.
+   * Whether replication batch number `block` was built after the partition's current `Progress` was created. If not,
+   * its acknowledgement must be ignored, because it refers to an earlier `Progress`, for example from an earlier time
+   * as leader.
    */
   isCurrentBlock(partition: number, block: number): boolean {
     return block > this.numbers[partition * lineLength + column.blockBefore]!

@@ -74,8 +74,8 @@ export function respondToRangeRequest(
   })
   const requested = new Set(partitions)
   const lists = new Map<number, WriteListBuilder>()
-  // Read only half of what one event loop turn may scan. The receiver can then compare the response with its own store
-  // in one turn, even if that store has more keys in the range.
+  // Read only half as many records and bytes as one event loop turn may scan. The requester must scan the same key
+  // range in its own store to compare the records, and may have more keys there. The margin lets it finish in one turn.
   const read = scanRange(deps, { gte, lt }, 0.5, (partition, record) => {
     if (!requested.has(partition)) return
     if (!lists.has(partition)) lists.set(partition, new WriteListBuilder())
@@ -145,8 +145,8 @@ export function patchRange(
       cursor.beginEntry(entry)
       collect(entry.time)
     }
-    // The fetched records may reflect entries that this node has not applied yet, so record how far ahead the store may
-    // be.
+    // The fetched records may include writes of entries that this node has not applied yet. Record the newest such
+    // entry, because the store will be ahead of the commit index until that entry is applied.
     replica.maybeAppliedIndex = Math.max(replica.maybeAppliedIndex, copy.newest.number)
   }
   const replaced = new Map(patches.map(({ replica, replaces }) => [replica.partition, replaces]))

@@ -10,8 +10,9 @@ import type { StrongDeps } from './strong-deps.js'
 import type { RangeCopy, RangeRequest, RangeResponse, RepairNotice } from './strong-message.js'
 
 /**
- * Maximum number of journal entries replayed to bring the fetched records of one `RangeResponse` up to date. The limit
- * applies only if the responding replica can catch up, so that a later request gets newer records.
+ * Records fetched from a lagging replica are brought up to date by replaying local journal entries. This is the maximum
+ * number of entries replayed for one `RangeResponse`. It applies only if that replica can catch up, because a later
+ * request then gets newer records.
  */
 const replayedEntriesMax = 16_384
 /** Interval at which the progress of a long repair is saved. */
@@ -37,16 +38,16 @@ interface RepairSource {
   timesOutAtMs: number
   timeouts: number
   /**
-   * Earliest time for the next request to this source. It limits the repair to `passBytesPerSecond` in partitions that
-   * the local node does not lead, because no client waits for those.
+   * Earliest time for the next request to this node. The pause limits the repair rate to `passBytesPerSecond`. It
+   * applies only to partitions that the local node does not lead, because no client waits for their repair.
    */
   pausesUntilMs: number
 }
 
 /**
- * Repairs damaged key ranges in place, from any replica whose copy of them is intact (rules 39 to 41). It also serves
- * the range requests of other nodes. `Healing` starts repairs, and `StrongNode` calls `work` for one bounded step per
- * turn.
+ * Repairs damaged key ranges in place, from any replica whose copy of them is intact (strong.md, rules 39 to 41). It
+ * also serves the range requests of other nodes. `Healing` starts repairs, and `StrongNode` calls `work` for one
+ * bounded step per turn.
  *
  * The node keeps its journal and continues to acknowledge entries, so no quorum waits for a follower's repair. A range
  * stays marked as damaged in the journal until the store has fsynced its repair.
@@ -61,7 +62,10 @@ export class RangeRepair {
   readonly #markDirty: (replica: Replica) => void
   readonly #repairs = new Map<Replica, PartitionRepair>()
   readonly #sources = new Map<MemberNumber, RepairSource>()
-  /** Messages that need a store scan, keyed by kind and sender. One is handled per event loop turn. */
+  /**
+   * Received repair requests and responses, keyed by message kind and sender. Each needs a store scan, so only one is
+   * handled per event loop turn.
+   */
   readonly #inbox = new Map<string, { from: MemberNumber; message: RangeRequest | RangeResponse }>()
   /** The partitions that other nodes are repairing. */
   readonly #peerRepairs = new Map<
@@ -157,8 +161,8 @@ export class RangeRepair {
   // Choosing replicas and requesting the damaged ranges from them
 
   /**
-   * Returns the other replicas and learners that may still respond. The leader comes first, because its copy needs no
-   * replay.
+   * Returns the other replicas and learners that may still respond. The leader comes first, because its records are
+   * current, so no journal entries need to be replayed on top of them.
    */
   #othersOf({ partitionConfigs, partitionConfig, learners }: Replica): MemberNumber[] {
     const { self, isGone, membership } = this.#deps
@@ -171,9 +175,9 @@ export class RangeRepair {
   }
 
   /**
-   * Chooses the node from which to fetch a damaged range. Returns this node if the range is to be rebuilt from the
-   * local journal. That happens if the journal is empty, or if this node leads, its journal is untrimmed, and no live
-   * replica has an intact copy.
+   * Chooses the node from which to fetch a damaged key range. Returns this node itself if the range is to be rebuilt by
+   * replaying the local journal. That happens in two cases: the journal is empty, or this node leads, still has all
+   * entries from the first one, and no live replica has an intact copy.
    */
   #sourceOf(replica: Replica, { sourceIndex, merged }: PartitionRepair): MemberNumber | undefined {
     const { self, membership } = this.#deps
@@ -209,8 +213,9 @@ export class RangeRepair {
   }
 
   /**
-   * Requests the damaged range with the lowest keys from `member`. The request stops at the key where another
-   * partition's damaged range starts, so that from that key on, one scan serves both partitions.
+   * Requests from `member` the lowest damaged key range of the `waiting` partitions. If another partition's damaged
+   * range starts inside that range, the request ends there. The next request can then cover both partitions with one
+   * scan.
    */
   #requestFrom(member: MemberNumber, waiting: readonly Replica[]): void {
     const { now, config, self } = this.#deps
@@ -281,8 +286,8 @@ export class RangeRepair {
   }
 
   /**
-   * Proposes the source as leader if this leader's repair outlasts a lease and the source can serve, so that clients
-   * need not wait.
+   * Proposes `source`, the replica that has supplied intact records, as the new leader if this leader's repair takes
+   * longer than a lease period and `source` is able to lead. Clients then need not wait for the repair.
    */
   #maybeTransferLeadership({ leaderState, partition, unrepaired }: Replica, source: MemberNumber): void {
     const { now, config, sink } = this.#deps
@@ -299,8 +304,9 @@ export class RangeRepair {
   }
 
   /**
-   * Where no replica has an intact copy of a range, settles for the records merged from the corrupt copies, and reports
-   * a possible loss (rule 41). All other replicas must have responded first.
+   * Gives up on finding an intact copy of a damaged key range. The leader keeps the records that it has merged from the
+   * replicas' corrupt copies, and reports that writes may be lost (strong.md, rule 41). This happens only after all
+   * other replicas have responded.
    */
   #acceptLoss(replica: Replica, leaderState: LeaderState, { merged }: PartitionRepair): void {
     const { sink, membership } = this.#deps

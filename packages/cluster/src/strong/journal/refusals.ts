@@ -46,8 +46,9 @@ export class Refusals {
   }
 
   /**
-   * Returns the error for new values if the disk is nearly full. Values must be rejected before they enter a journal,
-   * because an entry that fits in no store would block the deletions behind it.
+   * If the disk is nearly full, returns the error with which to reject commands that put values. They must be rejected
+   * before they enter a journal. An entry that no replica has space to apply would block all later entries, including
+   * deletions that would free space.
    */
   fullError(): Error | undefined {
     const error = this.#deps.store.fullError()

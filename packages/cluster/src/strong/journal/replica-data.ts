@@ -53,8 +53,8 @@ export class ReplicaData {
   #isDropping = false
   readonly #times: ReservedTimes
   /**
-   * The log offset and total bytes written at each recent checkpoint, oldest first. The first is the newest checkpoint
-   * that is old enough for the log to be trimmed up to it.
+   * The log offset and total bytes written at each recent checkpoint, oldest first. The log may be trimmed up to the
+   * first element. Checkpoints before that one have been removed from the list.
    */
   #checkpointMarks: { readonly offset: number; readonly written: number }[]
 
@@ -104,26 +104,28 @@ export class ReplicaData {
 
   /**
    * Promises to reject terms below `term`. Messages about the partition are held back until the promise is fsynced
-   * (rule 3).
+   * (strong.md, rule 3).
    */
   promise(replica: Replica, term: number, leader: MemberNumber): void {
     if (term <= replica.promisedTerm) return
     const { leases, storage, self, now } = this.#deps
-    // The time in the promise must not be earlier than the time up to which the previous leader expired records. That
-    // leader may have been this node, which after a restart only the partition's configurations can show.
+    // A promise carries a time, which must be at least the time up to which the previous leader has expired records.
+    // Check whether that leader was this node. Use the partition's configurations for that, because `replica.leader` is
+    // lost in a restart.
     const wasLeader = replica.partitionConfigs.some(
       (partitionConfig) => partitionConfig.term === replica.promisedTerm && partitionConfig.leader === self,
     )
     const expiryTime = wasLeader
       ? hybridTimeOf(advanceExpiryClock(this.#deps, now.wallMs))
       : leases.expiryTimeUnderLease(replica, now.monotonicMs)
-    // Include the lower bound on timestamps logged for change streams, because readers may have been told that no
-    // earlier entry will follow.
+    // The promised time must also be at least the lower bound on future timestamps that this node has logged for change
+    // streams. Their readers may have been told that no entry before that bound will follow.
     const time = Math.max(replica.time, expiryTime, hybridTimeOf(storage.timeFloorMs))
     this.save(replica, { promisedTerm: term, time })
     replica.leader = leader
     replica.acknowledged = 0
-    // If a later term has been requested, keep granting no leases for this term (see `Leases.stop`).
+    // Resume granting leases, unless a newer leader has already requested a promise for an even higher term (see
+    // `Leases.stop`).
     if (replica.requestedTerm <= term) replica.lastLease = undefined
     replica.promiseLsn = storage.lsn
     leases.bumpVersion()
@@ -208,8 +210,8 @@ export class ReplicaData {
    */
   saveTimeFloor(timeMs: number): number {
     const { storage, config } = this.#deps
-    // Also raise the logged upper bound on entry times (`ReservedTimes`). After a power loss, the node's times continue
-    // above that upper bound, so they exceed `timeMs` even if its own log record was lost.
+    // Also raise the logged upper bound on entry times (`ReservedTimes`) to cover `timeMs`. A power loss can erase the
+    // log record of `timeMs`. The node's timestamps then restart above that upper bound, so they still exceed `timeMs`.
     const reservedLsn = this.#times.reserve(hybridTimeOf(timeMs))
     if (timeMs > storage.timeFloorMs) storage.saveTimeFloor(timeMs)
     advanceExpiryClock(this.#deps, timeMs)
@@ -222,9 +224,9 @@ export class ReplicaData {
   }
 
   /**
-   * Whether this node applied entry `number` before its last restart, although the entry is beyond the current commit
-   * index. That is so if the logged commit index covers the entry, or a stored record has the version of this or a
-   * later entry.
+   * Whether this node applied entry `number` before its last restart, for an entry beyond the current commit index.
+   * There are two proofs: the commit index found in the log at startup covers the entry, or the store has a record that
+   * was written by this entry or a later one.
    */
   wasApplied({ journal, recoveredCommit, maybeAppliedIndex }: Replica, number: number): boolean {
     if (number <= recoveredCommit) return true
@@ -269,8 +271,8 @@ export class ReplicaData {
   }
 
   /**
-   * Applies committed entries from the `EntryRing`. Entries that are each next in their partition and adjacent in
-   * memory go to the store as one write.
+   * Applies committed entries from the `EntryRing`. A run of entries goes to the store as one write if the entries are
+   * adjacent in memory, and each is the next one to apply in its partition.
    */
   applyEntries(serials: readonly number[]): void {
     const { numbers, ring } = this.#deps.table
@@ -342,9 +344,10 @@ export class ReplicaData {
   }
 
   /**
-   * Answers the commands whose outcome is decided by commit index `end`. A command whose entry lies beyond `end` but
-   * has an older term is decided too, because that entry can never commit. It must not wait for another entry to commit
-   * at its index, because clients may write nothing more until they get its reply.
+   * Answers the waiting commands whose outcome is known now that the commit index is `end`. That includes a command
+   * whose entry lies beyond `end` but has an older term than entry `end`, because such an entry can never commit.
+   * Waiting for a new entry to replace it could take forever, because clients may write nothing more until they get the
+   * reply.
    */
   #resolveWaiters(replica: Replica, end: number): void {
     const { waiters, journal } = replica
@@ -366,7 +369,7 @@ export class ReplicaData {
    * the replica responds as if its journal were empty. The promised term is kept.
    */
   discardState(replica: Replica): void {
-    // A damaged replica that discards its state loses entries that it has acknowledged (rule 31).
+    // A damaged replica that discards its state loses entries that it has acknowledged (strong.md, rule 31).
     if (replica.damaged) this.setLogIntact(replica, false)
     this.#resetTo(replica, noEntry, true)
   }
@@ -388,16 +391,17 @@ export class ReplicaData {
   installSnapshot(replica: Replica, end: EntryId, entries: readonly Entry[] = []): void {
     this.#resetTo(replica, end, entries.length > 0)
     for (const entry of entries) this.append(replica, entry)
-    // Clear `partial` only now, because the records are unusable until the log has all these entries.
+    // Clear `partial` only after the snapshot's `entries` are in the log. The records may already reflect those
+    // entries, and are unusable without them.
     if (replica.partial) this.save(replica, { partial: false })
     replica.maybeAppliedIndex = replica.journal.last
     replica.termLsn = this.#deps.storage.lsn
   }
 
   /**
-   * Adopts this replica's damaged records, because no replica has better ones. They become the state as of a new entry,
-   * which the other replicas can get only by a snapshot. Returns false until the store has fsynced them, in which case
-   * the caller must retry.
+   * Makes this replica's damaged records the state of the partition, because no replica has better ones. The journal
+   * restarts at a new index, so the other replicas can catch up only by a snapshot. Returns false while the store has
+   * not fsynced the records, in which case the caller must retry.
    */
   adoptDamagedRecords(replica: Replica, term: number): boolean {
     const { store } = this.#deps
@@ -410,8 +414,9 @@ export class ReplicaData {
       store.sync()
     }
     if (store.durableTicket < replica.storeLsn) return false
-    // Snapshots from this node will replace the other replicas' records. So first mark all keys for repair, which
-    // merges in whatever records those replicas can still read (strong.md, rule 41).
+    // Snapshots from this node will overwrite the records of the other replicas, which may still have keys that this
+    // node has lost. So first mark all keys for repair. The repair merges in every record that those replicas can still
+    // read (strong.md, rule 41).
     if (repairsInPlace(this.#deps.storage)) {
       this.save(replica, { damagedRanges: allKeys })
       replica.unrepaired = allKeys
@@ -420,7 +425,10 @@ export class ReplicaData {
     return true
   }
 
-  /** Writes the entries after the commit index, up to `end`, to the store without counting them as applied. */
+  /**
+   * Writes the entries after the commit index, up to `end`, to the store, so that their writes survive when the journal
+   * is discarded. The commit index does not advance.
+   */
   restoreEntries({ commit, journal }: Replica, end: number): void {
     // Write out the journal first, so that a crash cannot leave the store ahead of it.
     this.#deps.storage.commit()
@@ -437,7 +445,10 @@ export class ReplicaData {
     if (list.count > 0) this.#deps.store.restore(list.take())
   }
 
-  /** Returns the record's version, or 0 if the record is missing, or is corrupt and will not be repaired. */
+  /**
+   * Returns the version of the key's stored record. Returns 0 if there is no record, or if it is corrupt and the node
+   * will not repair the corruption.
+   */
   #readableVersion(key: Uint8Array, start: number, end: number): number {
     const { store } = this.#deps
     try {
@@ -535,8 +546,9 @@ export class ReplicaData {
   }
 
   /**
-   * Rewrites a partition's old unsynced entries at the end of the log. Without a majority they stay uncommitted, and
-   * would prevent the entire log from being trimmed.
+   * Copies a partition's entries that the store has not fsynced to the end of the log, if they lie in the part that is
+   * due to be trimmed. A partition without a majority cannot commit its entries, and they would otherwise keep the log
+   * of all partitions from being trimmed.
    */
   #relocateEntries({ partition, journal, lastSynced, commit }: Replica): void {
     if (this.#isDropDue) return

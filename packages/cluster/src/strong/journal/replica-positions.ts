@@ -4,8 +4,9 @@ import type { StrongDeps } from './strong-deps.js'
 import type { PositionsRequest, PositionsResponse } from './strong-message.js'
 
 /**
- * Tracks up to which entry the other replicas have each partition on disk, so that the `Backlog` knows what to keep.
- * Followers track this too, because any of them may be the leader when an absent replica returns.
+ * Tracks, per partition, the last entry that each other replica has on disk. The `Backlog` (the log kept for absent
+ * replicas) needs this to know which entries to keep. Followers track it too, because any of them may be the leader
+ * when an absent replica returns.
  */
 export class ReplicaPositions {
   readonly #deps: StrongDeps
@@ -56,7 +57,8 @@ export class ReplicaPositions {
       this.#deps.sendToNode(from, { kind: 'positionsResponse', applied }, this.#deps.storage.lsn)
       return
     }
-    // A replica without entries will get a snapshot, so count it as having everything that is committed now.
+    // If the member reports index 0, it has no entries of the partition and will get a snapshot. Record this node's
+    // commit index instead, so that the backlog keeps no old entries for it.
     const numbers = Array.from(
       this.#replicas,
       (replica, partition) => message.applied[partition] || (replica?.commit ?? 0),

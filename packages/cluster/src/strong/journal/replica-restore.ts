@@ -33,9 +33,9 @@ export function restoreReplica(
   // After a power loss, the store may be missing the entries after `lastSynced`, so they are applied again.
   replica.commit = hadPowerLoss ? replica.lastSynced.number : Math.max(replica.lastSynced.number, commit)
   replica.appliedTime = journal.entry(replica.commit)?.time ?? 0
-  // After a power loss or log corruption, continue above the logged upper bound on entry times (`reservedTime`),
-  // because lost entries may have had any time up to it. If no entries were lost, continue from the time at which that
-  // bound was logged, in case the clock has been set back.
+  // Choose the time from which to continue after a power loss or log corruption. If entries may be lost, use the logged
+  // upper bound on entry times (`reservedTime`), because a lost entry may have had any time up to it. Otherwise use the
+  // time at which that bound was logged, in case the clock has been set back.
   const reserved = storage.reservedTime - (replica.hasIntactLog && !isDamaged ? reservedAhead : 0)
   const lostEntriesTime = hadPowerLoss || isDamaged ? reserved : 0
   replica.time = Math.max(replica.time, journal.entry(journal.last)?.time ?? 0, lostEntriesTime)

@@ -36,8 +36,9 @@ export class ReplicaScheduler {
   /** The log's fsynced LSN at the last poll. A higher LSN triggers a poll, because replies may be waiting for it. */
   #syncedLsn = 0
   /**
-   * For each follower, the record expiry time (`expiryClockMs`) in the last heartbeat that preceded a lease release. It
-   * avoids repeating that heartbeat for each partition.
+   * Before it releases a lease, a leader sends a heartbeat with the time up to which it has expired records
+   * (`expiryClockMs`). This map has the last such time sent to each follower, so that the heartbeat is not repeated for
+   * each partition.
    */
   readonly #sentExpiryClockMs = new Map<MemberNumber, number>()
 
@@ -65,8 +66,9 @@ export class ReplicaScheduler {
   }
 
   /**
-   * Stops polling a partition on the replication fast path, if the topology records its configuration as committed
-   * (`settled`). `BlockSender` tracks all its pending work, and marks it dirty if anything goes wrong.
+   * Stops polling a partition that has entered the replication fast path. `BlockSender` then tracks all its pending
+   * work, and marks it dirty if anything goes wrong. Polling continues until the topology records that the first entry
+   * of the leader's term is committed (`settled`).
    */
   quiesce(replica: Replica): void {
     if (replica.partitionConfig?.settled === true && replica.partitionConfig.term === replica.leaderState!.term)
@@ -191,11 +193,11 @@ export class ReplicaScheduler {
     if (leaderState.progress.length > followers.length) this.#leaderRole.removeOtherProgress(leaderState, followers)
     for (const member of followers)
       if (!this.#leaderRole.replicate(replica, leaderState, member, this.#refusals.refuses(member))) isCaughtUp = false
-    // The newest configuration may be for a later term than `leaderState`, if this node has not started leading in that
-    // term yet.
+    // `partitionConfig` is the newest configuration. Its term is higher than that of `leaderState` if this node has not
+    // started leading in the new term yet.
     const isUnsettled = partitionConfig !== undefined && !partitionConfig.settled
-    // Do not report the configuration as committed (`settled`) during a repair, because former replicas would then drop
-    // records that the repair may need.
+    // Report that the term's first entry is committed (`settled`), but not during a repair. The report makes removed
+    // replicas drop their records, which the repair may still need.
     if (
       isUnsettled &&
       partitionConfig.term === leaderState.term &&
@@ -215,7 +217,7 @@ export class ReplicaScheduler {
 
   /**
    * Gives up this node's leadership of the partition, if any. The leader stops serving before it releases its leases
-   * (rule 25).
+   * (strong.md, rule 25).
    */
   stepDown(replica: Replica): void {
     const { leaderState } = replica
@@ -244,7 +246,7 @@ export class ReplicaScheduler {
 
   /**
    * Discards a partition of which this node is neither a replica nor a learner any more, but keeps the promised term
-   * (rule 8).
+   * (strong.md, rule 8).
    */
   #dropIfRemoved(replica: Replica): void {
     // Wait while the store is removing corruption, because it may soon report that only a few keys need deleting.

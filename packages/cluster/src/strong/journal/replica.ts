@@ -37,8 +37,8 @@ export class Replica {
   /** The last term whose leader has released its lease. */
   releasedTerm = 0
   /**
-   * Highest index whose writes may be in the store, for example from an earlier process. Until `commit` reaches it, the
-   * records may mix several states.
+   * Index of the newest entry whose writes may be in the store, for example because they were applied before a restart.
+   * Until `commit` reaches this index, the records may not match the state at any single entry.
    */
   maybeAppliedIndex = 0
   /** The commit index found in the log at startup, up to which an earlier process applied entries. */
@@ -58,8 +58,8 @@ export class Replica {
   leaderCommit = 0
   laggingSinceMs = 0
   /**
-   * Whether the store has an incomplete set of records that corresponds to no entry. Those records must be deleted,
-   * unless there is a `resume` point.
+   * Whether the store has only some of the partition's records, as during a snapshot or a deletion. Those records must
+   * be deleted, unless `resume` lets a snapshot continue from them.
    */
   partial = false
   /**
@@ -72,15 +72,16 @@ export class Replica {
    * another node leads.
    */
   damaged = false
-  /** Key ranges with untrustworthy records, as saved in the journal (rule 39). */
+  /** Key ranges with untrustworthy records, as saved in the journal (strong.md, rule 39). */
   damagedRanges: KeyRanges = noRanges
   /** The part of `damagedRanges` that still has to be fetched. The rest is repaired, and waits for a store fsync. */
   unrepaired: KeyRanges = noRanges
   /** While the replica is `damaged`: the keys that this process knows to be unaffected, if any. */
   intactKeys: RetainedKeys | undefined
   /**
-   * While this replica is `damaged`: the other replicas that, as new leader, tried to fetch its entries but were too
-   * far behind. When appointed, this node does not propose them as leader instead.
+   * Used while this replica is `damaged`: the replicas that tried to become leader, but were too far behind to fetch
+   * their missing entries from this replica. If this node is appointed leader, it does not propose any of them as a
+   * replacement.
    */
   laggingReplicas: readonly MemberNumber[] = []
   /** The `LastCopySaver` checkpoint that holds this replica's records as of index `commit`. */
@@ -97,8 +98,8 @@ export class Replica {
   /** The background deletion of discarded records, while one is running. */
   rangeDeleter: RangeDeleter | undefined
   /**
-   * Store LSN that must be fsynced to make a change of the partition's records durable: either their deletion, or a new
-   * leader's decision to continue with its damaged records.
+   * The store LSN up to which an fsync is awaited. The fsync makes durable either the deletion of the partition's
+   * records, or the damaged records with which a new leader continues because no replica has better ones.
    */
   storeLsn = 0
   /** The snapshot being received, if any. */
@@ -111,8 +112,9 @@ export class Replica {
   /** LSN of the promise. Messages about the partition are held back until the log is fsynced up to it. */
   promiseLsn = 0
   /**
-   * LSN that must be fsynced before entries count as stored. It covers the first entry of the journal's last term (rule
-   * 19) and the logged upper bound on the entries' times (`ReservedTimes`).
+   * The log must be fsynced up to this LSN before this replica's entries count towards a majority. The LSN covers two
+   * log records: the first entry of the journal's last term (strong.md, rule 19), and the upper bound on entry times
+   * (`ReservedTimes`).
    */
   termLsn = 0
   /** Whether `ReplicaScheduler` must process the partition at the end of this event loop turn. */
@@ -124,15 +126,15 @@ export class Replica {
   /** Time before which polling can skip the partition. */
   idleUntilMs = 0
   /**
-   * The last lease granted on the partition, once renewal has stopped. If `undefined`, the per-leader lease in `Leases`
-   * applies.
+   * Set once this node has stopped renewing the leader's lease for this partition: the last lease that it granted.
+   * While `undefined`, the lease that `Leases` grants to the leader for all its partitions applies.
    */
   lastLease: GrantedLease | undefined
   /** Counter that increases when a record may have been deleted or expired. See `CommandView.absentVersion`. */
   removals = 0
   /**
-   * Earliest time at which a record may disappear through expiry, counting only records written since `removals` last
-   * increased. Deleting a record sets it to 0.
+   * Earliest time at which a record may have disappeared, so that the `removals` counter must increase. It is the
+   * earliest expiry time of the records written since that counter last increased, or 0 after a deletion.
    */
   nextRemovalAtMs = Number.POSITIVE_INFINITY
 
@@ -264,7 +266,8 @@ export function partitionCopyOf(member: MemberNumber, replica: Replica): Partiti
   const damaged = replica.damaged || replica.needsRepair
   const term = Math.max(promisedTerm, requestedTerm)
   const last = { number: journal.last, term: journal.lastTerm }
-  // After a power loss, the journal has committed entries that are still to be reapplied. Count them too.
+  // After a power loss, the journal has committed entries that have not been reapplied yet. In that case, report the
+  // time of the last committed entry instead of the last applied one.
   const time =
     replica.commit < replica.recoveredCommit ? (journal.entry(replica.recoveredCommit)?.time ?? 0) : appliedTime
   return { member, partition, term, last, time, leads: leaderState?.isLeading === true, whole: hasIntactLog, damaged }

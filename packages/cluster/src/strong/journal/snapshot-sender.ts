@@ -16,14 +16,15 @@ interface QueuedChunk {
 
 /**
  * Sends all records of a partition to a follower that cannot catch up from the journal. `LeaderRole` creates it and
- * transmits its chunks, one at a time, and a `StorePass` supplies the records.
+ * transmits its chunks, one at a time. A store scan that is shared with other partitions (`StorePass`) supplies the
+ * records.
  *
- * The scan takes many turns, so it is fuzzy. To make the result consistent, every entry applied since the scan began is
- * added to the chunks as well, early enough that the journal need not retain it. Entries contain complete records, so
- * the final state is that of the last added entry.
+ * The scan takes many event loop turns, during which records change. To make the result consistent, every entry applied
+ * since the scan began is added to the chunks as well, early enough that the journal need not retain it. Entries
+ * contain complete records, so the final state is that of the last added entry.
  *
  * - The first chunk is empty, and the scan starts once it is acknowledged. The receiver may have to delete its records
- *   first, and must not stall the shared pass meanwhile.
+ *   first, and must not stall the shared scan meanwhile.
  * - After a restart, the store may reflect entries that are not known to be committed. The last chunk carries those
  *   entries for the receiver's journal.
  * - Each chunk carries a resume point for the data before it, so that the next snapshot can skip that data after an
@@ -51,7 +52,7 @@ export class SnapshotSender implements PassReader {
   readonly #chunks: QueuedChunk[]
   #index = 0
   #isRead = false
-  /** Index of the last entry added to the chunks. */
+  /** Index of the last journal entry whose writes have been added to the snapshot. */
   #addedIndex: number
   readonly #replica: Replica
   /** How much of an interrupted snapshot the receiver already had when this one began, if this one continues it. */
@@ -122,7 +123,10 @@ export class SnapshotSender implements PassReader {
     return this.#resumedFrom
   }
 
-  /** Queues the chunk being built. `key` is the key of its last record, if that record came from the scan. */
+  /**
+   * Queues the snapshot chunk that is being built. `key` is the key of its last record, if that record came from the
+   * store scan rather than from a journal entry.
+   */
   #endChunk(key?: Uint8Array): void {
     const { commit, journal } = this.#replica
     const reached = this.#reachedPoint
@@ -131,8 +135,9 @@ export class SnapshotSender implements PassReader {
     this.#nextBytes = this.#chunkBytes
     if (reached === undefined) return
     const { after, upTo } = reached
-    // A resumed snapshot skips one contiguous key range that the receiver already has. Extend that range to `key` only
-    // if the store scan has passed its end (`upTo`), so that it has no gap.
+    // The resume point names one contiguous key range that the receiver has, ending at `upTo`. Extend the range to
+    // `key` only if the current store scan has covered all keys between `upTo` and `key`. Otherwise the range would
+    // have a gap.
     const began = this.#beganAfter
     const isNext =
       key !== undefined &&
@@ -147,8 +152,8 @@ export class SnapshotSender implements PassReader {
   }
 
   /**
-   * Adds newly committed entries to the chunks, and builds the last chunk once the scan is done. Returns false if the
-   * journal has trimmed a required entry.
+   * Adds the writes of newly committed entries to the snapshot, and builds its last chunk once the store scan is done.
+   * Returns false if the journal has trimmed a required entry.
    */
   addNewEntries(): boolean {
     const { journal, commit } = this.#replica

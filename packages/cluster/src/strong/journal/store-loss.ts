@@ -19,8 +19,8 @@ export interface RecordedSequences {
 }
 
 /**
- * Checks the store against the journal at startup (rule 32). `sequence` is that of the store's newest write. Returns
- * `undefined` if nothing is lost.
+ * Checks the store against the journal at startup (strong.md, rule 32). `sequence` is that of the store's newest write.
+ * Returns `undefined` if nothing is lost.
  */
 export function storeLossOf(
   recorded: RecordedSequences,
@@ -38,8 +38,8 @@ export function storeLossOf(
 export const keepsLogIntact = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
 
 /**
- * Whether damaged records are repaired in place (rule 39), instead of being discarded and refetched (rules 30, 31 and
- * 38).
+ * Whether damaged records are repaired in place (strong.md, rule 39), instead of being discarded and refetched
+ * (strong.md, rules 30, 31 and 38).
  */
 export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): boolean =>
   version >= journalVersions.ranges

@@ -9,7 +9,10 @@ import { WriteCursor, WriteListBuilder } from './write-list.js'
  */
 export interface PassReader {
   readonly partition: number
-  /** Backpressure: while this is false, the reader can accept no more records, and the shared store scan waits. */
+  /**
+   * Backpressure: while this is false, this snapshot or deletion can accept no more records, and the shared store scan
+   * waits.
+   */
   readonly isReady: boolean
   /**
    * Receives one record. The record is borrowed, so copy what is needed. Modify the store only in `flush`, not here.
@@ -39,18 +42,20 @@ const beginning = new Uint8Array()
 /** Bytes charged per record in addition to its size, for the work that does not depend on the size. */
 export const recordOverheadBytes = 32
 /**
- * Sets how much the store scan reads per event loop turn: the bytes that its base rate limit allows in this many
- * milliseconds.
+ * Size of the batch that the store scan reads in one event loop turn, in milliseconds of its base rate limit: a batch
+ * has this many milliseconds' worth of bytes.
  */
 const stepMs = 4
 /**
- * Memtables must be sorted before a scan, which is done a piece at a time in each event loop turn. After every this
- * many turns without finishing, each turn sorts one more piece, so that sorting outpaces any write rate.
+ * Before a scan can start, the memtables are sorted incrementally, at first one piece per event loop turn. Each time
+ * this many turns pass without finishing, the number of pieces per turn grows by one, so that the sorting outpaces any
+ * write rate.
  */
 const turnsPerSortStep = 100
 /**
- * A snapshot also has to carry the writes made while it is being sent. For each byte of those, the store scan sends
- * this many bytes of scanned records, so that such writes stay a small fraction of the snapshot.
+ * Target ratio of scanned records to concurrent writes in a snapshot, by size. A snapshot must also carry the writes
+ * made while it is being sent. The store scan speeds up to keep this ratio, so that those writes stay a small fraction
+ * of the snapshot.
  */
 const sentPerWritten = 15
 
@@ -67,12 +72,12 @@ export function asScan(
 }
 
 /**
- * A circular, rate-limited scan of the store (a pass) that does one bounded step per event loop turn, and is shared by
- * all partitions being copied or deleted. `StorePasses` owns the passes.
+ * A circular, rate-limited scan of the store (a pass) that is shared by all partitions being copied or deleted. It
+ * reads one bounded batch of records per event loop turn. `StorePasses` owns the scans.
  *
- * A reader joins at the current position and ends when the scan returns there, so readers that join at different times
- * share the reads. Records written meanwhile may or may not be visited, and the records of a reader's first step may be
- * visited again in its last.
+ * Each snapshot or deletion (a reader) joins at the current position and ends when the scan returns there, so readers
+ * that join at different times share the reads. Records written meanwhile may or may not be visited, and the records of
+ * a reader's first batch may be visited again in its last.
  */
 export class StorePass {
   /** Total number of records visited. */
@@ -80,8 +85,8 @@ export class StorePass {
   /** Total bytes charged against the rate limit. */
   countedBytes = 0
   /**
-   * Multiplier for the scan's rate limit. The bytes read per `work` call and the frequency of those reads each scale
-   * with its square root.
+   * Multiplier for the scan's rate limit. It changes both the batch size and the frequency of batches, each by its
+   * square root: with 4, `work` reads twice as many bytes, twice as often.
    */
   share = 1
   /**
@@ -102,8 +107,8 @@ export class StorePass {
   #unsortedTurns = 0
   #pausesUntilMs = 0
   /**
-   * Bytes of records that the scan must still send, so that snapshots keep ahead of concurrent writes. While this is
-   * positive, the scan runs at no less than its base rate.
+   * Bytes of records that the scan must still send to make up for the concurrent writes that snapshots have had to
+   * include (see `sentPerWritten`). While this is positive, the scan runs at no less than its base rate.
    */
   #owedBytes = 0
   /**
@@ -135,16 +140,16 @@ export class StorePass {
 
   #add(reader: PassReader, end: ScanPosition): void {
     if (reader instanceof RangeDeleter) this.#rangeDeleters++
-    // Schedule a `flush` of the consumer's buffered work, because it may have moved here from another scan in which
-    // that call failed.
+    // Schedule a `flush` of the snapshot or deletion. It may have moved here from another scan in which its `flush`
+    // failed, and then still has buffered work.
     if (reader.flush !== undefined) this.#unflushed.add(reader)
     this.#readers.set(reader, end)
     this.#byPartition[reader.partition] = [...(this.#byPartition[reader.partition] ?? []), reader]
   }
 
   /**
-   * Moves the readers that satisfy `test` to a new, unthrottled `StorePass` that continues from the same position.
-   * Returns `undefined` if no reader matches.
+   * Moves the snapshots and deletions that satisfy `test` to a new, unthrottled store scan, which continues from the
+   * same position. Returns `undefined` if none satisfies it.
    */
   split(test: (reader: PassReader) => boolean): StorePass | undefined {
     let pass: StorePass | undefined
@@ -167,7 +172,10 @@ export class StorePass {
     this.#byPartition[reader.partition] = this.#byPartition[reader.partition]!.filter((each) => each !== reader)
   }
 
-  /** Records that a snapshot has had to include `bytes` of concurrent writes, which speeds up the store scan. */
+  /**
+   * Records that a snapshot has had to include `bytes` of concurrent writes. The store scan then speeds up, so that the
+   * snapshot keeps ahead of such writes (see `sentPerWritten`).
+   */
   recordWritten(bytes: number): void {
     this.#owedBytes += sentPerWritten * bytes
   }
@@ -194,8 +202,8 @@ export class StorePass {
     }
     const share = this.#owedBytes > 0 ? Math.max(1, this.share) : this.share
     const stepBytes = stepMs * this.#bytesPerMs * Math.sqrt(this.share)
-    // Opening a store iterator is more expensive than reading a few records, so read more per call while the scan has
-    // to catch up with concurrent writes.
+    // Batch size while the scan must catch up with concurrent writes. It is at least the size for the base rate,
+    // because opening a store iterator is more expensive than reading a few records.
     const owingStepBytes = stepMs * this.#bytesPerMs * Math.sqrt(share)
     const { round } = this.#position
     const after = this.#skip(this.#position.after)
@@ -229,7 +237,8 @@ export class StorePass {
     this.visited += visited
     this.countedBytes += counted
     const spentMs = counted / this.#bytesPerMs
-    // Give credit for a slightly late timer, so that it does not slow the scan down.
+    // Count the next pause from the scheduled end of the previous one, so that a slightly late timer does not slow the
+    // scan down.
     this.#pausesUntilMs = Math.max(this.#pausesUntilMs, nowMs - spentMs / 2) + spentMs / share
     for (const reader of this.#unflushed) reader.flush!()
     this.#unflushed.clear()

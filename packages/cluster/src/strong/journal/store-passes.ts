@@ -2,10 +2,10 @@ import type { StrongStore } from './journal-storage.js'
 import { type PassReader, StorePass } from './store-pass.js'
 
 /**
- * A node's shared store scans (passes) for snapshots and deletions: one rate-limited bulk pass, and any number of
- * urgent passes. Readers for which a quorum may be waiting go into the urgent passes, which run first and unthrottled,
- * so they never wait for bulk copying or its receivers. `StrongNode` calls `work` for at most one step per event loop
- * turn.
+ * A node's shared store scans (passes), which serve its snapshots and its deletions of partitions. There is one
+ * rate-limited scan (`bulk`), and any number of urgent scans. A snapshot or deletion that a quorum may be waiting for
+ * joins an urgent scan. Those run first and unthrottled, so they never wait for bulk copying or its receivers.
+ * `StrongNode` calls `work` at most once per event loop turn.
  */
 export class StorePasses {
   readonly bulk: StorePass
@@ -24,13 +24,13 @@ export class StorePasses {
   }
 
   /**
-   * Adds a reader to the rate-limited store scan, or to an unthrottled one if it is urgent. Returns the key after which
-   * its scan begins.
+   * Adds a snapshot or deletion to the rate-limited store scan, or to an unthrottled scan if a quorum may be waiting
+   * for it. Returns the key after which its records begin.
    */
   join(reader: PassReader): Uint8Array {
     if (reader.isUrgent?.() !== true) return this.bulk.join(reader)
-    // Do not put a consumer that needs only some keys into the same scan as one that needs all keys. It would have to
-    // wait for a scan of the entire store.
+    // Do not put a snapshot or deletion that needs only some keys into the same scan as one that needs all keys. The
+    // former would then have to wait for a scan of the entire store.
     const isUnlike = (other: PassReader): boolean =>
       (other.retainedKeys === undefined) !== (reader.retainedKeys === undefined)
     let pass = this.#urgent.find((each) => each.findReader(isUnlike) === undefined)

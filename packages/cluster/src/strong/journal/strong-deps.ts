@@ -56,8 +56,8 @@ export interface StrongSink {
    */
   settled(partition: number, term: number): void
   /**
-   * Asks the topology to appoint `better`, which has records that the leader of this term is missing. Called
-   * repeatedly.
+   * Asks the topology to appoint the replica `better` as leader, because it has records that the leader of this term is
+   * missing. Called repeatedly.
    */
   unfit(partition: number, term: number, better: MemberNumber): void
   /** Reports that the disk refused a write, for example because it is full. Replication work in flight is retried. */
@@ -97,7 +97,8 @@ export interface ReplicaMembership {
   /** Whether the member is dead and an operator has removed it, so that no repair waits for it. */
   readonly isGivenUp: (member: MemberNumber) => boolean
   /**
-   * Returns the other replicas and learners for which the backlog keeps the partition's entries. See `awaitedReplicas`.
+   * Returns the other replicas and learners for which this node keeps the partition's trimmed entries in its `Backlog`,
+   * so that they can catch up without a snapshot. See `awaitedReplicas`.
    */
   readonly awaitedIn: (partition: number) => readonly MemberNumber[]
 }
@@ -116,7 +117,10 @@ export const defaultStrongConfig: StrongConfig = {
   passBytesPerSecond: 16 << 20,
 }
 
-/** Returns the journal sizes for a disk. Below 4 GiB the journal is kept shorter, to leave more space for records. */
+/**
+ * Returns the journal's size settings for a disk of this size. On a disk smaller than 4 GiB the journal is kept
+ * shorter, to leave more space for records.
+ */
 export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptBytes' | 'checkpointBytes'> {
   const fitted = (bytes: number): number => Math.min(bytes, Math.max(Math.floor(diskBytes / 64), bytes / 4))
   return {
@@ -136,7 +140,7 @@ export interface StrongDeps {
   readonly sink: StrongSink
   readonly leases: Leases
   readonly table: PartitionTable
-  /** Whether the member has permanently lost its data, and will never respond again. */
+  /** Whether the member's node has permanently lost its data, so that this member will never respond again. */
   readonly isGone: (member: MemberNumber) => boolean
   readonly membership: ReplicaMembership
   /** The clock readings for the message, command or tick that is being handled. */

@@ -30,7 +30,10 @@ export interface PrepareAck extends PartitionHeader {
    * leader's data may overwrite them. Since protocol 9.
    */
   readonly hasSavedRecords: boolean
-  /** Upper bound on the hybrid times that earlier leaders used in replies while they held this replica's lease. */
+  /**
+   * The new leader's timestamps must continue from this hybrid time. No earlier leader has used a later time in a reply
+   * while it held this replica's lease.
+   */
   readonly time: number
 }
 
@@ -53,7 +56,9 @@ export interface FetchEntriesResponse extends PartitionHeader {
   readonly kind: 'fetchEntriesResponse'
   readonly prevIndex: number
   readonly entries: readonly Entry[]
-  /** Last index of the sender's journal, or 0 if that journal no longer has the entries after `prevIndex`. */
+  /**
+   * Last index of the responding replica's journal, or 0 if that journal no longer has the entries after `prevIndex`.
+   */
   readonly last: number
 }
 
@@ -69,8 +74,9 @@ export interface Append extends PartitionHeader {
   readonly entries: readonly Entry[]
   readonly commit: number
   /**
-   * The leader's last index, and the follower's boot number as the leader knew it at that time. A follower that has
-   * lost entries needs both to tell when it has them all again (rule 26).
+   * The leader's last index, and the follower's boot number (its restart counter) as the leader knew it when sending
+   * this append. A follower that lost entries in a restart has them all again once it reaches `last`, but only if the
+   * append carries its current boot number: an older append may end before the lost entries (strong.md, rule 26).
    */
   readonly last: number
   readonly followerBoot: number
@@ -107,12 +113,12 @@ export interface SnapshotChunk extends PartitionHeader {
   /** The leader's last applied entry when the snapshot began. A follower that has this entry needs no snapshot. */
   readonly from: EntryId
   /**
-   * How much of the snapshot the follower has before this chunk. If the first chunk has this field, the snapshot
-   * resumes an interrupted one.
+   * How much of the snapshot the follower has once it has stored the chunks before this one. In the first chunk, this
+   * field is set only if the snapshot resumes an interrupted one.
    */
   readonly resume?: ResumePoint | undefined
   readonly writes: Uint8Array
-  /** Set only in the last chunk: the entry as of which the records are complete. */
+  /** Set only in the last chunk: the snapshot includes the writes of all entries up to this one. */
   readonly end: EntryId | undefined
   /** In the last chunk, the entries after `end` that the records may already reflect. */
   readonly entries: readonly Entry[]
@@ -163,8 +169,8 @@ export interface HeartbeatAck {
 }
 
 /**
- * A follower that may have lost entries, or has damaged records, asks its leader to probe again how far their logs
- * match.
+ * Sent by a follower that may have lost entries, or has damaged records. It asks the leader to find out again up to
+ * which entry their logs match.
  */
 export interface ResyncRequest {
   readonly kind: 'resyncRequest'
@@ -207,7 +213,8 @@ export interface BlockAck {
   readonly number: number
   readonly refused: readonly number[]
   /**
-   * Number of entries that the follower has applied, out of those that the acknowledged `Block` announced as committed.
+   * The acknowledged `Block` message also announced earlier entries as committed. This is how many of those entries the
+   * follower has applied.
    */
   readonly applied: number
 }
@@ -224,8 +231,9 @@ export interface TimeFloor {
 }
 
 /**
- * The follower confirms that whenever it promises a later term, it will report a time of at least `timeMs`. `version`
- * identifies the terms that it currently follows, as in `HeartbeatAck`.
+ * A follower's confirmation that it has logged `timeMs` as a lower bound on its future timestamps. Its promises to
+ * later leaders will report at least that time. `version` identifies the list of partitions and terms that it currently
+ * follows, as in `HeartbeatAck`.
  */
 export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
   readonly kind: 'timeFloorAck'

@@ -4,8 +4,8 @@ import { StrongLoad } from '../../testing/strong-load.js'
 let load: StrongLoad | undefined
 
 /**
- * Measures one replica's cost per operation. Member 1 is the leader. The replicas have journals and stores on disk, but
- * no network.
+ * Measures the cost per operation at one of the replicas, of which member 1 is the leader. The replicas have journals
+ * and stores on disk, but no network.
  */
 const costOf = (member: number, writes: boolean) => async () => {
   load ??= await StrongLoad.start()

@@ -174,7 +174,7 @@ test('a node that reads two new rows soon after its start takes up the last one,
 test('a read that gets no lease is answered at its deadline, although nothing else happens', () => {
   const history = new StrongHistory()
   const { node } = history.member(1)
-  // Let the leader learn that the topology records its first entry as committed.
+  // Give the leader the current topology, which records that the first entry of the leader's term is committed.
   history.syncTopology(history.member(1))
   history.work(200, [1, 2, 3])
   history.work(200, [1])
@@ -339,7 +339,8 @@ test('an owner acknowledges nothing that it cannot compare', () => {
   leader.storage.syncsImmediately = true
   history.appoint(1)
   history.work(10, [1])
-  // The learner has different entries at these indexes, but knows only the term of the last one.
+  // The learner's entries differ from the leader's at the same indexes, but the learner knows only the term of its last
+  // entry.
   history.appoint(1, [1, 2])
   history.syncTopology(learner)
   history.work(1, [1, 2])

@@ -53,11 +53,12 @@ export interface StrongNodeOptions {
   readonly store: StrongStore
   readonly sink: StrongSink
   /**
-   * The latest term of each partition in the topology. If the journal storage is damaged, the topology must have been
-   * read from the consensus register since this process started.
+   * The latest term of each partition in the topology. If the journal storage is damaged, the node promises these terms
+   * in place of any promises that it has lost. They must then be current: the topology must have been read from the
+   * consensus register since this process started.
    */
   readonly terms: ReadonlyMap<number, number>
-  /** Whether the member has permanently lost its data, and will never respond again. */
+  /** Whether the member's node has permanently lost its data, so that this member will never respond again. */
   readonly isGone: (member: MemberNumber) => boolean
   readonly membership?: ReplicaMembership
   /** Storage for the `Backlog`. Without it, a replica that needs trimmed entries gets a snapshot. */
@@ -97,12 +98,12 @@ const noTransactions: readonly OpenTransaction[] = []
 /**
  * The replication state machine for all strong partitions of one node, comparable to etcd's `RawNode` for many Raft
  * groups. It owns a `Replica` per partition, and dispatches commands and messages to `LeaderRole`, `FollowerRole`,
- * `LeaderRecovery` and the block fast path. `StrongPartitions` drives it.
+ * `LeaderRecovery` and the fast path for batched replication. `StrongPartitions` drives it.
  *
  * It reads no clock and does no networking: each input is a call with the current time, and outputs go to a
  * `StrongSink`. `tick` ends an event loop turn, and sends the turn's messages as one batch per peer.
  *
- * docs/cluster/strong.md explains the protocol. Rule numbers in the comments of this folder refer to that page.
+ * docs/cluster/strong.md explains the protocol and numbers its rules.
  */
 export class StrongNode {
   /** Total number of commands that have run here or whose writes have arrived here. See `Activity`. */
@@ -373,8 +374,8 @@ export class StrongNode {
   }
 
   /**
-   * Number of partitions in which this node is behind (see `isBehind`), and which therefore depend on their current
-   * leader.
+   * Number of partitions in which this node may be missing entries or records (see `isBehind`), and so needs the
+   * current leader to supply them.
    */
   get partitionsBehind(): number {
     let count = 0
@@ -407,8 +408,9 @@ export class StrongNode {
   }
 
   /**
-   * Handles log corruption that a check has found. The log's state is still in memory, so since protocol 8 it is enough
-   * to checkpoint and drop the log (rule 34). Returns false if the disk refuses the write.
+   * Handles corruption that an integrity check has found in the log. The state that the log records is still in memory.
+   * So, since protocol 8, it is enough to take a checkpoint and then delete the corrupt log (strong.md, rule 34).
+   * Returns false if the disk refuses the write.
    */
   distrustJournal(): boolean {
     const isEnough = repairsInPlace(this.#deps.storage)
@@ -486,7 +488,8 @@ export class StrongNode {
   readHere(partition: number, since: number, { wallMs }: Now): RecordView | undefined {
     const replica = this.#replicas[partition]
     if (replica === undefined || !this.#hasRecords(replica) || replica.appliedTime < since) return undefined
-    // Refuse a session read if a transaction that the client has seen may not have written its keys here yet.
+    // Refuse a read that must see the client's earlier operations (`since` > 0) if the client may have seen a
+    // transaction whose writes have not reached this replica yet.
     if (since > 0 && this.mayMissTransaction(partition, Number.POSITIVE_INFINITY)) return undefined
     this.#localView.begin(replica, undefined, advanceExpiryClock(this.#deps, wallMs))
     return this.#localView
@@ -531,8 +534,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether the replica has caught up since this node started. This counts only after the leader has noticed the
-   * restart, because earlier appends may be stale.
+   * Whether the replica has caught up with its leader since this node started. False until the leader has noticed the
+   * restart, because until then its appends may have been queued since before the restart.
    */
   wasCaughtUp(partition: number): boolean {
     const replica = this.#replicas[partition]
@@ -548,8 +551,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether the rate-limited store scan is serving a snapshot or deletion for a voting replica with incomplete records,
-   * which may be this node or a follower.
+   * Whether the rate-limited store scan is currently helping a voting replica to regain complete records: by sending a
+   * snapshot to a follower, or by deleting this node's own incomplete records.
    */
   get isRepairing(): boolean {
     const reader = this.#passes.bulk.findReader(({ partition }) => {
@@ -580,8 +583,9 @@ export class StrongNode {
   }
 
   /**
-   * Sets whether deletions of partitions are deferred, so that they share one scan of the store. They are never
-   * deferred while a snapshot for this node is waiting for a deletion.
+   * Sets whether the deletion of partitions' records is deferred, so that several deletions share one scan of the
+   * store. Nothing is deferred while this node is a learner in one of those partitions, because its incoming snapshot
+   * must wait for the deletion.
    */
   batchRangeDeleters(isWanted: boolean): void {
     const isLearner = ({ partition }: PassReader) => this.#replicas[partition]!.learners.includes(this.#deps.self)
@@ -630,8 +634,9 @@ export class StrongNode {
   }
 
   /**
-   * Whether this node holds the partition's lease as of the latest `tick`, so that no other node has led it. If
-   * `leadsSince` is also unchanged, an earlier store read reflects every write acknowledged before that read.
+   * Whether this node holds the partition's lease as of the latest `tick`, so that no other node can be leading it.
+   * Callers use this to validate an earlier store read: if `leadsSince` has not changed either, that read reflected
+   * every write acknowledged before it.
    */
   hasLease(partition: number): boolean {
     const replica = this.#replicas[partition]
@@ -676,8 +681,8 @@ export class StrongNode {
   }
 
   /**
-   * Whether this node has promised the term but is not leading in it, as after a restart. It can then lead only in a
-   * new term.
+   * Whether this node has promised `term` but is not leading in it, as after a restart. A node cannot start leading the
+   * same term twice, so it then needs a new term to lead.
    */
   hasAbandonedTerm(partition: number, term: number): boolean {
     const replica = this.#replicas[partition]
@@ -767,8 +772,9 @@ export class StrongNode {
   }
 
   /**
-   * Whether this node accepts entries now. If corruption is repaired in place, the node keeps accepting them, so that
-   * no quorum stalls. That works because applying an entry reads no records.
+   * Whether this node accepts entries now. While the store is removing corruption, the node still accepts them if it
+   * repairs damaged records in place, so that no quorum stalls. That is safe because applying an entry reads no
+   * records.
    */
   get #acceptsEntries(): boolean {
     return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#deps.storage))

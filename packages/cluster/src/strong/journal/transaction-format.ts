@@ -30,8 +30,8 @@ export interface Lock {
   readonly limitMs: number
   readonly keys: readonly Uint8Array[]
   /**
-   * Whether the lock is preliminary: the transaction commits no write to this partition until it has locked it again
-   * without this flag.
+   * Whether the lock is preliminary. The transaction cannot commit writes to this partition under such a lock. It must
+   * first upgrade the lock, by sending another lock request without this flag.
    */
   readonly isEarly?: boolean | undefined
 }
@@ -46,7 +46,9 @@ export interface AttemptKeepalive {
 export interface FetchedKeys {
   readonly partition: number
   readonly keys: readonly LockedKey[]
-  /** Write list with the records of the keys that are read. A read key that is not in the list does not exist. */
+  /**
+   * Write list with the records of the keys that have `isRead` set. If such a key is not in the list, it has no record.
+   */
   readonly records: Uint8Array
 }
 
@@ -120,8 +122,9 @@ export type TransactionStep =
    */
   | { readonly kind: 'pages'; readonly key: Uint8Array; readonly pagesMax: number }
   /**
-   * `fetch` reads locked keys, and `stage` writes new collection pages ahead of the commit. Both return `aborted` if
-   * the transaction attempt holds fewer than `locked` keys in the partition.
+   * `fetch` reads locked keys, and `stage` writes new B-tree pages of a collection ahead of the commit. `locked` is the
+   * number of keys that the transaction attempt expects to hold in the partition. If it holds fewer, both return
+   * `aborted`.
    */
   | { readonly kind: 'fetch'; readonly id: AttemptId; readonly locked: number; readonly keys: readonly Uint8Array[] }
   | { readonly kind: 'stage'; readonly id: AttemptId; readonly locked: number; readonly writes: Uint8Array }
@@ -135,8 +138,8 @@ export type TransactionStep =
       readonly limitMs: number
       readonly token: Uint8Array
       /**
-       * Checksum of the coordinator's bucket definitions. If the committing leader's checksum differs, the result is
-       * `busy`.
+       * Checksum of the coordinator's bucket definitions (key prefixes with their own settings). If the committing
+       * leader's checksum differs, the result is `busy`.
        */
       readonly bucketsChecksum: number
       readonly partitionWrites: readonly PartitionWrites[]
@@ -157,9 +160,14 @@ const kinds = [
   'stage',
   'commit',
 ] as const
-/** Added to the kind byte of an encoded `TransactionStep` if its optional `after` field follows that byte. */
+/**
+ * Added to the kind byte of an encoded `TransactionStep` if a timestamp, the optional `after` field, follows that byte.
+ */
 const withTime = 128
-/** Added to the `home` partition number in a lock record to flag the lock as preliminary (`Lock.isEarly`). */
+/**
+ * Added to the `home` partition number in a lock record if the lock must be upgraded before its transaction commits
+ * writes to this partition (`Lock.isEarly`).
+ */
 const earlyMark = 1 << 16
 
 /**
@@ -359,8 +367,8 @@ export function readVersionedRecords(bytes: Uint8Array): {
 }
 
 /**
- * The keys whose records a transaction's command needed but did not have. `bestHome` is the partition of the largest
- * collection that the command uses.
+ * The keys whose records a transaction's command needed but did not have. `bestHome` is the best partition in which to
+ * execute the command again: the one that holds the largest collection that the command uses.
  */
 export interface MissingRecords {
   readonly bestHome: number

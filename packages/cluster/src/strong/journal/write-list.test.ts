@@ -28,7 +28,8 @@ test('the writes of an entry keep their expiry and type in a snapshot, and get t
   ])
 })
 
-// Adjacent entries are applied together, so shared buffers would make a simulated run depend on earlier runs.
+// Entries that are adjacent in memory are applied as one store write. If the nodes of a simulation shared their entry
+// buffers, the result of a run would therefore depend on earlier runs.
 test('where an entry lies does not depend on the entries of other nodes in the process', () => {
   const replica = { partition: 0, journal: { last: 0 }, commit: 0 } as Replica
   const [one, other] = [new WriteListBuilder(), new WriteListBuilder()]

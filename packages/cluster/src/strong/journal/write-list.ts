@@ -6,8 +6,8 @@ import { type Entry, NumberedEntry, SealedEntry } from './entry.js'
 import type { Replica } from './replica.js'
 
 /**
- * The result of `WriteListBuilder.entry`, which exists for external callers. A leader keeps these fields in its
- * `EntryRing` instead.
+ * The entry object that `WriteListBuilder.entry` returns. That method exists only for external callers: a leader stores
+ * the same fields in its `EntryRing`, without an object.
  */
 interface PlacedEntry extends NumberedEntry {
   readonly partition: number
@@ -41,8 +41,8 @@ export const noWrites = new Uint8Array()
 export class WriteListBuilder {
   readonly #writer = new ByteWriter()
   /**
-   * Buffer shared by the small entries that `seal` encodes, which are kept only until the followers have applied them,
-   * or for about a second.
+   * Buffer shared by the small entries that `seal` encodes. These entries are short-lived: they are kept only until the
+   * followers have applied them, or for about a second.
    */
   readonly #entryMemory = new OwnedMemory(64 << 10)
   /**

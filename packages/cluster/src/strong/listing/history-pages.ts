@@ -19,9 +19,9 @@ import type { PageRange } from './page-format.js'
 const noKey = new Uint8Array()
 
 /**
- * Returns the `PageRange` for reading the change history after a position. Without a position, the resulting page has
- * no records and reports only the history's time bounds. `revision` is the `Catalog` revision that the leaders must
- * have.
+ * Returns the range scan request (`PageRange`) that reads the change history after the position `after`. If `after` is
+ * `undefined`, the result has no records and reports only the history's time bounds. `revision` is the `Catalog`
+ * revision that the leaders must have.
  */
 export const historyRange = (revision: number, after: HistoryPosition | undefined, bytesMax: number): PageRange => ({
   after: after === undefined ? noKey : historyKeyAfter(after),

@@ -23,8 +23,9 @@ import { addPartition, hasPartition, noPartitions, type PageRequest, type PageRe
 import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './queued-page-request.js'
 
 /**
- * Maximum time that change history requests wait for the followers to acknowledge a `TimeFloor` message. After that,
- * they are served only up to the closed timestamp of an earlier round.
+ * Maximum time that change history requests wait for the followers to acknowledge a `TimeFloor` message, which advances
+ * the closed timestamp (the time up to which the history is final). After that, the requests are served only up to an
+ * earlier closed timestamp.
  */
 const roundMsMax = 200
 /**
@@ -59,8 +60,8 @@ export class HistoryReader {
   /** Requests that are served once the followers have acknowledged the current round of `TimeFloor` messages. */
   #currentRound: QueuedPageRequest[] = []
   /**
-   * Requests that need a scan, and wait while the store sorts its memtable incrementally. They do not delay the next
-   * round.
+   * Requests that need a store scan, and wait while the store sorts its memtable incrementally. They do not delay the
+   * next exchange of `TimeFloor` messages, which other requests wait for.
    */
   readonly #awaitingSort: QueuedPageRequest[] = []
   #roundEndsAtMs = 0
@@ -90,7 +91,10 @@ export class HistoryReader {
     this.#strong.requestTimeFloor(now)
   }
 
-  /** Reads and sends the pages that are due. Call it after `StrongNode.tick`, with the same time. */
+  /**
+   * Reads and sends the pages of change history results that are due. Call it after `StrongNode.tick`, with the same
+   * time.
+   */
   tick(now: Now): void {
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) return
     const { monotonicMs } = now
@@ -203,7 +207,8 @@ export class HistoryReader {
       if (hasPartition(wanted, this.#store.partitionOf(keyBytes, keyStart, keyEnd)))
         this.#list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, 0, tag)
       scannedBytes += valueEnd - valueStart
-      // Limit the scan as well as the page, because most records may belong to other leaders.
+      // Limit the records scanned as well as the size of the result, because most records may belong to partitions that
+      // other nodes lead.
       if (this.#list.length >= bytesMax || ++scanned >= scannedMax || scannedBytes >= 4 * bytesMax)
         return Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
     }

@@ -11,8 +11,8 @@ const idle = { member: 1, found: [], startedMs: startMs, clockMs: startMs, isInT
 
 /**
  * A model of rule 8 of docs/engine/history.md. Three nodes stop and start, change stream readers get cursors, and all
- * disks are backed up and restored. A cursor must be valid if and only if no restore has rolled the disks back to
- * before it was issued.
+ * disks are backed up and restored. A cursor must become invalid exactly when a restore rolls the disks back to a time
+ * before the cursor was issued.
  */
 function violationOf(seed: number, decide: typeof timelineStep): string | undefined {
   const random = new SeededRandom(seed)

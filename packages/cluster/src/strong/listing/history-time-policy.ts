@@ -12,8 +12,8 @@ import { majorityOf } from '../../port/partition-config.js'
 export interface TimeReport {
   readonly member: MemberNumber
   /**
-   * Per partition, the latest hybrid time on the member's disk when its process started. 0 or absent if the member had
-   * no replica of the partition.
+   * Per partition, the latest hybrid time that the member found on its disk when its process started. 0 or absent if
+   * the member had no replica of the partition.
    */
   readonly found: readonly number[]
   readonly startedMs: number
@@ -37,15 +37,16 @@ export interface TimeReport {
  */
 const announceMs = 2000
 /**
- * The catalog records the spans in which timestamps were ahead of real time. While a clock stays ahead, such a span is
- * extended by this extra amount, because each extension needs a new topology.
+ * The catalog records the time spans in which a fast clock produced timestamps ahead of real time. While the clock
+ * stays ahead, the span has to be extended repeatedly, and each extension needs a new topology. So each extension adds
+ * this much extra time.
  */
 const extendMs = 10_000
 
 /**
- * Decides what a process does before it first reads the change history: continue in the newest timeline (the history
- * between two restarts), wait for more reports, or begin the returned timeline. `replicas` lists the replicas of each
- * partition.
+ * Decides whether a newly started process must begin a new timeline (the change history between two cluster restarts)
+ * before it first reads the history. Returns `go on` to continue the newest timeline, `wait` if more members must
+ * report, or else the timeline to begin. `replicas` lists the replicas of each partition.
  */
 export function timelineStep(
   newest: Timeline | undefined,
@@ -61,8 +62,8 @@ export function timelineStep(
     return 'wait'
   const began = hybridTimeOf(Math.min(...reports.map(({ startedMs }) => startedMs)))
   const stopped = Math.max(...reports.map(({ found }) => Math.max(0, ...found))) || began
-  // Use the minimum over all partitions. A clock that ran ahead may have left future timestamps in some partitions, and
-  // no change stream reader has read up to those.
+  // For `from`, take the lowest of the partitions' bounds on how far change stream readers have read. A clock that ran
+  // ahead may have left future timestamps in some partitions, but no reader has read up to those.
   return {
     from: Math.min(stopped, ...replicas.map((members, partition) => closedAtMost(partition, members, reports))),
     stopped,
@@ -71,10 +72,10 @@ export function timelineStep(
 }
 
 /**
- * Returns an upper bound on the closed timestamps that change stream readers have received for a partition: the second
- * highest of the times on its replicas' disks. Every closed timestamp is stored on two of those disks, even if a
- * replica has been added since. With a single replica, its time is used. A replica that reports no time is assumed to
- * have the highest possible time.
+ * Returns an upper bound on the closed timestamps (times up to which the history was final) that change stream readers
+ * have received for a partition. Every closed timestamp is stored on the disks of two replicas, even if a replica has
+ * been added since. The bound is therefore the second highest time on the replicas' disks, or the only time if there is
+ * a single replica. A replica that reports no time is assumed to have the highest possible time.
  */
 function closedAtMost(partition: number, replicas: readonly MemberNumber[], reports: readonly TimeReport[]): number {
   const times = new Map(replicas.map((replica) => [replica, Number.MAX_SAFE_INTEGER]))
@@ -87,9 +88,10 @@ const commonClockMs = (reports: readonly TimeReport[]): number =>
   reports.map(({ clockMs }) => clockMs).sort((a, b) => a - b)[(reports.length - 1) >> 1]!
 
 /**
- * Returns a time span that the catalog must record as containing timestamps from a clock that ran ahead. Returns
- * `undefined` if `time` is not ahead of most clocks, or if a recorded span already covers it. `time` must have been
- * observed before the reports were made. `sinceOf` maps the current time to the start of the span.
+ * Checks whether the timestamp `time` comes from a clock that ran ahead of most members' clocks. If so, returns the
+ * time span that the catalog must record for it, unless a recorded span already covers it. Otherwise returns
+ * `undefined`. `time` must have been observed before the reports were made. `sinceOf` maps the current time to the
+ * start of the span.
  */
 export function missingAhead(
   history: CatalogHistory,

@@ -19,7 +19,10 @@ export interface ListedPage {
   readonly records: Uint8Array
   /** The key to pass as `after` for the next page, or `undefined` if nothing follows. */
   readonly last: Uint8Array | undefined
-  /** The combined history information of all leaders. Set only for a page of the history. */
+  /**
+   * The time bounds of the change history, combined from all leaders' responses. Set only if the request was for the
+   * change history.
+   */
   readonly history?: HistoryPageInfo
 }
 
@@ -128,7 +131,10 @@ export class Listing {
     })
   }
 
-  /** Restarts the timeout of a page, because a leader has reported that it is still working on the request `id`. */
+  /**
+   * Restarts the timeout for a page of results, because a leader has reported that it is still working on the request
+   * `id`.
+   */
   onPending(id: number): void {
     for (const listRequest of this.#listRequests)
       if (listRequest.inFlight.has(id)) listRequest.deadlineMs = this.#nowMs + listRequest.timeoutMs
@@ -198,7 +204,7 @@ export class Listing {
     }
   }
 
-  /** Merges the responses into a page, once all partitions have responded. */
+  /** Merges the leaders' responses into one page of results, once there is a response for every partition. */
   #complete(listRequest: ListRequest): void {
     const { pages, range } = listRequest
     const direction = range.reverse ? -1 : 1
@@ -217,8 +223,8 @@ export class Listing {
   }
 
   /**
-   * Sends a follow-up request if the merged page has room left only because one leader's response was cut off by its
-   * per-leader record limit. Returns whether a request was sent.
+   * Asks one leader for more records, if that leader has returned as many as it was asked for and its last key ends the
+   * merged page of results before the page is full. Returns whether a request was sent.
    */
   #refill(listRequest: ListRequest, rest: PageRange): boolean {
     const { pages, missing } = listRequest
@@ -251,8 +257,8 @@ function mergeHistoryInfo(pages: readonly PageResponse[], end: Buffer): HistoryP
 const bufferOf = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 /**
- * Returns how many records to request from a leader that is expected to hold the fraction `share` of a page of `limit`
- * records: the expected number, plus about two standard deviations.
+ * Returns how many records to request from one leader for a page of `limit` results. On average, the leader holds the
+ * fraction `share` of those records. The result is that average plus about two standard deviations.
  */
 function limitFor(limit: number, share: number): number {
   const expected = limit * share

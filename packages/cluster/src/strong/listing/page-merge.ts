@@ -8,7 +8,7 @@ export type PartitionOf = (key: Uint8Array, start: number, end: number) => numbe
 export interface MergedRecords {
   readonly records: Uint8Array
   readonly count: number
-  /** The last key of the page, if the limit has cut off further records. */
+  /** The key of the last merged record, if the record limit has cut off further records. */
   readonly cutAt: Uint8Array | undefined
 }
 

@@ -29,7 +29,7 @@ import { extendDeadlines, type PageReplies, type QueuedPageRequest } from './que
 
 export interface KeyFilter {
   matches(source: Uint8Array, start: number, end: number): boolean
-  /** Number of comparisons in the latest call of `matches`. */
+  /** Number of comparisons that the latest call of `matches` needed to test a key against the pattern. */
   readonly steps: number
 }
 
@@ -56,15 +56,15 @@ interface OpenPage {
 interface FinishedPage {
   readonly queued: QueuedPageRequest
   readonly response: PageResponse
-  /** For each partition in the page, the term since which this node has led it. */
+  /** For each partition that this page of results covers, the first term of this node's uninterrupted leadership. */
   readonly ledPartitions: readonly (readonly [partition: number, since: number])[]
 }
 
 /** Minimum work charged to the per-turn budget for a range scan request, expressed as a number of records examined. */
 const requestCost = 50
 /**
- * Work charged for one result of an index query, expressed as a number of records examined. For each result, the query
- * also skips about two index entries of partitions that other nodes lead.
+ * Work charged for one result of an index query, in records examined. It is more than 1 because, for each result, the
+ * query also skips about two index entries of partitions that other nodes lead.
  */
 const joinedCost = 3
 /**
@@ -72,15 +72,20 @@ const joinedCost = 3
  * because the store also holds partitions that this node only follows.
  */
 const scannedPerWanted = 4
-/** Number of pattern comparisons that cost as much as one record. */
+/**
+ * For the work limit of a range scan, this many comparisons in matching keys against a glob pattern count as one
+ * examined record.
+ */
 const stepsPerRecord = 256
 /** Delay before retrying a response that cannot be sent yet. */
 const retryMs = 10
-/** Maximum time for which a range scan request that is skipping deleted keys may delay other requests. */
+/**
+ * Maximum time that one range scan request may spend skipping deleted keys while other requests are queued behind it.
+ */
 const stallMsMax = 20
 /**
- * A key that sorts after all change history and index records: the prefix of internal key space 47, which is the last
- * one reserved for such records and is empty.
+ * A key that sorts after all change history and index records. Those internal records are stored in numbered key
+ * spaces. This key is the prefix of space 47, which is the last one reserved for them and holds no records.
  */
 const lastDerivedKey = hiddenPrefix(47)
 
@@ -105,8 +110,8 @@ export class PageReader {
   /** The page being read for the first queued request. Its records so far are in `#list`. */
   #open: OpenPage | undefined
   /**
-   * Filters the records for the page of results being read (`wants`), and adds an index entry to that page together
-   * with the value of the record that it points to (`take`).
+   * Callbacks for the page of results being read. `wants` decides whether a record belongs in the page. `take` adds an
+   * index entry to the page, together with the value of the record that the entry points to.
    */
   readonly #sink: Required<QueryStepSink> = {
     wants: ({ keyBytes, keyStart, keyEnd, expiresAt }) => {
@@ -144,15 +149,15 @@ export class PageReader {
   }
 
   /**
-   * Sends the finished pages, and continues reading the queued requests. Call it after `StrongNode.tick`, with the same
-   * time.
+   * Sends the finished pages of results, and continues reading for the queued requests. Call it after
+   * `StrongNode.tick`, with the same time.
    */
   tick({ monotonicMs }: Now): void {
     if (monotonicMs < this.wakeAtMs) return
     const pages = this.#pages
     this.#pages = []
     for (const page of pages) this.#end(page, monotonicMs)
-    // To bound memory, read no further records while a finished response is still waiting to be sent.
+    // To bound memory, read no further records while an earlier response is still waiting to be sent.
     const isStalled = this.#pages.length > 0
     for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled; ) {
       if (this.#mustWait(monotonicMs)) {
@@ -180,8 +185,8 @@ export class PageReader {
   }
 
   /**
-   * Whether the next range scan request must wait. It must if a transaction that was acknowledged before the request
-   * arrived may not have applied its writes on this node yet.
+   * Whether the next range scan request must wait for a transaction. The scan must include the writes of every
+   * transaction that was acknowledged before the request arrived, and those writes may not be applied on this node yet.
    */
   #mustWait(nowMs: number): boolean {
     const [queued] = this.#queue
@@ -233,8 +238,9 @@ export class PageReader {
     const list = this.#list
     for (let scanned = 1; ; scanned++) {
       if (scan.prepareStep?.() === false) {
-        // The iterator is still sorting or skipping deleted keys. Keep it open for the next turn, unless the request is
-        // running out of time: a new iterator would also have to sort the records written meanwhile.
+        // The iterator is still sorting the memtable or skipping deleted keys. Unless the request is running out of
+        // time, keep the iterator open for the next event loop turn. A new iterator would also have to sort the records
+        // written meanwhile.
         const passedKey = this.#isLate(queued, nowMs) ? scan.passedKey?.() : undefined
         if (passedKey !== undefined) return this.#finish(passedKey, budget)
         extendDeadlines(this.#queue, this.#replies, nowMs)
@@ -263,8 +269,9 @@ export class PageReader {
       if (entryKey !== undefined) this.#putRecordOf(entryKey)
       else if (isWanted) list.put(keyBytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
       open.scanned++
-      // Also limit the number of records examined. Most of them may be in partitions that other nodes lead, and the
-      // responses of those nodes then determine where the merged page of results ends.
+      // Limit the number of records examined as well as those returned, because most may be in partitions that other
+      // nodes lead. Reading further would not help then: the responses of those nodes fill up and end the merged page
+      // of results first.
       const isFull = list.count === limit || list.length >= bytesMax || open.scanned >= scannedMax
       if (!isFull && --open.scanLeft > 0) continue
       const last = entryKey ?? Uint8Array.prototype.slice.call(keyBytes, keyStart, keyEnd)
@@ -302,8 +309,8 @@ export class PageReader {
   }
 
   /**
-   * Adds an index entry to the page of results, together with the current value of the record that it points to. That
-   * value may have changed since the scan began.
+   * Adds an index entry to the page of results, together with the current value of the record that the entry points to.
+   * That value may have changed since the scan began.
    */
   #putRecordOf(entryKey: Uint8Array): void {
     const key = recordKeyOf(entryKey)
@@ -318,8 +325,8 @@ export class PageReader {
 
   /**
    * Whether the page of results being read has run out of time, and must end in the middle of a run of deleted keys.
-   * That is a last resort: the store remembers such a run, and skips it next time, only if a single scan has covered
-   * all of it.
+   * This is a last resort. If one scan covers the entire run, the store remembers the run and lets later scans skip it.
+   * An interrupted scan loses that benefit.
    */
   #isLate({ receivedAtMs, deadlineMs }: QueuedPageRequest, nowMs: number): boolean {
     const stallsOthers = this.#queue.length > 1 && nowMs - this.#open!.beganAtMs >= stallMsMax

@@ -17,8 +17,9 @@ export interface PageReplies {
 }
 
 /**
- * Extends the deadlines of queued requests that have used half of their time, and notifies their requesters. Call it
- * while the store sorts its memtables, which after a bulk load can take longer than a request timeout.
+ * Extends the deadline of each queued range scan request that has used half of its timeout, and tells its requester to
+ * keep waiting. Call it while the store sorts its memtables, because after a bulk load the sorting can take longer than
+ * a request timeout.
  */
 export function extendDeadlines(queue: readonly QueuedPageRequest[], replies: PageReplies, nowMs: number): void {
   for (const queued of queue) {

@@ -8,8 +8,8 @@ import type { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
 
 /**
- * Batching interval for non-urgent changes, per partition of the cluster: with more partitions, each new topology costs
- * every node more CPU time.
+ * Non-urgent partition configuration changes are batched for this many milliseconds times the number of partitions. The
+ * interval grows with the number of partitions, because so does the CPU time that each new topology costs every node.
  */
 const planMsPerPartition = 0.25
 /** Timeout of a proposal, after which it is retried. */
@@ -81,8 +81,8 @@ export class LeaderPlanner {
     if (this.#pending.size === 0) return false
     const steps = [...this.#pending.values()]
     const proposer = hasForwardedSteps ? view.self : this.#proposer(topology, now)
-    // Defer non-urgent changes to the next call, so that they share one proposal with those that other members forward
-    // meanwhile.
+    // If this member is the proposer, hold its own non-urgent changes until the next call of `plan`. They then share
+    // one proposal with the changes that other members forward meanwhile.
     if (!hasForwardedSteps && proposer === view.self && !steps.some(isUrgent)) return true
     this.#pending.clear()
     if (proposer === view.self) this.#propose(steps, now)

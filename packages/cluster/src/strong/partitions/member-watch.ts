@@ -33,8 +33,8 @@ export class MemberWatch {
   }
 
   /**
-   * The node id of each member, updated in place. A member whose node has lost its data is not in the map, because that
-   * node has become a different member.
+   * The node id of each member, updated in place. A node that loses its data rejoins under a new member number, and its
+   * old member number is then missing from this map.
    */
   get ids(): ReadonlyMap<MemberNumber, NodeId> {
     return this.#ids

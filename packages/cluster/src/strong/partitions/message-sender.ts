@@ -11,8 +11,8 @@ import { type PageRequest, type PageResponse, writePageRequest, writePageRespons
 /** Size up to which snapshot chunks are batched into one frame. */
 const bulkBytes = 64 << 10
 /**
- * A batch of replication messages is sent as soon as it reaches this size. Batches must stay small, because a single
- * log entry with its change history records can fill most of a network frame.
+ * A batch of replication messages is sent as soon as it reaches this size. The batch must leave room for the next
+ * message, because a single log entry with its change history records can fill most of a network frame.
  */
 const messageBytesMin = 4 << 20
 

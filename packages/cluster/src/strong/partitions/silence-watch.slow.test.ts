@@ -27,7 +27,7 @@ test.for([
 test.for([3, 5])('of %i nodes that were all cut off a moment ago, others lead just as soon', (nodes) => {
   const { cluster, rows } = settledCluster(nodes)
   for (const cut of [1, 2, 1, 2]) {
-    // Each node considers itself slow, because its probes fail.
+    // Cut all links. Every probe then fails, so each node's failure detector concludes that its own node is slow.
     cluster.link = () => false
     cluster.run(9000)
     cluster.link = () => true

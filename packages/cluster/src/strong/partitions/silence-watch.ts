@@ -26,7 +26,7 @@ export class SilenceWatch {
   readonly #suspectSinceMs = new Map<MemberNumber, number>()
   readonly #unreachable = new Set<MemberNumber>()
   #checkedAtMs = 0
-  /** A clock that stands still while this node is paused, as of the last check. */
+  /** Milliseconds for which this process has been running without being paused, as of the last call of `check`. */
   #awakeMs = 0
 
   constructor(liveness: Liveness) {

@@ -166,8 +166,8 @@ function busyLeader(hasClients: boolean) {
   /** Runs for `ms`, and returns the leaders that the member proposes, by partition. */
   const proposedIn = (ms: number) => {
     steps.length = 0
-    // Adopt a topology, which restarts the proposal timeout. After that timeout, the member would forward its proposals
-    // to another member instead of making them itself.
+    // Adopt a topology to restart the timer for proposals that have had no effect. If that timer expired, the member
+    // would forward its proposals to another member instead of making them itself.
     partitions.adopt({ ...created, rows }, now)
     for (let i = 0; i < ms; i++) turn()
     return new Map(steps.flatMap((step) => ('leader' in step ? [[step.partition, step.leader]] : [])))

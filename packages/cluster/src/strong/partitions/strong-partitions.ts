@@ -301,7 +301,8 @@ export class StrongPartitions implements ColdReceiver {
     this.#reconciler.adopt(topology, now)
     this.#leaders = topology.rows.map((configs) => configs.at(-1)!.leader)
     const leaderOf = (partition: number) => this.#leaders[partition]!
-    // A write sent to a dead leader would have an uncertain outcome, so commands wait for the next leader instead.
+    // Treat a partition whose leader is dead as having no leader, so that its commands wait for the next one. A write
+    // sent to the dead leader would have an uncertain outcome.
     this.#router.adopt((partition) => {
       const leader = leaderOf(partition)
       return this.#members.isDead(leader) ? 0 : leader
@@ -310,7 +311,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Reevaluates leadership in the next tick, because the failure detector or a health check has changed a node's state.
+   * Called when the failure detector or a health check has changed a node's state. Makes the next tick check whether
+   * any partition needs a new leader.
    */
   onVerdict(): void {
     this.#reconciler.reconcileNow()
@@ -410,8 +412,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Ends a command that was begun with `beginHere`. The bytes of `command` must not change, because the command runs
-   * again if another node becomes the leader before the commit.
+   * Ends a command that was begun with `beginHere`. The caller must leave the bytes of `command` unchanged until it is
+   * answered: if another node becomes the leader before the commit, the command is sent there and runs again.
    */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     return this.#router.endHere(asker, replySlot, command, writes, timeoutMs)
@@ -526,7 +528,7 @@ export class StrongPartitions implements ColdReceiver {
     }
   }
 
-  /** Records and reports that acknowledged writes of a partition may have been lost. */
+  /** Records that acknowledged writes of a partition may have been lost, and emits the `writes-may-be-lost` event. */
   noteLoss(partition: number, details: Readonly<Record<string, string | number>>): void {
     this.#losses.add(partition)
     this.#options.event('writes-may-be-lost', { partition, ...details })
@@ -547,8 +549,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Timestamps that the change history uses to detect a disk restored from a backup, or a clock that ran ahead. See
-   * `StrongNode.times`.
+   * This node's stored and latest timestamps. The change history uses them to detect that a disk was restored from a
+   * backup, or that a clock ran ahead. See `StrongNode.times`.
    */
   get times(): StrongNode['times'] {
     return this.#node.times
@@ -610,7 +612,10 @@ export class StrongPartitions implements ColdReceiver {
     return stillLeads || !this.#router.hasPendingResponses
   }
 
-  /** Whether this node leads a partition, or has caught up at least once in each of its available partitions. */
+  /**
+   * Whether this node has caught up since it started. True if it leads any partition, or if each of its voting replicas
+   * has caught up with its leader at least once. Unavailable partitions are ignored.
+   */
   get hasCaughtUp(): boolean {
     const last = this.#topology.rows.map((configs) => configs.at(-1)!)
     const isBehind = (partitionConfig: PartitionConfig, partition: number) =>
@@ -630,8 +635,9 @@ export class StrongPartitions implements ColdReceiver {
    */
   get partitionsCatchingUp(): number {
     const { rows } = this.#topology
-    // After a power loss, a leader may have to wait for a dead replica before it can commit its first entry. Until that
-    // commit (`settled`), the partition therefore counts only if all its replicas are alive.
+    // After a power loss, a leader may have to wait for a dead replica before it can commit its first entry. So until
+    // the topology records that commit (`settled`), assume that this node can catch up only if all the partition's
+    // replicas are alive.
     const canFetch = (partitionConfig: PartitionConfig): boolean =>
       partitionConfig.leader !== this.self &&
       isAvailable(this.#view, partitionConfig) &&

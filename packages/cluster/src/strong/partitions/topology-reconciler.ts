@@ -22,8 +22,8 @@ const reconcileEveryMs = 50
 const reconcileIdleMs = 1000
 const soonMs = 3000
 /**
- * Time without a new topology after which a node without clients deletes moved partitions. The delay lets the deletions
- * share one store scan.
+ * A node without clients deletes the partitions that have moved to other nodes once no new topology has arrived for
+ * this long. The delay lets the deletions share one store scan.
  */
 const deleteBatchIdleMs = 500
 /**
@@ -32,8 +32,8 @@ const deleteBatchIdleMs = 500
  */
 const leaderTransfersAtOnce = 16
 /**
- * Time for which a member that has come back from being dead is not made a leader. It cannot promise to follow a new
- * term for one lease period, and its code is still being JIT-compiled.
+ * A member that was considered dead is not made a leader for this long after it returns. For one lease period after a
+ * restart it cannot take part in a leader change, and its code is still being JIT-compiled.
  */
 const returnMs = 3000
 
@@ -140,8 +140,9 @@ export class TopologyReconciler {
     this.#adoptedAtMs = now.monotonicMs
     this.#planner.onTopology()
     this.changed(now)
-    // Pass all partitions to the `StrongNode` if a member has died or returned, and on the first call. The first call
-    // is recognised by getting the same topology as the constructor.
+    // Normally, only the changed partitions are passed to the `StrongNode`. Pass all of them if a member has died or
+    // returned, or if this is the first call. In the first call, `topology` is the one that the constructor has already
+    // stored.
     const isAllNew = this.#members.update(now) || before === topology
     this.#adoptConfigs(now, isAllNew ? undefined : before)
     for (const [partition, configs] of before.rows.entries()) {
@@ -150,7 +151,7 @@ export class TopologyReconciler {
     }
   }
 
-  /** Records that this node has finished leader recovery in `term`. See `ConfigPolicyView.isSettled`. */
+  /** Records that this node, as leader, has committed the first entry of `term`. See `ConfigPolicyView.isSettled`. */
   settled(partition: number, term: number): void {
     this.#settled.set(partition, term)
   }

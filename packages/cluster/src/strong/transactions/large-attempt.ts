@@ -48,30 +48,33 @@ const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnl
  */
 const keyBytesMax = 8 << 20
 /**
- * Maximum total size of the records that one attempt to run a command in a worker thread may fetch, not counting the
- * B-tree pages of collections.
+ * Maximum total size of the records that a command in a worker thread may fetch in one attempt, not counting the B-tree
+ * pages of collections.
  */
 const recordBytesMax = 512 << 20
 
 /**
- * One attempt to run a command that is too large for its leader in a worker thread (rules 17 to 21). `LargeCommands`
- * creates and runs it.
+ * One attempt to run a command in a worker thread, because it is too large for its leader (transactions.md, rules 17 to
+ * 21). `LargeCommands` creates and runs it.
  *
  * The attempt locks the keys, serves the worker thread's requests for records, writes new B-tree pages of collections
- * ahead of the commit, and commits at the command's own (home) partition. After a failure, it sends the leaders no more
- * steps except to unlock. If the commit's outcome is uncertain, it leaves the locks for the leaders to resolve (rule
- * 3).
+ * ahead of the commit, and sends the commit to the partition `LargeCommand.home`. After a failure, it sends the leaders
+ * only unlock requests. If the commit's outcome is uncertain, it leaves the locks for the leaders to resolve
+ * (transactions.md, rule 3).
  */
 export class LargeAttempt implements LongAttempt {
   readonly id: AttemptId
   readonly isLarge = true
   /**
-   * The attempt's outcome. `busy` means that another transaction has locked a key. `interrupted` means that a request
-   * to a leader got no response, or that the attempt was aborted.
+   * The outcome of this attempt to run the command. `busy` means that another transaction has locked a key.
+   * `interrupted` means that a request to a leader got no response, or that a leader has aborted the attempt.
    */
   outcome: CommandOutcome | 'busy' | 'interrupted' = 'ok'
   reply: Uint8Array = noBytes
-  /** The highest version in any leader's response to this attempt. The client gets it for `session` reads. */
+  /**
+   * The highest version in any leader's response so far. It is returned to the client, whose later reads at `session`
+   * consistency must see at least this version.
+   */
   version = 0
   readonly #deps: LargeCommandDeps
   readonly #command: LargeCommand
@@ -89,7 +92,10 @@ export class LargeAttempt implements LongAttempt {
   #advancedAtMs: number
   #run: LargeRun | undefined
 
-  /** `keys` holds the keys to lock, by `nameOf`. The attempt adds any further keys that the command needs. */
+  /**
+   * `keys` holds the keys to lock, indexed by their Latin-1 strings (`nameOf`). Any further keys that the command turns
+   * out to need are added to this map.
+   */
   constructor(deps: LargeCommandDeps, command: LargeCommand, keys: Map<string, Uint8Array>) {
     this.id = deps.steps.newId()
     this.#deps = deps
@@ -118,8 +124,8 @@ export class LargeAttempt implements LongAttempt {
     const result = yield* this.#compute()
     const partitionWrites = result === undefined ? [] : yield* this.#commit(result)
     this.#run?.end()
-    // Unlock only if it is known whether the command has committed. Otherwise the leaders that hold the locks find that
-    // out and release the locks themselves (rule 3).
+    // Unlock only if it is known whether the command has committed. Otherwise the leaders that hold the locks look up
+    // the commit decision and release the locks themselves (transactions.md, rule 3).
     if (this.outcome !== 'uncertain')
       this.#deps.steps.end(this.id, this.#command.home, [...this.#locked.keys()], partitionWrites, this.version)
   }
@@ -223,8 +229,9 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Locks all keys of the command's own (home) partition, and reads one page of results from a range of them (rule 21).
-   * If the lock is lost meanwhile, the attempt has been aborted, and its commit will fail.
+   * Locks all keys of the partition that will commit the command (`home`), and reads one page of results from a range
+   * of those keys (transactions.md, rule 21). If the lock is lost meanwhile, the attempt has been aborted, and its
+   * commit will fail.
    */
   *#list(range: RequestedRange): Coroutine<RecordResponse | undefined> {
     const { steps, list } = this.#deps
@@ -266,9 +273,9 @@ export class LargeAttempt implements LongAttempt {
   }
 
   /**
-   * Writes new B-tree pages of collections ahead of the commit, upgrades the locks so that they also block reads, and
-   * commits at the command's own (home) partition (rules 19 and 20). Returns the writes that each partition must apply
-   * when it is unlocked.
+   * Commits the command in three stages (transactions.md, rules 19 and 20). It writes the new B-tree pages of
+   * collections, upgrades the preliminary locks in the partitions that have writes, and sends the commit to the
+   * partition `home`. Returns the writes that each partition must apply when it is unlocked.
    */
   *#commit({ staged, parts: partitionWrites, reply }: LargeResult): Coroutine<readonly PartitionWrites[]> {
     const { home, token = noBytes } = this.#command

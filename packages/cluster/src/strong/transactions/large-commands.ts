@@ -10,8 +10,8 @@ import { attemptTimeoutMs } from './step-sender.js'
 /** Maximum number of a command's attempts that may be interrupted by node failures. */
 const interruptionsMax = 5
 /**
- * A command with at most this many keys waits for conflicting locks on its first try. With more keys, the first try
- * locks all partitions in parallel without waiting.
+ * Decides how a command first tries to take its locks. With at most this many keys, it locks one partition after
+ * another and waits for conflicting locks. With more keys, it locks all partitions in parallel without waiting.
  */
 const fewKeys = 8
 /**

@@ -9,12 +9,15 @@ export interface LargeJob {
   readonly command: Uint8Array
   /** The keys that have been locked for the command. */
   readonly keys: readonly Uint8Array[]
-  /** The partition at which the command commits (its home). */
+  /** The partition that stores the command's commit decision (its home). */
   readonly partition: number
   /** Whether the command may use keys of any partition. See `PartitionStore.isSpanning`. */
   readonly isSpanning: boolean
   readonly nowMs: number
-  /** The version that the command sees for its own writes. It is higher than the versions of the locked records. */
+  /**
+   * The version that the command gets if it reads back a record that it has written. It is higher than the versions of
+   * the locked records.
+   */
   readonly version: number
 }
 
@@ -29,7 +32,7 @@ export interface LargeJob {
 export interface RecordRequest {
   readonly kind: 'keys' | 'pages' | 'guess' | 'listing'
   readonly keys: readonly Uint8Array[]
-  /** The key range whose first keys are requested. Set only for `listing`. */
+  /** The key range whose first keys are requested. Set only if `kind` is `listing`. */
   readonly range?: RequestedRange
 }
 
@@ -48,7 +51,10 @@ export interface RequestedRange {
 export interface RecordResponse {
   readonly count: number
   readonly lists: readonly Uint8Array[]
-  /** For a listing, the key after which the next page starts. See `ListedPage.last`. */
+  /**
+   * In the response to a range scan (`listing`), the key after which the next page of results starts. See
+   * `ListedPage.last`.
+   */
   readonly last?: Uint8Array | undefined
 }
 

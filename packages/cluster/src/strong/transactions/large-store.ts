@@ -26,22 +26,23 @@ export interface LargeRules extends WriteRules {
 const writeBytes = 100
 
 /**
- * A command first runs on the assumption that its unfetched keys are absent. If such a run asks for fewer unfetched
- * keys than this, the assumption has probably made it stop early. Later runs then read the undeclared keys without
- * locks instead.
+ * At first, a command is executed as if the keys that have not been fetched did not exist. If that execution asks for
+ * fewer such keys than this, their absence has probably made it stop early. Later executions then read those keys
+ * without locks, to discover more of the keys that the command needs.
  */
 const fewKeys = 64
 
-/** How one execution of a command handles the keys that the command has not declared (rule 18). */
+/** How one execution of a command handles the keys that the command has not declared (transactions.md, rule 18). */
 interface KeyPlan {
   /**
-   * Number of undeclared keys that one execution locks and fetches as soon as it uses them. Further keys are only
-   * collected for the next execution, which alone would never end for a script that picks random key names.
+   * Number of undeclared keys that one execution of the command locks and fetches as soon as it uses them. Further keys
+   * are only noted, and are fetched before the next execution. If all keys were only noted, a script that picks random
+   * key names would never finish.
    */
   readonly awaited: number
   /**
-   * Whether undeclared keys beyond the first `awaited` are read without locks. Otherwise the command treats them as
-   * absent, which needs no round trip.
+   * How the command sees its undeclared keys once `awaited` of them have been locked and fetched. If true, further keys
+   * are read without locks. If false, they appear absent, which needs no round trip.
    */
   readonly readsGuesses: boolean
 }
@@ -59,8 +60,8 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    // Each execution of the command gets new range scan results (`ListedKeys`). Old results could contain a key that
-    // expired before its record was fetched.
+    // Each execution of the command starts with an empty cache of range scan results (`ListedKeys`). Old results could
+    // contain a key that expired before its record was fetched.
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
@@ -78,8 +79,8 @@ export function runLarge(
 }
 
 /**
- * For a command in a worker thread, iterates over the stored keys of the partition at which it commits, excluding its
- * own writes. No other command writes to that partition until this one ends.
+ * For a command in a worker thread, iterates over the stored keys in a range of the partition that will commit the
+ * command. The command's own writes are not included. No other command writes to that partition until this one ends.
  */
 export function storedKeys(store: PartitionStore, range: ScanOptions): Iterable<Entry> {
   const { missing, listed } = store as LargeStore
@@ -149,7 +150,8 @@ class LargeStore implements PartitionStore {
 
   #guess(name: string, key: Uint8Array): void {
     const record = this.#fetched.guess(key)
-    // A collection must be locked, because only a lock keeps its B-tree pages consistent with its root record.
+    // If the record is the root of a collection, lock it instead of reading it without a lock. Only a lock keeps the
+    // collection's B-tree pages consistent with that root record.
     if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
     this.missing.add(name)
     this.#guesses!.set(name, record)

@@ -46,9 +46,9 @@ interface WriteGroup {
 const headerBytes = 16
 
 /**
- * A commit with more B-tree page writes than this would stall the replicas, however small the pages are. In that case,
- * a collection of up to `copiedPagesMax` pages is instead copied in batches before the commit, which does not stall
- * them.
+ * A single commit with more than `manyWrites` writes to B-tree pages would stall the replicas, however small the pages
+ * are. To avoid that, the entire collection is copied, with its changes, in small batches before the commit. This is
+ * done only for collections of up to `copiedPagesMax` pages.
  */
 const manyWrites = 16_384
 const copiedPagesMax = 400_000
@@ -59,9 +59,10 @@ const isCheapToCopy = (head: BorrowedRecord | null | undefined): boolean =>
 const keyOf = (name: string): Buffer => Buffer.from(name, 'latin1')
 
 /**
- * Splits the writes of a command in a worker thread into B-tree pages that are written in advance (staged) and the
- * commit itself (rule 19). Collections are staged, largest first, until the commit is small enough. Returns `undefined`
- * if the writes other than pages, or any single record, are too large.
+ * Splits the writes of a command in a worker thread into two parts: B-tree pages that are written before the commit
+ * (staged), and the writes of the commit itself (transactions.md, rule 19). Collections are staged, largest first,
+ * until the commit is small enough. Returns `undefined` if the writes other than pages, or any single record, are too
+ * large.
  */
 export function divideWrites(
   store: CommandStore & { readonly written: WriteSet },
@@ -98,8 +99,8 @@ export function divideWrites(
 }
 
 /**
- * Groups the writes into the B-tree pages of each collection and all other writes. `heads` maps each collection to the
- * key that finally holds its root record.
+ * Groups the writes: one group for the B-tree pages of each collection, and one for all other writes. `heads` maps each
+ * collection to the key under which its root record is stored when the command ends.
  */
 function groupsOf(written: WriteSet): {
   others: WriteGroup
@@ -149,9 +150,9 @@ function add(builder: WriteListBuilder, name: string, written: WriteSet): void {
 }
 
 /**
- * Splits one collection's B-tree pages into batches that are written ahead of the commit. Each batch repeats the owner
- * record, which points back to the collection's key. Garbage collection can thus find orphaned pages however late their
- * batch arrives.
+ * Splits one collection's B-tree pages into batches that are written ahead of the commit. Garbage collection finds
+ * orphaned pages through the collection's owner record, which points back to the collection's key. Each batch repeats
+ * that record, so that the pages are found however late their batch arrives.
  */
 function stagedBatchesOf(
   names: readonly string[],

@@ -20,8 +20,8 @@ const cachedPagesMax = 32
 const [firstKeysMax, laterKeysMax] = [300, 8192]
 
 /**
- * For a command in a worker thread, lists the stored keys of the partition at which it commits, fetching one page of
- * results at a time (rule 21).
+ * Range scans for a command in a worker thread. Lists the stored keys of the partition that will commit the command,
+ * fetching one page of results at a time (transactions.md, rule 21).
  */
 export class ListedKeys {
   readonly #fetch: (request: RecordRequest) => RecordResponse
@@ -51,7 +51,10 @@ export class ListedKeys {
     } while (after !== undefined)
   }
 
-  /** Returns a page of results that covers the start of the range. A cached page may begin before the range. */
+  /**
+   * Returns a page of range scan results that includes the first keys of `range`. If the page comes from the cache, it
+   * may also have keys before the range.
+   */
   #pageWith(range: RequestedRange): Page {
     const name = nameOf(range.lt ?? noBytes)
     const cached = this.#cache.get(name)

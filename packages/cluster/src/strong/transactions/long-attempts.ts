@@ -5,8 +5,9 @@ import { nameOf } from './fetched-records.js'
 export interface LongAttempt {
   readonly id: AttemptId
   /**
-   * Whether the attempt runs its command in a worker thread. Such an attempt's last keepalive is left to expire instead
-   * of being cancelled, because its requests to the leaders are slow, including the final unlock.
+   * Whether this transaction attempt runs its command in a worker thread. If so, its keepalive is not cancelled when
+   * the attempt ends, but is left to expire. Its final unlock is slow, like all its requests to the leaders, so
+   * commands may still be waiting for its locks.
    */
   readonly isLarge?: boolean
   /** Returns the partitions in which the attempt holds locks. */
@@ -23,7 +24,7 @@ const keepaliveTtlMs = 2000
 
 /**
  * Tracks which long-running transaction attempts of all nodes are still alive, and broadcasts keepalives for this
- * node's own attempts (rule 16).
+ * node's own attempts (transactions.md, rule 16).
  *
  * `Transactions` ticks it, and uses it to keep live attempts from being treated as abandoned, and to extend the
  * deadlines of commands that wait for them. Safety never depends on a keepalive.
@@ -48,7 +49,10 @@ export class LongAttempts {
     }
   }
 
-  /** Withdraws an attempt's keepalive, so that the timeouts of commands in its partitions resume. */
+  /**
+   * Cancels a transaction attempt's keepalive. The deadlines of commands in the partitions that it has locked are then
+   * no longer extended.
+   */
   #withdraw({ id, isLarge }: LongAttempt): void {
     const known = this.#keepalives.get(nameOf(id))
     if (isLarge || known === undefined || known.partitions.length === 0) return
@@ -57,8 +61,9 @@ export class LongAttempts {
   }
 
   /**
-   * Records a transaction's keepalive. A keepalive with an empty partition list cancels the previous one. Even so, the
-   * transaction is not treated as abandoned (rule 7) until the previous keepalive would have expired.
+   * Records a transaction's keepalive. An empty partition list cancels the previous keepalive, so that the deadlines of
+   * waiting commands are no longer extended. The transaction still counts as alive rather than abandoned
+   * (transactions.md, rule 7) until the previous keepalive would have expired.
    */
   onKeepalive({ id, partitions }: AttemptKeepalive, nowMs: number): void {
     const name = nameOf(id)

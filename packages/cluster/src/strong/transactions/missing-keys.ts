@@ -1,14 +1,15 @@
 import { notLent } from '../journal/command-view.js'
 
 /**
- * One execution of a command may collect up to `countMin` unfetched keys, or three times as many keys as it already
- * has, whichever is more.
+ * Limits how many keys that have not been fetched yet one execution of a command may ask for. The limit is `countMin`,
+ * or three times the number of keys already fetched, whichever is more.
  */
 const countMin = 2048
 const bytesMax = 1 << 20
 /**
- * Maximum total size of the unfetched keys that one execution collects if the command has scanned a key range. The
- * number of keys is then unlimited, because each extra execution would repeat the scan.
+ * If a command has scanned a key range, one execution may ask for any number of keys that have not been fetched yet, up
+ * to this total size. The usual limit on their number would cause extra executions, each of which would repeat the
+ * scan.
  */
 const listedBytesMax = 16 << 20
 /**
@@ -18,8 +19,8 @@ const listedBytesMax = 16 << 20
 const usesPerKey = 16
 
 /**
- * Collects the keys that one execution of a command has needed but that were not fetched yet (rule 14). If there are
- * any, that execution is discarded.
+ * Collects the keys that one execution of a command has used before their records were fetched (transactions.md, rule
+ * 14). If there are any, that execution is discarded, and the command runs again once they are fetched.
  */
 export class MissingKeys {
   hasListed = false
@@ -37,7 +38,7 @@ export class MissingKeys {
     return this.#names.size
   }
 
-  /** The keys that were needed but not fetched, in order of first use. */
+  /** The keys that the command has used before their records were fetched, in order of first use. */
   get keys(): Uint8Array[] {
     return Array.from(this.#names, (name) => Buffer.from(name, 'latin1'))
   }

@@ -11,7 +11,7 @@ import type { CommandView } from '../journal/command-view.js'
 
 /*
  * Chooses which B-tree pages of a collection a partition sends along with a record that a transaction has requested
- * (rule 13).
+ * (transactions.md, rule 13).
  */
 
 /** A collection's root record is sent together with all its B-tree pages if there are at most this many. */
@@ -42,8 +42,8 @@ export function pagesWith(view: CommandView, key: Uint8Array, record: BorrowedRe
 }
 
 /**
- * Returns the keys of the pages to send with a requested page: the entire collection if it has at most `pagesMax`
- * pages, or else the nearby pages. Some of the keys may not exist.
+ * Returns the keys of the B-tree pages to send along with the requested page: all pages of the collection if it has at
+ * most `pagesMax`, or else those with nearby page numbers. Some of the keys may not exist.
  */
 export function pagesNear(view: CommandView, wanted: Uint8Array, pagesMax: number): Uint8Array[] {
   const key = view.getEntry(inSpace(wanted, hiddenSpace.owner))?.value

@@ -31,8 +31,8 @@ const membersOf = (record: BorrowedRecord | undefined): number =>
     : (decodeHead(record.bytes, record.valueStart, record.valueEnd).trees[0]?.count ?? 0)
 
 /**
- * The store on which a transaction's commands run, at the one partition that executes them (the home): that partition's
- * records, plus the records fetched from other partitions. `runStep` creates one for each `run` step.
+ * The store on which a transaction's commands run, at the one partition that executes them (the home). It combines that
+ * partition's records with the records fetched from other partitions. `runStep` creates one for each `run` request.
  *
  * Writes to the home's keys go to its `CommandView`. Writes to fetched keys are buffered for `partitionWrites`, and the
  * versions that they return are the records' final versions only if the change history is on. A key that has not been
@@ -43,8 +43,9 @@ export class SpanningStore implements PartitionStore {
   readonly missing: MissingKeys
   readonly #home: CommandView
   /**
-   * Whether some keys of the partition that executes the transaction were locked and fetched too (rule 14). All keys of
-   * that partition are then treated like keys of a remote partition.
+   * Whether the coordinator has also locked and fetched keys of the partition that executes the transaction
+   * (transactions.md, rule 14). Normally that partition's keys are read directly. If this is true, they must all be
+   * fetched first, like the keys of any other partition.
    */
   readonly #isHomeFetched: boolean
   /**
@@ -67,8 +68,8 @@ export class SpanningStore implements PartitionStore {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
         const name = keyText(bytes, keyStart, keyEnd)
         const record = { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
-        // The records may include B-tree pages of collections that are not in `keys`, because such pages are sent as
-        // read-ahead.
+        // `records` may also contain B-tree pages of collections that were sent as read-ahead. Those pages are not
+        // listed in `keys`.
         this.#fetched.set(name, {
           key: bytes.subarray(keyStart, keyEnd),
           partition,
@@ -121,8 +122,9 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The keys to fetch before the command runs again: those in `missing`. Unless these are all B-tree pages, the keys
-   * that the command has used in the executing partition are included, because they must be locked too.
+   * The keys to lock and fetch before the command runs again. These are the keys in `missing`, plus the keys that the
+   * command has used in the executing partition, which must then be locked too. The latter are left out if only B-tree
+   * pages are missing.
    */
   get neededKeys(): Uint8Array[] {
     const { keys } = this.missing
@@ -130,8 +132,9 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * The best partition in which to retry the transaction: the one with the largest collection, by member count. The
-   * candidates are the current partition and those whose B-tree pages the command needed but did not have.
+   * The best partition in which to execute the transaction again: the one that holds the collection with the most
+   * elements. The candidates are the current partition, and the partitions of the B-tree pages that the command needed
+   * but did not have.
    */
   get bestHome(): number {
     const home = this.#home
@@ -169,9 +172,9 @@ export class SpanningStore implements PartitionStore {
   }
 
   /**
-   * Returns the state of a fetched key, or `undefined` if the executing partition's own store handles the key. Any
-   * other key is recorded as missing. The exception is a B-tree page that is being written (`isWrite`): the lock on its
-   * collection's root record already covers it.
+   * Looks up a key among those fetched for the transaction. Returns `undefined` if the executing partition's own store
+   * handles the key. A key that should have been fetched but was not is added to `missing`. A B-tree page that is being
+   * written (`isWrite`) need not be fetched, because the lock on its collection's root record already covers it.
    */
   #find(name: string, source: Uint8Array, start: number, end: number, isWrite: boolean): FetchedKey | undefined {
     const fetched = this.#fetched.get(name)
@@ -187,7 +190,7 @@ export class SpanningStore implements PartitionStore {
       throw notLent
     }
     // The key has not been fetched, so this execution will be discarded. Let it continue with a guessed record (an
-    // unlocked local read, or none), to discover the other keys that it needs (rule 14).
+    // unlocked local read, or none), to discover the other keys that it needs (transactions.md, rule 14).
     this.missing.add(name)
     const record = isWrite ? undefined : this.#home.borrowUnlocked(source, start, end)
     return record === undefined || collectionOfHead(key, record) !== undefined ? missed : { ...missed, record }

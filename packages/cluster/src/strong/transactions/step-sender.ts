@@ -14,7 +14,7 @@ import {
 
 type StepCallback = (outcome: CommandOutcome, reply: Uint8Array, version: number) => void
 
-/** Maximum time between the start of a transaction attempt and its commit (rule 4). */
+/** Maximum time between the start of a transaction attempt and its commit (transactions.md, rule 4). */
 export const attemptTimeoutMs = 600_000
 /**
  * Timeout of the requests that clean up after a transaction, such as unlocks, once the client has its reply. If they
@@ -28,24 +28,31 @@ export const cleanupTimeoutMs = 2000
 export const forgetDelayMs = 1500
 
 /**
- * Sends the steps of this node's transactions through the `CommandRouter`, and cleans up after their attempts by
- * unlocking the participants and removing outcome records. `Transactions` and `LargeAttempt` call it.
+ * Sends the requests (steps) of this node's transactions to the partition leaders, through the `CommandRouter`. After
+ * each transaction attempt, it also unlocks the participants and removes the stored commit decision. `Transactions` and
+ * `LargeAttempt` call it.
  *
  * Callbacks always run in a later `tick`, because an `Asker` must not submit commands while it is being answered.
  */
 export class StepSender implements Asker {
   /**
-   * Whether the history is on, in which case all writes of a transaction get the same timestamp. See
+   * Whether the change history is enabled, in which case all writes of a transaction get the same timestamp. See
    * docs/engine/history.md.
    */
   hasHistory = false
-  /** Checksum of this node's bucket definitions, which `commit` steps carry. See `CommandView.bucketsChecksum`. */
+  /**
+   * Checksum of this node's bucket definitions (key prefixes with their own settings), which `commit` requests carry.
+   * See `CommandView.bucketsChecksum`.
+   */
   bucketsChecksum = 0
   now: Now
   readonly #self: MemberNumber
   readonly #router: CommandRouter
   #lastAttemptNumber: number
-  /** Callbacks of the unanswered steps, indexed by reply slot. */
+  /**
+   * Callbacks of the unanswered requests to partition leaders, indexed by the `replySlot` number that was submitted
+   * with each.
+   */
   readonly #callbacks: (StepCallback | undefined)[] = []
   readonly #freeReplySlots: number[] = []
   /** Actions to run in the next `tick`. */
@@ -71,14 +78,17 @@ export class StepSender implements Asker {
   }
 
   /**
-   * The deadline of a transaction attempt that begins now, on the clock of the partition that will execute it. From
-   * then on, the attempt cannot run.
+   * The deadline for a transaction attempt that begins now. The partition that executes the attempt refuses to run it
+   * once its own clock has reached this time.
    */
   get limitMs(): number {
     return Math.floor(Math.max(this.now.wallMs, this.#latestHomeTimeMs)) + attemptTimeoutMs
   }
 
-  /** Returns the value for a step's `after` field: `time` if the history is on, and otherwise `undefined`. */
+  /**
+   * Returns the timestamp for the `after` field of a transaction request: `time` if the change history is enabled, and
+   * otherwise `undefined`.
+   */
   after(time: number): number | undefined {
     return this.hasHistory ? time : undefined
   }
@@ -122,8 +132,9 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Ends a transaction attempt. Each `locked` partition applies its writes from `partitionWrites` and releases its
-   * lock. The commit decision stored in partition `home` is then scheduled for removal.
+   * Ends a transaction attempt by unlocking the partitions in `locked`. Each of them applies its writes from
+   * `partitionWrites` and releases its lock. Once all have done so, the commit decision, which partition `home` stores,
+   * is scheduled for removal.
    */
   end(
     id: AttemptId,
@@ -140,8 +151,8 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Makes each participant apply its writes and release its lock (rule 5). Calls `done` if all succeed, and otherwise
-   * `failed`.
+   * Makes each participant apply its writes and release its lock (transactions.md, rule 5). Calls `done` if all
+   * succeed, and otherwise `failed`.
    */
   unlock(
     id: AttemptId,
@@ -163,8 +174,8 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Schedules the removal of a transaction's commit decision from partition `home`, with the next step sent there or
-   * after `afterMs` (rule 6).
+   * Schedules the removal of a transaction's commit decision from partition `home`. The removal is piggybacked on the
+   * next transaction request to that partition, or sent by itself after `afterMs` (transactions.md, rule 6).
    */
   forget(home: number, id: AttemptId, afterMs: number): void {
     const others = this.#outcomesToForget.get(home)
@@ -173,8 +184,8 @@ export class StepSender implements Asker {
   }
 
   /**
-   * Sends separate requests to delete the stored commit decisions whose removal could not be piggybacked on another
-   * request in time.
+   * Sends `forget` requests, which delete the stored commit decisions of finished transactions. They are needed only if
+   * no other request to the partition has carried the deletion in time.
    */
   sendForgotten(): void {
     const { monotonicMs } = this.now

@@ -28,8 +28,9 @@ import { SpanningStore } from './spanning-store.js'
 type StepOf<Kind extends TransactionStep['kind']> = Extract<TransactionStep, { readonly kind: Kind }>
 
 /**
- * Maximum size of a transaction's old index entries in one partition, and separately of its new ones. The limit exists
- * because keys stay locked until their index entries are written.
+ * Maximum size of the index entries that a transaction changes in one partition. It applies separately to the entries
+ * of the records before the transaction and after it. The limit exists because keys stay locked until their index
+ * entries are written.
  */
 const indexBytesMax = 4 << 20
 
@@ -40,9 +41,9 @@ const indexBytesMax = 4 << 20
 const builder = new WriteListBuilder()
 
 /**
- * Runs a transaction step at the leader of a partition, as one command, and returns its encoded result. If
- * `view.blockedBy` is set afterwards, the step must wait and run again. docs/cluster/transactions.md describes the
- * protocol, and the rules that comments cite by number.
+ * Runs one request (step) of a transaction at the leader of a partition, as one command, and returns its encoded
+ * result. If `view.blockedBy` is set afterwards, the request must wait and run again. docs/cluster/transactions.md
+ * describes the protocol and numbers its rules.
  */
 export function runStep(
   view: CommandView,
@@ -55,12 +56,12 @@ export function runStep(
   const result = runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blockedBy !== undefined
-  // A transaction step may always wait for the disk or for a later event loop turn, because that cannot cause a
-  // deadlock.
+  // A blocking lock without keys is a dummy: the request is waiting for the disk or for a later event loop turn. That
+  // is always allowed, because it cannot cause a deadlock.
   const waits = view.blockedBy?.keys.length === 0 || ('waits' in step ? step.waits : step.kind === 'read')
   if (isBlocked && waits) return result
-  // Only the requests up to and including the commit can be rejected as too long. Later ones, such as unlocks, must
-  // succeed.
+  // Only a transaction's `lock`, `run` and `commit` requests can be rejected as too long. Requests that follow the
+  // commit, such as unlocks, must succeed.
   const isTooLong = view.isTooLong && (step.kind === 'lock' || step.kind === 'run' || step.kind === 'commit')
   if (!isBlocked && !isTooLong) return result
   view.clear()
@@ -91,7 +92,10 @@ function runAny(
   return writeResult('done')
 }
 
-/** Returns the records of the keys that are read, as a write list, or `undefined` if they do not fit into a message. */
+/**
+ * Returns the records of the keys that have `isRead` set, as a write list, or `undefined` if they do not fit into a
+ * message.
+ */
 function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
   builder.clear()
   const { loader } = view
@@ -117,8 +121,8 @@ function addRecord(key: Uint8Array, record: BorrowedRecord): void {
 }
 
 /**
- * Adds those B-tree pages of a collection that fit into the size budget. A page with a large entry is sent only when it
- * is explicitly requested.
+ * Adds B-tree pages of a collection to the response, up to twice the size of `pagesMax` normal pages. A page that does
+ * not fit because it has a large element is left out, and is sent only when it is explicitly requested.
  */
 function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: number): void {
   if (keys.length === 0) return
@@ -130,8 +134,8 @@ function addPages(view: CommandView, keys: readonly Uint8Array[], pagesMax: numb
 }
 
 /**
- * Returns a requested B-tree page and the pages near it (rule 13). The lock on the collection's root record covers its
- * pages.
+ * Returns a requested B-tree page and the pages near it (transactions.md, rule 13). The lock on the collection's root
+ * record covers its pages.
  */
 function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Array {
   builder.clear()
@@ -142,7 +146,10 @@ function pages(view: CommandView, { key, pagesMax }: StepOf<'pages'>): Uint8Arra
   return builder.length > forwardedBytesMax ? writeResult('too long') : writeResult('done', builder.copy())
 }
 
-/** Returns the records of as many leading keys as fit into one response (rules 13 and 18). */
+/**
+ * Returns the records of the requested keys, in order, stopping when the response is full (transactions.md, rules 13
+ * and 18).
+ */
 function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array {
   builder.clear()
   const { loader } = view
@@ -160,7 +167,8 @@ function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array 
 }
 
 /**
- * Returns the records and versions of the keys without locking them, for an optimistic read-only transaction (rule 12).
+ * Returns the records and versions of the keys without locking them, for an optimistic read-only transaction
+ * (transactions.md, rule 12).
  */
 function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   const versions: number[] = []
@@ -168,7 +176,10 @@ function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
   return records === undefined ? writeResult('too long') : writeResult('done', writeVersionedRecords(versions, records))
 }
 
-/** Locks the keys and returns their records (rule 1). An empty key locks all keys of the partition (rule 21). */
+/**
+ * Locks the requested keys and returns their records (transactions.md, rule 1). A zero-length key stands for all keys
+ * of the partition (transactions.md, rule 21).
+ */
 function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
   const named = keys.filter(({ key }) => key.length > 0)
   if (keys.length > 0) view.checkOtherAttempts(id, named.length < keys.length)
@@ -177,7 +188,8 @@ function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'l
   const hasIndexEntries = view.hasIndexes && view.blockedBy === undefined
   if (hasIndexEntries && hasTooManyIndexEntries(view, named)) return writeResult('too long')
   view.ignoreLocks()
-  // The attempt may already hold locks in this partition, which the new lock record must keep (rule 14).
+  // The attempt may already hold locks in this partition, which the new lock record must keep (transactions.md, rule
+  // 14).
   const known = view.getHidden(hiddenKind.lock, id)
   const before =
     known === undefined ? [] : lockedKeys(known, 0, known.length).map((name) => Buffer.from(name, 'latin1'))
@@ -197,13 +209,15 @@ const abortedResult = (view: CommandView): Uint8Array => writeResult('aborted', 
  */
 function earlyResult(view: CommandView, step: StepOf<'run' | 'commit'>): Uint8Array | undefined {
   const { id, limitMs, token, after } = step
-  // A missing `after` shows that the coordinator does not know yet that the change history is enabled. Make it retry.
+  // With the change history enabled, the request must carry the timestamp `after`. If it has none, the coordinator does
+  // not know yet that the history is enabled, so make it retry.
   if (after === undefined && (step.kind === 'commit' || step.fetched.length > 0) && view.hasHistory)
     return writeResult('busy')
   if (after !== undefined) view.advanceTimePast(after)
   const known = token.length === 0 ? undefined : view.getHidden(hiddenKind.token, token)
   if (known !== undefined) return writeResult('done', writeRunResult(writePartitionWrites([]), known))
-  // A transaction attempt cannot run after its deadline, or once a commit or abort decision is stored for it (rule 4).
+  // A transaction attempt cannot run after its deadline, or once a commit or abort decision is stored for it
+  // (transactions.md, rule 4).
   return view.nowMs >= limitMs || view.getHidden(hiddenKind.outcome, id) !== undefined ? abortedResult(view) : undefined
 }
 
@@ -218,8 +232,8 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
 }
 
 /**
- * Commits the writes of a command that a worker thread has executed. Fails with `busy` if the coordinator's bucket
- * definitions differ from this leader's (rule 20).
+ * Commits the writes of a command that a worker thread has executed. Fails with `busy` if the coordinator and this
+ * leader disagree on the buckets, which are key prefixes with their own settings (transactions.md, rule 20).
  */
 function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
   if (step.bucketsChecksum !== view.bucketsChecksum) return writeResult('busy')
@@ -238,7 +252,7 @@ function commit(view: CommandView, step: StepOf<'commit'>): Uint8Array {
 
 /**
  * Commits the transaction by storing the commit decision (outcome record), and the reply under the idempotency token
- * (rule 2). The result of a `commit` request omits the reply, because the coordinator already has it.
+ * (transactions.md, rule 2). The result of a `commit` request omits the reply, because the coordinator already has it.
  */
 function decide(
   view: CommandView,
@@ -270,8 +284,8 @@ function tryRun(store: SpanningStore, run: () => Uint8Array): Uint8Array | undef
 }
 
 /**
- * Whether the index entries of these records exceed `indexBytesMax`. For a key without a given record, its current
- * record is used.
+ * Whether the index entries for these keys exceed `indexBytesMax`. An element's `record` is used if it is set, and
+ * otherwise the key's current record.
  */
 function hasTooManyIndexEntries(
   view: CommandView,
@@ -301,12 +315,13 @@ function writesIn(list: Uint8Array): Write[] {
 const putsIn = (list: Uint8Array): Write[] => writesIn(list).filter(({ record }) => record !== undefined)
 
 /**
- * Applies a transaction attempt's writes and releases its lock (rule 5). If the lock is gone, the unlock has already
- * run.
+ * Applies a transaction attempt's writes and releases its lock (transactions.md, rule 5). If the lock is gone, the
+ * unlock has already run.
  *
- * An unlock cannot be rejected as too long, even if an index created since the lock was taken makes it large. Writes
- * that change indexes are therefore applied first, over several executions of about `unlockBytes` each. The last
- * execution also applies the remaining writes, which produce no index entries.
+ * An unlock must succeed however large it is, even if an index created since the lock was taken adds many index
+ * entries. So it can be split over several journal entries of about `unlockBytes` each, by running this function
+ * repeatedly. The writes that change indexes go first. The last run also applies the other writes, and releases the
+ * lock.
  */
 function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, unlockBytes: number): void {
   if (view.getHidden(hiddenKind.lock, id) === undefined) return
@@ -315,8 +330,9 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
   const bytesMax = view.writtenBytes + unlockBytes
   for (const given of writesIn(writes)) {
     const { key, record } = given
-    // Turn the write of an expired, indexed record into a deletion. Otherwise, if this unlock needs another execution,
-    // that execution would not find the expired record, and would write its index entries again.
+    // If an indexed record has already expired, delete the key instead of writing the record. A large unlock runs
+    // several times, and skips the writes that it finds in place. It would not find an expired record, and would write
+    // its index entries again each time.
     const hasExpired = record !== undefined && record.expiresAt !== 0 && record.expiresAt <= view.nowMs
     const write = hasExpired && view.isIndexed(key) ? { key, record: undefined } : given
     if (!view.changesIndexes(key, write.record)) others.push(write)
@@ -331,7 +347,7 @@ function unlock(view: CommandView, { id, writes, after = 0 }: StepOf<'unlock'>, 
     for (const write of others) apply(view, write)
   }
   view.discardHistory()
-  // These writes are already committed, so a nearly full disk must not reject them.
+  // The transaction has already committed, so a nearly full disk must not reject its writes.
   view.addsValues = false
 }
 
@@ -344,7 +360,7 @@ function apply(view: CommandView, { key, record }: Write): void {
 
 /**
  * Resolves an in-doubt transaction attempt at the partition that decides its commit, and aborts the attempt if it has
- * no outcome yet (rule 4). The result contains the writes for the requesting partition.
+ * no outcome yet (transactions.md, rule 4). The result contains the writes for the requesting partition.
  */
 function resolveAttempt(view: CommandView, { id, limitMs, partition }: StepOf<'resolve'>): Uint8Array {
   const outcome = view.getHidden(hiddenKind.outcome, id)

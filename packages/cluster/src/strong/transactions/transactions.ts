@@ -31,7 +31,10 @@ import { LongAttempts } from './long-attempts.js'
 import { firstPagesMax } from './page-prefetch.js'
 import { attemptTimeoutMs, cleanupTimeoutMs, forgetDelayMs, StepSender } from './step-sender.js'
 
-/** A command over keys of several partitions. `place` is the reply slot that is passed back to the `Asker`. */
+/**
+ * A command over keys of several partitions. `place` is a number of the requester's choice, which it gets back as
+ * `replySlot` in `Asker.answered`.
+ */
 export interface Transaction {
   readonly asker: Asker
   readonly place: number
@@ -48,9 +51,9 @@ export interface Transaction {
    */
   readonly token?: Uint8Array
   /**
-   * Returns a replacement idempotency token that belongs to the partition `home`, so that the transaction can be
-   * executed there instead. Without this function, a transaction with a token is always executed in the token's
-   * partition.
+   * A transaction with an idempotency token is executed in the partition of that token. This function returns a
+   * replacement token that belongs to the partition `home`, so that the execution can move there. Without it, such a
+   * transaction never moves.
    */
   readonly tokenAt?: (home: number) => Uint8Array
 }
@@ -76,19 +79,26 @@ export const transactionMemory = ({ keys, command }: Transaction): number => 200
 /** The coordinator's state of an unanswered transaction, kept across its attempts. */
 interface PendingTransaction {
   readonly transaction: Transaction
-  /** The partition where the command runs. */
+  /** The partition whose leader executes the transaction's command. */
   home: number
-  /** Whether the command's execution has been moved to another partition, which happens at most once (rule 13). */
+  /**
+   * Whether the command's execution has been moved to another partition, which happens at most once (transactions.md,
+   * rule 13).
+   */
   hasMoved: boolean
   token: Uint8Array | undefined
   deadlineMs: number
   /**
-   * The participating partitions other than the executing one (`home`), in ascending order, each with its keys. Once
-   * undeclared keys are found, `home` may be listed too (rule 14).
+   * The partitions in which the transaction must lock keys, in ascending order, each with those keys. The partition
+   * that executes the command (`home`) is normally left out, but may be added once the command is found to use
+   * undeclared keys (transactions.md, rule 14).
    */
   others: readonly Participant[]
   attempts: number
-  /** The lowest-numbered partition, with its keys, that rejected the last attempt because of a lock conflict. */
+  /**
+   * Set if the last attempt failed because of a lock conflict: the lowest-numbered partition that reported a conflict,
+   * and the transaction's keys in it.
+   */
   refusedAt?: Participant | undefined
   /** Whether the next attempt is optimistic: it takes no locks, and does not count towards `attempts`. */
   isOptimistic: boolean
@@ -103,7 +113,7 @@ interface Attempt {
   readonly limitMs: number
   /**
    * If set, the partition that this attempt locks first, and the only one at which it waits for a conflicting lock. The
-   * attempt then locks all other participants in parallel, without waiting (rule 1).
+   * attempt then locks all other participants in parallel, without waiting (transactions.md, rule 1).
    */
   readonly gate: Participant | undefined
   readonly fetched: FetchedKeys[]
@@ -112,8 +122,8 @@ interface Attempt {
   /** The versions that an optimistic attempt has read, by partition. `undefined` for an attempt that takes locks. */
   readonly readVersions: Map<number, Uint8Array> | undefined
   /**
-   * Number of executions of the command that needed unfetched records. `pageMisses` counts those that needed unfetched
-   * B-tree pages.
+   * `misses` counts how often the command had to run again because it needed records that were not fetched yet.
+   * `pageMisses` counts how often those records included B-tree pages.
    */
   misses: number
   pageMisses: number
@@ -123,9 +133,12 @@ interface Attempt {
   endLong: (() => void) | undefined
   /** Number of this attempt's requests to partition leaders that are still in flight. */
   pendingSteps: number
-  /** Why the attempt cannot proceed, if one of its requests to a partition leader has failed. */
+  /** Why this transaction attempt cannot proceed. Set once one of its requests to a partition leader has failed. */
   failure: Failure | undefined
-  /** The highest version in any leader's response to this attempt. The client gets it for `session` reads. */
+  /**
+   * The highest version in any leader's response so far. It is returned to the client, whose later reads at `session`
+   * consistency must see at least this version.
+   */
   version: number
 }
 
@@ -135,7 +148,7 @@ interface Attempt {
  */
 type Failure = Exclude<CommandOutcome, 'ok'> | 'busy'
 
-/** Age at which the leaders resolve an unfinished transaction without its coordinator (rule 7). */
+/** Age at which the leaders resolve an unfinished transaction without its coordinator (transactions.md, rule 7). */
 const resolveAfterMs = 1000
 /** Interval of the sweep for abandoned transactions. Each partition is checked about once in `sweepSteps` sweeps. */
 const sweepEveryMs = 100
@@ -143,15 +156,16 @@ const sweepSteps = 5
 /** Maximum delay between two attempts. */
 const backoffMaxMs = 20
 /**
- * With more than `fewPartitions` participants, locking them one after another is slow. The first `gatedMax` attempts of
- * such a transaction therefore lock one participant first, waiting if necessary, and then all others in parallel.
+ * Locking more than `fewPartitions` partitions one after another is slow. So, in its first `gatedMax` attempts, such a
+ * transaction waits for conflicting locks in only one partition. Once it has locked that one, it locks all others in
+ * parallel, without waiting.
  */
 const fewPartitions = 8
 const gatedMax = 8
 /**
- * Limits for one transaction attempt, beyond which the command moves to a worker thread. `missesMax` limits the
- * executions that needed unfetched records, `pageMissesMax` those that needed unfetched B-tree pages, and `keysMax` the
- * number of keys.
+ * If one transaction attempt exceeds any of these limits, its command moves to a worker thread. `missesMax` is how
+ * often the command may run again because it needed records that were not fetched yet. `pageMissesMax` is the same for
+ * B-tree pages. `keysMax` is the maximum number of keys.
  */
 const missesMax = 32
 const pageMissesMax = 8
@@ -169,12 +183,13 @@ const noRunner: LargeRunner = {
 }
 
 /**
- * Coordinates this node's cross-partition transactions, with two-phase locking and two-phase commit. Rule numbers in
- * this folder refer to docs/cluster/transactions.md.
+ * Coordinates this node's cross-partition transactions, with two-phase locking and two-phase commit.
+ * docs/cluster/transactions.md describes the protocol.
  *
  * `StrongPartitions` submits transactions and calls `tick`. The coordinator keeps no durable state, and acts on
- * partitions only by sending steps, which are routed like commands. It never retries a write whose outcome is unknown
- * (rule 3). It also resolves abandoned transactions in the partitions that this node leads (rule 7).
+ * partitions only by sending requests (steps) to their leaders, which are routed like commands. It never retries a
+ * write whose outcome is unknown (transactions.md, rule 3). It also resolves abandoned transactions in the partitions
+ * that this node leads (transactions.md, rule 7).
  */
 export class Transactions {
   readonly steps: StepSender
@@ -244,7 +259,10 @@ export class Transactions {
     }
   }
 
-  /** The executing (home) partitions of writing transactions that cannot start because that partition has no leader. */
+  /**
+   * The leaderless partitions that are holding up transactions with writes. A transaction cannot start until the
+   * partition that executes its command has a leader.
+   */
   get awaited(): number[] {
     return [...this.#retryAtMs.keys()]
       .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
@@ -261,13 +279,17 @@ export class Transactions {
 
   // Locking, running and retrying transactions
 
-  /** Starts a new attempt by locking the participants (rule 1), or by reading them if the attempt is optimistic. */
+  /**
+   * Starts a new attempt by locking the participants (transactions.md, rule 1), or by reading them if the attempt is
+   * optimistic.
+   */
   #begin(pending: PendingTransaction): void {
     const { home, others, isOptimistic } = pending
     pending.isOptimistic = false
     if (!isOptimistic) pending.attempts++
     if (!this.#router.hasLeader(home)) {
-      // Wait until the executing partition has a leader, or keys would be locked for an attempt that cannot commit.
+      // The partition that executes and commits the transaction has no leader. Retry later, rather than lock keys for
+      // an attempt that cannot commit.
       this.#backOff(pending)
       return
     }
@@ -295,7 +317,7 @@ export class Transactions {
     else for (const participant of pending.attempts <= 1 ? others : others.slice(0, 1)) this.#lock(attempt, participant)
   }
 
-  /** Starts sending keepalives for the attempt (rule 16). */
+  /** Starts sending keepalives for the attempt (transactions.md, rule 16). */
   #markLong(attempt: Attempt): void {
     if (attempt.readVersions || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
     const locked = (): number[] => attempt.fetched.map(({ partition }) => partition)
@@ -324,8 +346,8 @@ export class Transactions {
       if (result === 'busy' && (pending.refusedAt === undefined || partition < pending.refusedAt[0]))
         pending.refusedAt = participant
       if (attempt.pendingSteps > 0) return
-      // Stop counting the fetched records towards this class's memory limit. They are either dropped now, or sent in
-      // the `run` request, whose memory `CommandRouter` counts.
+      // Stop counting the fetched records towards this class's memory limit. After a failure they are dropped.
+      // Otherwise they go into the request that executes the transaction, whose memory `CommandRouter` counts.
       if (attempt.failure !== undefined || fetched.length === others.length) this.#bytes -= attempt.fetchedBytes
       if (attempt.failure !== undefined) this.#abort(attempt, attempt.failure)
       else if (participant === gate)
@@ -349,16 +371,16 @@ export class Transactions {
   }
 
   /**
-   * Sends the `run` step, with which the leader of partition `home` executes the command and commits the transaction
-   * (rule 2).
+   * Sends the `run` request to the leader of partition `home`, which executes the command and commits the transaction
+   * (transactions.md, rule 2).
    */
   #run(attempt: Attempt): void {
     const { pending, id, limitMs, fetched } = attempt
     const { home, others, token = noBytes, deadlineMs } = pending
     const { command, writes } = pending.transaction
     const allowsManyMissing = this.#router.hasLargeCommands
-    // The `run` request may wait for a lock only if all locks that the attempt holds are in lower-numbered partitions.
-    // This lock order rules out deadlock.
+    // The request that executes the command may wait for a lock in partition `home` only if all locks that the attempt
+    // holds are in lower-numbered partitions. Waiting only in ascending partition order rules out deadlock.
     const waits = others.every(([partition]) => partition < home)
     const step = {
       kind: 'run',
@@ -391,8 +413,8 @@ export class Transactions {
   }
 
   /**
-   * Fetches the records that the command needed but did not have, and runs the command again (rules 13 and 14). The
-   * attempt keeps its locks.
+   * Fetches the records that the command needed but did not have, and runs the command again (transactions.md, rules 13
+   * and 14). The attempt keeps its locks.
    */
   #fetchMissing(attempt: Attempt, { bestHome, keys }: MissingRecords): void {
     const { pending, id, limitMs, readVersions } = attempt
@@ -449,8 +471,8 @@ export class Transactions {
   }
 
   /**
-   * Ends the attempt, and starts a new one that executes the command in partition `home`, with all keys locked (rule
-   * 13). Returns false if the execution cannot or need not move.
+   * Moves the execution of the transaction's command to partition `home`: ends this attempt, and starts a new one that
+   * locks all keys (transactions.md, rule 13). Returns false if the execution cannot or need not move.
    */
   #moveHome(attempt: Attempt, home: number): boolean {
     const { pending } = attempt
@@ -467,9 +489,9 @@ export class Transactions {
   }
 
   /**
-   * Adds keys that the transaction must lock from now on. The declared keys in the executing partition are added too,
-   * because the command may have derived the new key names from the values of those keys. Returns all added keys, by
-   * partition.
+   * Adds newly discovered keys to those that the transaction must lock. The command may have derived their names from
+   * the values of its declared keys, so the declared keys of the executing partition, which had no locks, are added
+   * too. Returns all added keys, by partition.
    */
   #addKeys(pending: PendingTransaction, keys: readonly LockedKey[]): Participant[] {
     const { home, others, transaction } = pending
@@ -485,7 +507,7 @@ export class Transactions {
 
   /**
    * Validates an optimistic attempt: its reply is returned only if the keys that were read without locks have not
-   * changed since (rule 12).
+   * changed since (transactions.md, rule 12).
    */
   #validate(attempt: Attempt, reply: Uint8Array): void {
     const { pending, readVersions } = attempt
@@ -503,8 +525,8 @@ export class Transactions {
   }
 
   /**
-   * Aborts an attempt that has not committed and never will (rule 3). The transaction is then retried, moved to a
-   * worker thread, or failed.
+   * Aborts an attempt that has not committed and never will (transactions.md, rule 3). The transaction is then retried,
+   * moved to a worker thread, or failed.
    */
   #abort(attempt: Attempt, failure: Failure): void {
     const { pending } = attempt
@@ -565,7 +587,10 @@ export class Transactions {
     if (now.monotonicMs >= this.#sweepsAtMs) this.#sweep()
   }
 
-  /** Resolves transactions that their coordinators have abandoned (rule 7), and runs the other periodic work. */
+  /**
+   * Resolves transactions that their coordinators have abandoned (transactions.md, rule 7), and runs the other periodic
+   * work.
+   */
   #sweep(): void {
     const { monotonicMs } = this.#now
     this.#extend(this.long.tick(monotonicMs), monotonicMs - this.#sweepsAtMs + sweepEveryMs)
@@ -584,8 +609,8 @@ export class Transactions {
   }
 
   /**
-   * Extends the deadlines of commands and transactions in partitions where a long-running transaction holds locks (rule
-   * 16).
+   * Extends the deadlines of commands and transactions in partitions where a long-running transaction holds locks
+   * (transactions.md, rule 16).
    */
   #extend(partitions: ReadonlySet<number>, ms: number): void {
     if (partitions.size === 0) return
