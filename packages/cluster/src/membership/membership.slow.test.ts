@@ -151,7 +151,8 @@ describe('verdicts', () => {
     world.meet(2, [0, 1, 2, 3, 4, 5])
     world.run(5000)
     expect(world.isSupplanted(2)).toBe(true)
-    // The node also detects a stale disk if that disk was copied after the node's last start.
+    // The node also detects a disk copy that misses only one start. Its boot number then equals that of the latest
+    // process, but its process id differs.
     world.crash(2)
     world.start(2, 5)
     world.meet(2, [0, 1, 2, 3, 4, 5])

@@ -20,8 +20,9 @@ const epsilon = 1e-9
 
 /**
  * Divides the members into tracks: groups that hold the same whole number of replicas of every partition. A host or
- * zone is a track if fair placement gives it such a whole number, as it does for each of three zones. All remaining
- * members form one more track, which is the only track in a cluster of four or more equal machines.
+ * zone is a track if fair placement gives it such a whole number, as it does for each of three zones with three
+ * replicas. All remaining members form one more track, which is the only track in a cluster without zones that has more
+ * equal machines than replicas.
  */
 export function tracksOf(members: readonly PlacementMember[], n: number): Track[] {
   const shares = fairShares(members, 1, n)

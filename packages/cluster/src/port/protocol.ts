@@ -153,8 +153,8 @@ export const gates = {
     text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
   },
   /**
-   * Anti-entropy responses state whether the replica is intact. Also, corruption repair can set a value aside in a
-   * record's metadata, where it stays until all replicas confirm that it was deleted.
+   * Anti-entropy responses state whether the replica is intact. Also, corruption repair can set a value aside in the
+   * node's metadata (see `HiddenValues`) until the other replicas show whether it was deleted.
    */
   refetchWithoutDead: {
     protocol: 9,

@@ -33,7 +33,7 @@ export interface ConfigPolicyView extends LivenessView {
   readonly self: MemberNumber
   /** The previous leader of each partition, if this member has seen the leader change. */
   readonly formerLeaders?: readonly MemberNumber[]
-  /** Whether this member has finished leader recovery in the given term. */
+  /** Whether this member, as leader, has committed the first entry of the given term. */
   readonly isSettled: (partition: number, term: number) => boolean
   /**
    * If this member cannot lead in the given term because another replica has records that it lacks, returns that

@@ -13,7 +13,7 @@ export interface TimeReport {
   readonly member: MemberNumber
   /**
    * Per partition, the latest hybrid time that the member found on its disk when its process started. 0 or absent if
-   * the member had no replica of the partition.
+   * the member had no complete replica of the partition, or if its journal was damaged.
    */
   readonly found: readonly number[]
   readonly startedMs: number

@@ -466,8 +466,8 @@ export class StrongPartitions implements ColdReceiver {
   }
 
   /**
-   * Returns the followers that have all log entries up to the index `number`, or `undefined` unless this node leads the
-   * partition. See `StrongNode.copies`.
+   * Returns the followers that have all log entries up to the index `number`, or up to the commit index if `number` is
+   * 0. Returns `undefined` unless this node leads the partition and holds its lease. See `StrongNode.copies`.
    */
   copies(partition: number, number: number): ReturnType<StrongNode['copies']> {
     return this.#node.copies(partition, number)

@@ -87,7 +87,7 @@ export class TopologyReconciler {
   readonly #node: () => ReconciledNode
   readonly #planner: LeaderPlanner
   readonly #formerLeaders: MemberNumber[] = []
-  /** Per partition, the term in which this node has finished leader recovery. */
+  /** Per partition, the latest term in which this node, as leader, has committed the term's first entry. */
   readonly #settled = new Map<number, number>()
   /**
    * Per partition, a term in which this node has found itself unable to lead, and the replica that should lead instead.
