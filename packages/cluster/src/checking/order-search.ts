@@ -39,7 +39,10 @@ interface SearchState extends AssumedValue {
   readonly first: number
   /** Indexes of the operations after `first` that are already linearized, in ascending order. */
   readonly ahead: readonly number[]
-  /** Whether the search has tried all answered operations from this state, so that only unanswered commands remain. */
+  /**
+   * If true, the search has already tried to continue from this state with each answered operation. It must next assume
+   * that commands without a response have taken effect.
+   */
   readonly needsAssumption?: boolean
 }
 
@@ -70,7 +73,10 @@ export class OrderSearch {
   readonly #running: (readonly number[])[] = []
   readonly #unanswered: readonly UnansweredGroup[]
   readonly #mayRepeat: boolean
-  /** The longest value read, if all writes are appends. Any reachable value must be a prefix or an extension of it. */
+  /**
+   * If the key's only writes are appends, the longest value that any read returned. The search discards any value that
+   * is neither a prefix nor an extension of this one.
+   */
   readonly #longest: string | undefined
   readonly #visited = new Map<PossibleValue, Map<string, (readonly number[])[]>>()
   readonly #stack: SearchState[] = []
@@ -140,8 +146,8 @@ export class OrderSearch {
   }
 
   /**
-   * Pushes the states that linearize one more answered operation. The operation with the earliest response is tried
-   * first.
+   * Extends the order in `state` by each answered operation that can come next, and pushes the resulting states onto
+   * the search stack. The operation with the earliest response is tried first.
    */
   #continue(state: SearchState, { value, assumed }: AssumedValue): void {
     for (const i of this.#running[state.first]!.toReversed()) {
@@ -149,21 +155,25 @@ export class OrderSearch {
       const { command, result } = this.#answered[i]!
       const next = this.#next(value, command, result)
       if (next === undefined) continue
-      // Some unanswered commands are assumed to have run before this operation. Skip the operation if it produces the
-      // same value without them, because the assumption is then unnecessary.
+      // This branch of the search assumes that some commands without a response ran before this operation. Skip the
+      // branch if the operation leaves the same value without that assumption.
       if (value !== state.value && next === this.#next(state.value, command, result)) continue
       this.#add({ first: state.first, ahead: [...state.ahead, i], value: next, assumed })
     }
   }
 
-  /** Pushes the states in which some unanswered commands take effect, followed by one answered operation. */
+  /**
+   * Extends the order in `state` by some commands that got no response, followed by one answered operation. Pushes the
+   * resulting states onto the search stack.
+   */
   #assume(state: SearchState, statesMax: number): void {
     const time = this.#answered[state.first]!.answeredAt
     const reached: AssumedValue[] = [state]
     const known = new Map<PossibleValue, (readonly number[])[]>([[state.value, [state.assumed]]])
     for (const from of reached)
       for (const [group, { command, invokedAt }] of this.#unanswered.entries()) {
-        // `set` and `delete` overwrite the value, so assuming other unanswered commands before them is pointless.
+        // Try `set` and `delete` only as the first of the commands that are assumed to have run. They overwrite the
+        // value, so the commands before them would make no difference.
         if (from !== state && (command.kind === 'set' || command.kind === 'delete')) continue
         const count = from.assumed.filter((other) => other === group).length
         if (!(invokedAt[count]! <= time)) continue
@@ -211,8 +221,9 @@ function groupUnanswered(operations: readonly KeyOperation[]): UnansweredGroup[]
 }
 
 /**
- * Returns a function that replaces every written value that no operation read or compared with one representative,
- * because such values are interchangeable. Nothing is replaced if any command increments or appends.
+ * Returns a function that rewrites the values in commands. Written values that no operation ever read or compared are
+ * interchangeable, so the function maps them all to a single value. It changes nothing if any command increments or
+ * appends.
  */
 function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCommand) => KeyCommand {
   if (operations.some(({ command: { kind } }) => kind === 'increment' || kind === 'append')) return (command) => command
@@ -230,8 +241,9 @@ function unifyUnseenValues(operations: readonly KeyOperation[]): (command: KeyCo
 }
 
 /**
- * Whether the search has already reached `key` with a subset of the `assumed` unanswered commands, which makes this
- * visit redundant. If not, `assumed` is added to `known`.
+ * Whether visiting the search state `key` is redundant. `assumed` lists the commands without a response that this visit
+ * assumes to have run. The visit is redundant if an earlier visit assumed only a subset of them. Otherwise it is
+ * recorded in `known`.
  */
 function isCovered<T>(known: Map<T, (readonly number[])[]>, key: T, assumed: readonly number[]): boolean {
   const others = known.get(key)

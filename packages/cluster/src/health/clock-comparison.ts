@@ -80,9 +80,9 @@ export class ClockComparison {
       .map(({ number }) => number)
     clock.isGuarded = canBeOutvoted(topology, this.#self)
     if (presentMembers(topology).size < 3 && clock.isGuarded) {
-      // In a two-node cluster, the second node follows the clock of the first, which is the only voter and, with the
-      // default replication factor, leads all partitions. Otherwise the second node's timestamps could run ahead, and
-      // would spread to the cluster once a third node joins.
+      // In a two-node cluster, the second node follows the first node's clock. The first node is the only voter and,
+      // with the default replication factor, leads all partitions. If the second node used its own clock, its
+      // timestamps could run ahead, and would spread to the cluster once a third node joins.
       const first = this.#readings.get(topology.voters[0]!)
       if (first !== undefined) clock.correct(correctionTo(first))
       this.#isOutvoted = false
@@ -96,7 +96,7 @@ export class ClockComparison {
     } else if (!clock.isKnown) this.#fallBack(topology, readings, nowMs)
     else if (isCorrectionRefuted(readings, members, clock.correctionMs)) clock.correct(0)
     // If all members responded but no majority of clocks agrees, the local clock does not count as wrong. While some
-    // members are unresponsive, the previous result stands.
+    // members are unresponsive, `#isOutvoted` keeps its value.
     else if (members.every((member) => this.#hasReading(member))) this.#isOutvoted = false
   }
 

@@ -65,10 +65,11 @@ export function majorityCorrectionMs(
 }
 
 /**
- * Returns the offset that a starting node adds to its system clock if no majority of clocks agrees. It follows the
- * peers whose time a majority has confirmed, if there are any. Otherwise it follows the median clock, or the earlier of
- * the two middle ones, because a fast clock expires records irreversibly. Offsets well below `minMs` are avoided,
- * because they give a time before the node's last run.
+ * Returns the offset that a starting node adds to its system clock if no majority of clocks agrees.
+ *
+ * If a majority has confirmed the time of some peers, the node follows those peers. Otherwise it follows the median
+ * clock. Of two middle clocks it takes the earlier one, because a fast clock expires records irreversibly. It avoids
+ * offsets well below `minMs`, which would give a time before its own last run.
  */
 export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number): number {
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
@@ -81,9 +82,9 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number)
 }
 
 /**
- * Whether the correction that this node adds to its system clock is wrong. It is wrong if a majority of clocks is near
- * the uncorrected system clock (within a third of the correction), even if they do not agree with each other. The
- * correction then hides a legitimate jump of the system clock, as after a suspend.
+ * Whether this node is wrong to add `correctionMs` to its system clock. That happens if the correction cancels a
+ * legitimate clock jump, as after a suspend. The correction counts as wrong if a majority of clocks differs from the
+ * uncorrected system clock by less than a third of `correctionMs`. Those clocks need not agree with each other.
  */
 export const isCorrectionRefuted = (
   readings: readonly ClockReading[],

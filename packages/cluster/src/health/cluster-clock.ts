@@ -57,7 +57,7 @@ export class ClusterClock {
   isGuarded = false
   readonly #machine: MachineClocks
   #readAtMs: number
-  /** Base from which `lowerBoundMs` advances with the monotonic clock. */
+  /** The value of `lowerBoundMs` (a lower bound of the true time) at monotonic time 0. */
   #boundBaseMs = 0
 
   constructor(machine: MachineClocks) {

@@ -64,8 +64,8 @@ export function decodeHealth(body: Uint8Array): HealthMessage {
 }
 
 /**
- * Metadata key of the number of consecutive crashes. The current process is counted in advance, as if it had crashed.
- * The next start ignores the stored number after a clean shutdown.
+ * Metadata key under which the node stores how often its process has crashed in a row. The stored count already
+ * includes the running process, in case it crashes. After a clean shutdown, the next start ignores the count.
  */
 export const crashesName = 'crashes'
 

@@ -39,8 +39,8 @@ export interface HealthOptions {
   /** Returns the CPU time used so far, in milliseconds. See `StarvationMeter`. */
   readonly cpuMs?: () => number
   /**
-   * Fsyncs the store that holds the node's metadata, regardless of the durability setting, to probe for disk stalls. If
-   * absent, the probe relies on `ReplicaStore.sync`.
+   * Fsyncs the store that holds the node's metadata, regardless of the durability setting, to test whether the disk has
+   * stalled. If absent, that test relies on `ReplicaStore.sync`.
    */
   readonly stateSync?: Omit<SyncSource, 'quietMs'>
   /** Returns how many bytes of SSTables remain to be preloaded after startup. See `Store.warmupBytesLeft`. */
@@ -65,7 +65,10 @@ const roundMs = 1000
  */
 const retryMs = 100
 const fastPingMs = 2000
-/** Maximum time for which requests wait until the other members have confirmed this node's clock. */
+/**
+ * After startup or a clock jump, requests wait for the other members to confirm this node's time, but for at most this
+ * long.
+ */
 const confirmWaitMsMax = 500
 /**
  * Number of one-second health check rounds for which a peer's report stays valid. Ages are counted in rounds rather
@@ -74,8 +77,8 @@ const confirmWaitMsMax = 500
 const reportRounds = 4
 const pingsMax = 64
 /**
- * The count of consecutive crashes is reset once the process has stayed up this much longer than `crashProbationMs`,
- * the uptime that ends a crash loop.
+ * After repeated crashes, a process must stay up for `crashProbationMs` to count as healthy. If it stays up for this
+ * much longer, its count of consecutive crashes is reset.
  */
 const stableMs = 60_000
 const stateQuietMs = 10_000
@@ -125,7 +128,8 @@ export class Health implements ColdReceiver, Fitness {
       quietMs: stateQuietMs,
       synced: () => stateSync?.synced() ?? store.durableTicket,
       sync: () => {
-        // Rewrite the stored crash count, so that the probe has a write to fsync even if the metadata store is idle.
+        // Rewrite the stored crash count, so that the fsync that tests the disk has a write to flush even if the
+        // metadata store is idle.
         this.#storeCrashes()
         return stateSync?.sync() ?? store.ticket
       },
@@ -286,7 +290,8 @@ export class Health implements ColdReceiver, Fitness {
     if (jumps !== before?.jumps) this.clocks.forget(member)
     if (type === healthType.ping) {
       this.#send(from, healthType.pong, token)
-      // A node whose time is still unknown pings a newly seen peer immediately.
+      // A starting node needs samples of its peers' clocks to learn the cluster time. If it has no sample of this peer
+      // yet, it sends its next pings immediately.
       if (!clock.isKnown && !this.clocks.has(member) && nowMs - (this.#pings.at(-1) ?? 0) / 1000 > retryMs / 10)
         this.#pingsAtMs = 0
     } else if (this.#pings.includes(token)) {

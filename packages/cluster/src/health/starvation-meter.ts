@@ -1,6 +1,6 @@
 /**
- * Maximum interval between the timers whose lateness measures CPU starvation. Replication heartbeats already wake the
- * node just as often.
+ * CPU starvation is measured by how late the node's timer fires. This is the longest interval between those timers.
+ * Replication heartbeats already wake the node just as often.
  */
 const turnEveryMs = 125
 /** Timer delays up to this length are ordinary scheduling jitter, and are ignored. */

@@ -7,8 +7,8 @@ export interface SyncSource {
   /** Starts an fsync. Returns the value that `synced` will reach when it completes. */
   sync(): number
   /**
-   * A probe fsync starts if none has completed for this long. A busy node fsyncs more often anyway, and needs no
-   * probes.
+   * If no fsync has completed for this long, an extra fsync is started to test the disk. A busy node fsyncs more often
+   * anyway, and needs no extra ones.
    */
   readonly quietMs: number
 }
@@ -37,7 +37,7 @@ export class SyncWatch {
     this.#synced = synced
     this.#quietMs = hasAdvanced ? 0 : this.#quietMs + elapsedMs
     this.#waitedMs = isWaiting && !hasAdvanced ? this.#waitedMs + elapsedMs : 0
-    // Store errors mean a full or failed disk. They are ignored here, because `Refusals` handles them.
+    // Ignore store errors, which mean a full or failed disk. The `Refusals` class handles such disks.
     if (!isWaiting && (isUrgent || this.#quietMs >= source.quietMs))
       storeErrorOf(() => {
         this.#awaited = source.sync()

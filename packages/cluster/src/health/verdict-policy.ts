@@ -21,7 +21,7 @@ export interface HealthSample extends HealthMetrics {
   /** Time since the previous sample. */
   readonly elapsedMs: number
   readonly uptimeMs: number
-  /** Whether a majority of members agrees on a time that is far from this machine's clock. */
+  /** Whether this machine's clock is far from the time on which a majority of members agrees. */
   readonly isClockWrong: boolean
   /** Number of members, including this node. */
   readonly members: number
@@ -37,7 +37,7 @@ interface Latch {
    * half as fast while it is absent. When it reaches `tripMs`, the check fails (`isSet`).
    */
   readonly evidenceMs: number
-  /** Time since the symptom was last present. */
+  /** Time since the health check last saw the problem that it tests for. */
   readonly clearMs: number
   /**
    * Number of times that this health check has recently begun to fail. Each repeat doubles the time without symptoms
@@ -50,8 +50,8 @@ export type HealthVerdict = Readonly<Record<UnfitReason, Latch>>
 
 interface Rule {
   /**
-   * Whether the sample shows the symptom. `isSet` is true while the check is failing, so that a rule can apply a lower
-   * threshold then (hysteresis).
+   * Whether the measurements show the problem that this health check tests for. `isSet` is true while the check is
+   * already failing, so that a lower threshold can apply then (hysteresis).
    */
   isPresent(sample: HealthSample, isSet: boolean): boolean
   readonly tripMs: number

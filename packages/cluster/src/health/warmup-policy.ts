@@ -5,7 +5,7 @@
 
 export interface WarmupProgress {
   readonly bytesLeft: number
-  /** The uptime at which `bytesLeft` last changed. */
+  /** The node's uptime when the number of SSTable bytes left to preload (`bytesLeft`) last changed. */
   readonly changedAtMs: number
 }
 

@@ -2,9 +2,9 @@ import type { NodeId } from '../port/identity.js'
 import type { Verdict } from '../port/liveness.js'
 
 /**
- * Orders a node's alive messages, like SWIM's incarnation number, which only the node itself raises. It has four parts:
- * the incarnation from the topology, the number of process starts (`boot`, kept on disk), a random process id, and the
- * number of refutations by this process.
+ * The version of a node's claim to be alive. Like SWIM's incarnation number, only the node itself raises it. Versions
+ * are compared by four fields in order: the node's incarnation in the topology, its number of process starts (`boot`,
+ * kept on disk), a random process id, and the number of suspicions that this process has refuted.
  *
  * A restart raises the version, so the node counts as alive again without a refutation. If gossip about a node shows
  * more process starts than its own disk does, the node knows that its disk is an old copy.
@@ -46,8 +46,9 @@ export function supersedes(update: GossipUpdate, known: GossipUpdate): boolean {
 }
 
 /**
- * Whether `other` comes from another process of this node, in the same incarnation, that is not older than this process
- * (`own`). Such a process has a higher boot number, or the same boot number with another process id.
+ * Whether `other` reveals a newer or rival process of this node, compared with this process (`own`). Such a process has
+ * the same incarnation number, and either more process starts (`boot`), or as many starts but another process id
+ * (`run`).
  */
 export const isLaterProcess = (other: AliveVersion, own: AliveVersion): boolean =>
   other.incarnation === own.incarnation && (other.boot > own.boot || (other.boot === own.boot && other.run !== own.run))

@@ -43,8 +43,8 @@ export class LocalHealth {
   }
 
   /**
-   * Records the current event loop delay. The slowness score gets one point per quarter of the probe timeout in that
-   * delay.
+   * Records the current event loop delay. Each quarter of the probe timeout by which the loop is delayed counts as one
+   * point of this node's slowness score.
    */
   setLoopDelay(ms: number): void {
     this.#loopScore = Math.min(this.#max, Math.floor((4 * ms) / this.#probeTimeoutMs))

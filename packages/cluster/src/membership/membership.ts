@@ -26,8 +26,8 @@ export interface MembershipSink {
   send(to: NodeId, type: number, body: Uint8Array): void
   changed(node: NodeId, verdict: Verdict): void
   /**
-   * Called once, when gossip reveals a later process of this node in the same incarnation. Either the local disk is an
-   * old copy, or another process uses the same identity.
+   * Called once, when gossip reveals a newer process that has this node's id and incarnation number. Either the local
+   * disk is an old copy, or another process uses the same identity.
    */
   supplanted(): void
 }
@@ -169,8 +169,9 @@ export class Membership implements Liveness {
     const { sequence, target, updates } = decodeMembership(body)
     // After a process pause, messages may arrive before the overdue timer fires.
     this.#onLateTimer(now.monotonicMs - this.#wakeAtMs)
-    // Reply before applying the received updates, which could overwrite what this node knows about the sender. If the
-    // sender runs on an old copy of its disk, it detects that from the newer process of itself that the reply lists.
+    // Reply before applying the received updates, which could overwrite what this node knows about the sender. The
+    // sender may be running on an old copy of its disk. It detects that only if the reply still lists a newer process
+    // with the sender's id.
     if (type === membershipType.pushPull) this.#sendFullState(from, membershipType.pushPullReply)
     for (const update of updates) this.#onUpdate(update, now)
     switch (type) {

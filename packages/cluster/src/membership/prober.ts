@@ -111,9 +111,11 @@ export class Prober {
   }
 
   /**
-   * Marks the target's next probe as urgent, and cancels any running probe that is not urgent. An urgent probe's
-   * timeout grows only with event loop delay, and not with missed acks (see `LocalHealth`). After a network partition,
-   * missed acks lengthen the timeouts on all nodes for many seconds, although no node is slow.
+   * Marks the target's next probe as urgent, and cancels any running probe that is not urgent.
+   *
+   * An ordinary probe's timeout grows with this node's missed acks (see `LocalHealth`). After a network partition, that
+   * slows the probes of all nodes for many seconds, although no node is slow. An urgent probe's timeout therefore grows
+   * only with event loop delay.
    */
   probeUrgently(target: NodeId, nowMs: number): void {
     this.#urgent.add(target)

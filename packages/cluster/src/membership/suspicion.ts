@@ -2,12 +2,12 @@ import type { NodeId } from '../port/identity.js'
 import { type SuspicionBounds, suspicionTimeoutMs } from './suspicion-timeout.js'
 
 /**
- * A suspected node is not sent another reminder of the suspicion within this time of its deadline, because its
- * refutation would arrive too late.
+ * A suspected node is pinged repeatedly, so that it can refute the suspicion. No such ping is sent within this time of
+ * the suspicion timeout, because the refutation would arrive too late.
  */
 const notifyMsMin = 250
 
-/** The suspicion timer of one node, which shrinks as more accusers confirm the suspicion. */
+/** The timer after which a suspected node is declared dead. The timeout shrinks as more nodes confirm the suspicion. */
 export class Suspicion {
   readonly #bounds: SuspicionBounds
   readonly #accusers: Set<NodeId>
@@ -49,7 +49,7 @@ export class Suspicion {
     return true
   }
 
-  /** Extends the suspicion by the time for which this node was not reading messages. */
+  /** Postpones the suspicion timeout by `ms`, the time for which this node was paused or too busy to read messages. */
   extend(ms: number): void {
     this.#sinceMs += ms
     this.#notifiedMs += ms

@@ -37,8 +37,10 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
   const claim = builder.finish().slice()
   const pairs = new PairCounts(claim)
   /**
-   * Cost of moving one replica. Keeping each member's replica count within its bounds weighs most. Next comes avoiding
-   * members that do not share partitions yet, and last, evening out the counts.
+   * Returns the cost of moving one replica. The criteria, most important first:
+   * - Each member's replica count stays within its bounds.
+   * - The recipient already shares partitions with the partition's other replicas.
+   * - The members' replica counts become more even.
    */
   const costOf = (partition: number, from: Candidate | undefined, to: Candidate): number => {
     let cost = (hasCapacity(to) ? 0 : 1000) - (isUnder(to) ? 100 : 0) + excess(to)
@@ -83,9 +85,11 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
     keys[partition] = undefined
   }
   /**
-   * Moves the replica that is cheapest to move from a donor to a recipient. Then moves more replicas of the same
-   * copyset between those two members, until an excess or shortage that either had is resolved, or either reaches the
-   * bound of its replica count. Returns false if no move is possible.
+   * Makes the cheapest move of one replica from any donor to any recipient. Returns false if no move is possible.
+   *
+   * More partitions of the same copyset then move between the same two members. That stops once an overloaded donor or
+   * an underloaded recipient is within its allowed replica count, or before either member would leave its allowed
+   * range.
    */
   const shift = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
     const best = cheapest(

@@ -16,7 +16,7 @@ export interface Candidate {
   host: LoadShare
   zone: LoadShare
   partitions: Set<number>
-  /** Whether the member is joining, and must take its share of replicas from the existing members. */
+  /** Whether the member is joining, and so must take over its fair number of replicas from the existing members. */
   isNew: boolean
 }
 

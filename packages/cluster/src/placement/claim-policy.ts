@@ -47,11 +47,11 @@ export function claimPartitions(
 }
 
 /**
- * Assigns each missing replica to the zone that is furthest below its fair number of replicas. Within that zone, the
- * host and then the member are chosen in the same way. The order on the hash ring breaks ties.
+ * Gives each partition its missing replicas. Each goes to the zone that is furthest below its fair number of replicas.
+ * Within that zone, the host and then the member are chosen in the same way. The order on the hash ring breaks ties.
  *
- * Serving the largest deficit first ensures that the last partitions can be filled too: a member that is needed in all
- * remaining partitions is chosen for the next one (the argument of the Gale-Ryser theorem).
+ * This rule ensures that the last partitions can be filled too. If a member needs a replica of every remaining
+ * partition to reach its fair number, it is chosen for the next partition (the argument of the Gale-Ryser theorem).
  */
 function fillGaps(builder: ClaimBuilder, ring: Ring, partitions: number): void {
   const byMember = new Map(builder.candidates.map((each) => [each.member, each]))

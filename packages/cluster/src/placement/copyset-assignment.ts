@@ -66,27 +66,29 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
 }
 
 /**
- * Rounds each copyset's ideal number of partitions up or down. It prefers the number that the copyset already has,
- * because any other moves a partition, unless a member would then have too many or too few replicas.
+ * Rounds each copyset's ideal number of partitions up or down. A copyset keeps its current number where possible,
+ * because changing it moves a partition. The number changes if a member would otherwise have too many or too few
+ * replicas.
  */
 function roundSizes(bins: readonly Bin[], shares: Shares, partitions: number): void {
   const loads = new Map<MemberNumber, number>()
   const outside = (replica: MemberNumber): number => outsideBounds(loads.get(replica) ?? 0, shares.get(replica)!)
   /**
-   * Cost of a member's replica count. A count outside the allowed bounds costs more than moving the partitions that
-   * correct it. Within the bounds, the deviation from the member's fair count breaks ties.
+   * Returns the penalty for a member's number of replicas. Outside the allowed range, the penalty exceeds the cost of
+   * moving partitions to correct the number. Within the range, a small penalty for deviating from the member's fair
+   * number only breaks ties.
    */
   const penalty = (replica: MemberNumber): number => {
     const deviation = (loads.get(replica) ?? 0) - shares.get(replica)!
     return 3 * outside(replica) + (deviation * deviation) / 256
   }
   /**
-   * Changes the copyset's number of partitions by `by`. Returns how much that changes the cost, which counts partitions
-   * that must move and penalizes uneven replica counts.
+   * Changes the copyset's number of partitions by `by`, and returns the resulting change in the placement's cost. That
+   * cost is the number of partitions that must move, plus a penalty for members with uneven replica counts.
    */
   const resize = (bin: Bin, by: number): number => {
-    // A copyset that has more partitions than its rounded-up ideal number loses some however it is rounded, so the cost
-    // ignores the partitions that it has now.
+    // If the copyset now has more partitions than even its ideal number rounded up, some must move away whichever way
+    // that number is rounded. Its current partitions are then left out of the cost.
     const present = bin.present < bin.exact + 1 ? bin.present : 0
     let cost = Math.min(bin.size, present) - Math.min(bin.size + by, present)
     bin.size += by
@@ -138,10 +140,12 @@ function put(item: Item, bin: Bin): true {
 }
 
 /**
- * Assigns partitions (items) to copysets (bins) by maximum-weight matching (the Hungarian method). The weight is the
- * number of replicas that stay in place, and an item may enter a bin if their two prices (dual variables) add up to
- * that weight. Weights are integers up to `replicaCount`, so `replicaCount` phases suffice. Items that would keep no
- * replica remain unassigned.
+ * Assigns partitions (items) to copysets (bins) so that as many replicas as possible stay in place. Partitions that
+ * would keep no replica remain unassigned.
+ *
+ * This is maximum-weight matching by the Hungarian method, where a pairing's weight is the number of replicas that it
+ * keeps. `price` is the dual variable: an item may enter a bin if their prices add up to that weight. Weights are
+ * integers up to `replicaCount`, so `replicaCount` phases suffice.
  */
 function match(items: readonly Item[], replicaCount: number): void {
   const visited = new Set<Bin>()
@@ -158,8 +162,8 @@ function match(items: readonly Item[], replicaCount: number): void {
           return put(item, bin)
         }
         if (--left === 0) break
-        // This partition could not make room, so move it to the end of its copyset's list. The next search then tries
-        // other partitions first.
+        // The partition `other` could not be moved to another copyset. Put it at the end of this copyset's list, so
+        // that the next search tries other partitions first.
         put(other, bin)
       }
     }

@@ -51,9 +51,10 @@ export interface PlacementHistory extends Placement {
 }
 
 /**
- * Computes the placement after a change of members or of the replication factor `n`. Partitions get the ideal copysets
- * of the copyset ring if that moves no more replicas than `movementBound` allows. Otherwise only some partitions do,
- * and later changes converge on the ideal. The host, zone and load limits hold in either case.
+ * Computes the placement after a change of members or of the replication factor `n`. Ideally, each partition's replicas
+ * are neighbours on the copyset ring (the cyclic order of members). If reaching that ideal would move more replicas
+ * than `movementBound` allows, only some partitions move, and later changes converge on it. The host, zone and load
+ * limits hold in either case.
  */
 export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
@@ -99,8 +100,9 @@ function nextTarget(
   }
   const { kept, ideal, allowed } = plan(target)
   if (movesBetween(target, ideal) <= allowed) return ideal
-  // Earlier replica moves may still be in flight, as when all nodes of a machine join in turn. In that case, also plan
-  // those moves and this change together, starting from where the replicas actually are.
+  // Replica moves of earlier changes may still be in flight, as when all nodes of a machine join in turn. In that case,
+  // make a second plan that covers those changes and this one together. It starts from where the replicas actually are
+  // (`held`).
   const combined = allowed > 0 && movesBetween(held, target) > 0 ? plan(held) : undefined
   const fitsCombined = (claim: Claim): boolean =>
     combined === undefined || movesBetween(held, claim) <= combined.allowed
@@ -121,10 +123,11 @@ const movesBetween = (from: Claim, to: Claim): number =>
   to.reduce((sum, replicas, partition) => sum + gained(from[partition]!, replicas).length, 0)
 
 /**
- * Returns the partitions that can switch to their `ideal` replicas within a budget of `allowed` replica moves. The
- * budget must also cover the estimated moves that even out the members' replica counts afterwards. Switches that
- * improve that balance come first. Among these, copysets with the fewest partitions come first, so that those copysets
- * disappear.
+ * Chooses the partitions to move to their `ideal` replicas, within a budget of `allowed` replica moves. The budget must
+ * also cover the estimated moves that even out the members' replica counts afterwards.
+ *
+ * Partitions whose move evens out those counts are chosen first. Among these, partitions of the least used copysets
+ * come first, so that those copysets disappear.
  */
 function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumber, number>, allowed: number): number[] {
   const loads = loadsOf(from)
@@ -161,8 +164,8 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
         gaps -= filled
         open.delete(partition)
         steps.push(partition)
-        // Switching this partition has worsened the load balance. End this sweep after a few switches, so that the next
-        // sweep can look for switches that restore the balance.
+        // Moving this partition has made the members' replica counts less even. Leave the loop after a few such moves,
+        // so that the next iteration of the outer loop can look for moves that restore the balance.
         if (harm > 0 && steps.length - stepsBefore >= allowed / 16) break
       } else {
         add(next, -1)

@@ -19,10 +19,11 @@ export interface Copyset {
 const epsilon = 1e-9
 
 /**
- * Divides the members into tracks: groups that hold the same whole number of replicas of every partition. A host or
- * zone is a track if fair placement gives it such a whole number, as it does for each of three zones with three
- * replicas. All remaining members form one more track, which is the only track in a cluster without zones that has more
- * equal machines than replicas.
+ * Divides the members into tracks. A track is a group of members that together hold a fixed whole number of replicas of
+ * every partition. For example, with three zones and three replicas, each zone is a track.
+ *
+ * Each host or zone whose fair number of replicas per partition is whole becomes a track. All remaining members form
+ * one more track, which is the only track in a cluster of four or more equal machines.
  */
 export function tracksOf(members: readonly PlacementMember[], n: number): Track[] {
   const shares = fairShares(members, 1, n)
@@ -39,8 +40,8 @@ export function tracksOf(members: readonly PlacementMember[], n: number): Track[
 }
 
 /**
- * Spaces the members of one `Track` (such as a zone that holds one replica of every partition) evenly around a circle
- * of length 1, as near as possible to their positions in `copysetRing`. Returns their order and the position of the
+ * Spaces a group of members, such as one zone, evenly around a circle of length 1. They stay as near as possible to
+ * their positions in `copysetRing`, the cyclic order of all members. Returns the group's order and the position of its
  * first member.
  */
 function spaced(
@@ -72,14 +73,16 @@ export function interleaved(copysetRing: readonly PlacementMember[], tracks: rea
 }
 
 /**
- * Returns the copysets in ring order, at most one per member. The copyset at each point of the ring takes the `width`
- * nearest members from each `Track` (a group, such as a zone, that holds `width` replicas of every partition).
- * `copysetRing` must be a result of `interleaved`.
+ * Returns the copysets in ring order, at most one per member. `copysetRing` must be a result of `interleaved`.
+ *
+ * Each of the `tracks` is a group of members, such as a zone, that holds `width` replicas of every partition. The
+ * copyset at a point of the ring consists of the `width` nearest members from each group.
  */
 export function copysetsOf(copysetRing: readonly PlacementMember[], tracks: readonly Track[]): Copyset[] {
   const replicaCount = tracks.reduce((sum, { width }) => sum + width, 0)
-  // If all members have the same fair share, any `replicaCount` consecutive members include the right number from each
-  // `Track` (such as a zone), so the ring can be treated as one track.
+  // Each track (a group of members, such as a zone) must supply `width` replicas to every copyset. If all members have
+  // the same fair load, any `replicaCount` consecutive members meet that rule, so the whole ring can be treated as one
+  // track.
   const areEqual = tracks.every(({ members, width }) => members.size * replicaCount === copysetRing.length * width)
   const trackLayouts = (areEqual ? [{ members: new Set(copysetRing), width: replicaCount }] : tracks).map((track) => {
     const { order, start } = spaced(copysetRing, track)

@@ -12,8 +12,9 @@ import type { PlacementMember } from './ring.js'
 type CopysetRing = readonly PlacementMember[]
 
 /**
- * Work limit for finding a new member's ring position if the ring has several `Track`s, such as three zones. Work is
- * measured as the positions tried times the ring size.
+ * Limits the search for a new member's position on the copyset ring: the positions tried, times the ring size, are at
+ * most about this number. It applies if the replicas are divided among several groups of members (`Track`), such as
+ * three zones.
  */
 const searchMax = 8000
 
@@ -33,9 +34,9 @@ const roundRobin = (groups: readonly CopysetRing[]): CopysetRing =>
     .map(({ member }) => member)
 
 /**
- * Inserts a member into the copyset ring at the position that violates the per-host and per-zone limits least. If the
- * ring has several `Track`s (such as three zones), it also prefers positions whose copysets differ least from the
- * existing placement (`claim`).
+ * Inserts a member into the copyset ring (the cyclic order of members), at the position that least violates the
+ * per-host and per-zone replica limits. If the replicas are divided among several groups of members (`tracks`), such as
+ * three zones, it also prefers positions whose copysets differ least from the existing placement (`claim`).
  */
 export function withNewMember(
   copysetRing: CopysetRing,
@@ -53,9 +54,9 @@ export function withNewMember(
     return countConflicts(order, width, spread, at, width) - before
   })
   if (tracks.length > 1) {
-    // Within the new member's `Track` (such as its zone), place it as far as possible from other nodes of its host.
-    // Spacing a host's new nodes evenly shifts that track's members least against the other tracks, so fewer copysets
-    // change.
+    // Within its own group of members (such as its zone), place the new member as far as possible from other nodes of
+    // its host. If a host's new nodes are evenly spaced, the group's members shift least relative to the other groups
+    // on the ring, so fewer copysets change.
     choices = cheapest(
       choices,
       (choice) =>
@@ -103,8 +104,8 @@ function distanceToSameHost(copysetRing: CopysetRing, member: PlacementMember): 
 }
 
 /**
- * Counts the replicas that exceed the host or zone limit in `count` consecutive windows of `width` members. The first
- * window ends at index `from`.
+ * Treats each run of `width` adjacent members on the ring as a copyset, and counts the replicas that exceed the
+ * per-host or per-zone limit. Checks `count` consecutive runs, of which the first ends at index `from`.
  */
 function countConflicts(
   order: CopysetRing,

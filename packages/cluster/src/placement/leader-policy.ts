@@ -48,8 +48,8 @@ export function balanceLeaders(
 }
 
 /**
- * The partitions whose leadership `from` can transfer to `to`. Searching these pairs is much faster than searching all
- * partitions.
+ * The partitions whose leadership the member `from` can transfer to the member `to`. Partitions are grouped like this
+ * because searching pairs of members is much faster than searching all partitions.
  */
 interface TransferPath {
   readonly from: MemberNumber

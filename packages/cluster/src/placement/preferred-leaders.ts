@@ -24,8 +24,8 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
   )
   const distance = (a: MemberNumber, b: MemberNumber): number => {
     const ahead = ((positions.get(b) ?? 0) - (positions.get(a) ?? 0) + positions.size) % positions.size
-    // Adding 1/32 makes one direction around the ring slightly longer. A copyset of even size has two middle replicas,
-    // and this consistently makes one of them the more central.
+    // A copyset with an even number of replicas has two equally central ones. Adding 1/32 breaks that tie consistently,
+    // by making one direction around the ring slightly longer.
     return Math.min(ahead, positions.size - ahead + 1 / 32)
   }
   const count = (member: MemberNumber): number => counts.get(member)!
@@ -47,9 +47,9 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
   }
   const open = new Set(counts.keys())
   /**
-   * Shifts one leadership along the shortest chain of transfers from `start` to a member that leads at least two fewer
-   * partitions. If there is no such chain, all members that the search reached are removed from the set `open`, and are
-   * not tried again.
+   * Makes the member `start` lead one partition fewer. It finds the shortest chain of leadership transfers that ends at
+   * a member that leads at least two fewer partitions than `start`. If there is no such chain, balancing skips all
+   * members that the search reached from then on (they leave `open`).
    */
   const shiftLeadership = (start: MemberNumber): void => {
     const via = new Map<MemberNumber, { from: MemberNumber; byLeader: PartitionsByLeader } | undefined>([

@@ -10,8 +10,8 @@ import { hostOf, spreadLimitsOf } from './quota-policy.js'
 export type PlacementFailure = 'machines' | 'zones'
 
 /**
- * Maximum number of members that take over a removed member's replicas within one copyset. More recipients would even
- * out the load, but each is one more peer for the surviving replicas.
+ * Maximum number of members that take over a removed member's replicas within one copyset. More members would even out
+ * the load, but the copyset's surviving replicas would then have to replicate with more peers.
  */
 const recipientsPerCopyset = 4
 
@@ -57,9 +57,13 @@ export function targetWithout(
 }
 
 /**
- * Returns the draft placement from which `retarget` starts when drained or long-dead members return. Each partition
- * lists first the desired replicas that have all its data, then the `returning` members that still hold it, and last
- * the replicas that are still copying it. Cutting a list to the replication factor thus abandons unnecessary copying.
+ * Returns a draft placement for the return of drained or long-dead members, which `retarget` then completes. Each
+ * partition lists its replicas in this order:
+ * - the desired replicas that have all its data
+ * - the `returning` members that still hold it
+ * - the replicas that are still copying it
+ *
+ * Truncating a list to the replication factor thus abandons unnecessary copying.
  */
 export function targetWithHeld(topology: Topology, returning: readonly MemberNumber[]): Claim {
   return topology.target.map((wanted, partition) => {

@@ -71,9 +71,9 @@ export function membersFrom(ring: Ring, point: number): PlacementMember[] {
 }
 
 /**
- * Sorts each partition's replicas as `membersFrom` would, without building the ring. With more than three replicas, the
- * list starts with replicas in different zones and hosts, because a bucket with a lower replication factor uses only
- * the first ones.
+ * Sorts each partition's replicas by their order on the hash ring, without building the ring. With more than three
+ * replicas, those in different zones and hosts are moved to the front, because a bucket with a lower replication factor
+ * uses only the first replicas of the list.
  */
 export function inRingOrder(members: readonly PlacementMember[], claim: Claim): Claim {
   const tokens = new Map(

@@ -41,9 +41,11 @@ export function leadersWithout(
 }
 
 /**
- * Returns how many partitions the busiest surviving node leads during an outage, as a multiple of the average before
- * it. In the assumed outage, machines that are adjacent on the copyset ring fail, as many as the replication factor
- * tolerates. Assumes equal machines and no zones. With fewer machines than replicas, the result is 1.
+ * Returns how many partitions the busiest surviving node leads during an outage, as a multiple of the average per node
+ * before the outage.
+ *
+ * As many machines fail as the replication factor tolerates, and they are adjacent on the copyset ring. Assumes equal
+ * machines and no zones. With fewer machines than replicas, the result is 1.
  */
 export function takeoverFactor(
   machines: number,

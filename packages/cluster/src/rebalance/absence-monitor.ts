@@ -12,14 +12,14 @@ const proposalTimeoutMs = 5000
  * absent member immediately, and proposes removing the member from the cluster after `awayMaxMs`
  * (docs/cluster/repair.md).
  *
- * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that holds a partition's only replica, and
- * the timer restarts during maintenance.
+ * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that holds a partition's only replica. If a
+ * member is in a maintenance window, `awayMaxMs` counts from the end of that window.
  */
 export class AbsenceMonitor {
   wakeAtMs = 0
   /**
-   * The absent members that block tombstone collection, each with the monotonic time at which its removal timer
-   * started.
+   * The absent members, which block tombstone collection, each with the monotonic time from which its absence counts. A
+   * member that is absent for `awayMaxMs` is removed from the cluster.
    */
   readonly sinceMs = new Map<MemberNumber, number>()
   readonly #deps: MultiMasterDeps
@@ -36,8 +36,8 @@ export class AbsenceMonitor {
     const { members, buckets } = routes.topology
     const present = members.filter(({ state }) => state !== 'removed')
     const away = present.filter(({ number }) => buckets.length > 0 && !isAlive(this.#deps, number))
-    // If this node is isolated or was suspended, the other members only seem absent, so that time must not count
-    // towards their removal.
+    // If this node is isolated or was suspended, the other members only seem absent. Their absence is then timed from
+    // zero again, so that they are not wrongly removed from the cluster.
     const canTrustVerdicts = 2 * away.length < present.length && nowMs - this.wakeAtMs < 60 * checkEveryMs
     this.wakeAtMs = nowMs + checkEveryMs
     for (const member of this.sinceMs.keys())
@@ -48,7 +48,7 @@ export class AbsenceMonitor {
       if (isNew || !canTrustVerdicts || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
       const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (!isOverdue || propose === undefined || this.#isProposing) continue
-      // Only an operator may remove a member that holds a partition's only replica.
+      // Never remove a member automatically if it holds a partition's only replica. Only an operator may do that.
       if (heldOnlyBy(routes.topology, member).length === 0) this.#remove(member, propose, now)
     }
   }

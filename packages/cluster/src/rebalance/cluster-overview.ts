@@ -157,8 +157,8 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
   }
   // Failover needs a majority of the topology's voters, because they appoint the new leaders.
   if (etcd === undefined) need(voters, majorityOf(voters))
-  // Check the quorums of all listed configurations, not only the latest, because a replica change may be rolled back
-  // until it is committed (`settled`).
+  // Check the quorums of every configuration that the topology keeps for a partition, not only the latest. A replica
+  // change may be rolled back until it is committed (`settled`).
   for (const { owners } of rows.flat()) need(owners, majorityOf(owners))
   // While the replication factor is being lowered, the surplus replicas may be removed at any moment, so the remaining
   // replicas need a majority by themselves.

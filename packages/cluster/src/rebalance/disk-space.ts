@@ -40,7 +40,8 @@ export function membersWithoutSpace(
   const added = new Map<string, number>()
   for (const { number, state, dataBytes, diskName } of nodes) {
     if (!gains.has(number)) continue
-    // Subtract a returning member's old data, which is either reused instead of being copied, or deleted.
+    // A member that returns after a long outage (state `out`) still has its old data. Subtract that data, because the
+    // member will either reuse it instead of receiving a copy, or delete it.
     const more = (gains.get(number)! * bytes) / Math.max(1, partitions) - (state === 'out' ? dataBytes : 0)
     added.set(diskName, (added.get(diskName) ?? 0) + more)
   }

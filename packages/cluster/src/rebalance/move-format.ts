@@ -9,8 +9,8 @@ import { messageTypeBase } from '../wire/message-type.js'
 export const moveType = { ready: messageTypeBase.rebalance } as const
 
 /**
- * Reports to the move driver (the member that proposes the steps) that the sender is ready for the next step of these
- * moves.
+ * Reports that the sender is ready for the next phase of these replica moves. It goes to the member that coordinates
+ * the moves.
  */
 export interface ReadyMessage {
   readonly from: MemberNumber
@@ -20,7 +20,10 @@ export interface ReadyMessage {
 
 export interface ReadyMove {
   readonly partition: number
-  /** Identifies the step of the move that the sender has completed: the topology epoch in which that step began. */
+  /**
+   * The topology epoch in which the replica move's current phase began. It identifies the phase whose work the sender
+   * has completed.
+   */
   readonly replicaEpoch: number
 }
 

@@ -6,27 +6,27 @@ import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
 import { isPlaced } from '../port/topology.js'
 
-/** What the member that proposes the steps of replica moves knows locally, in addition to the topology. */
+/** What the member that coordinates replica moves knows locally, in addition to the topology. */
 export interface MoveView {
   readonly isAlive: (member: MemberNumber) => boolean
-  /** The members that are ready for the next step of this partition's move. */
+  /** Returns the members that are ready for the next phase of this partition's replica move. */
   readonly ready: (partition: number) => ReadonlySet<MemberNumber>
 }
 
 /**
- * Chooses the next step of the multi-master moves. A step applies to all partitions that are ready for it, so that they
- * share one epoch. Returns `undefined` if there is nothing to do, or nothing is ready.
+ * Chooses the next topology change for the replica moves of multi-master partitions. One change covers all partitions
+ * that are ready for it, so that they share one epoch. Returns `undefined` if there is nothing to do, or nothing is
+ * ready.
  *
- * - `abort`: the partition's target has changed.
- * - `finish` removes the old replicas, once all old and new replicas have the topology in which reads go to the new
- *   ones. Otherwise old replicas could still serve a read by themselves, and miss writes that only the new replicas
- *   have.
+ * - `start` begins moves while fewer than `movesMax` are in flight. Moves whose replicas are all alive are further
+ *   limited to `movesMax / intervalFactor` (see `PlannedPace`). Partitions with the fewest live replicas start first.
  * - `advance` directs reads to the new replicas, once each has fetched all records from the old replicas.
- * - `start`: fewer than `movesMax` moves are in flight. Moves whose replicas are all alive are further limited to
- *   `movesMax / intervalFactor` (see `PlannedPace`). Partitions with the fewest live replicas start first.
+ * - `finish` removes the old replicas, once all old and new replicas know of the `advance`. Otherwise old replicas
+ *   could still serve a read by themselves, and miss writes that only the new replicas have.
+ * - `abort` cancels a move if the partition's desired replicas have changed.
  *
  * Every replica must be ready, except an old replica that is leaving and considered dead. Writes that only such a
- * replica had are lost. For a replica that is marked out, see `awaitsOutReplica`.
+ * replica had are lost. For a dead replica that is being replaced automatically, see `awaitsOutReplica`.
  */
 export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
@@ -76,26 +76,27 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
 }
 
 /**
- * Whether a replica move must wait for a dead replica that the cluster has automatically decided to replace (state
- * `out`). No operator has confirmed its loss, so it may still be running behind a network partition. The move therefore
- * waits if the unreachable replicas form a quorum of any bucket: they could hold the only copy of a write, or keep
- * serving reads.
+ * Whether a replica move must wait for a dead replica that the cluster is replacing automatically (state `out`). No
+ * operator has confirmed that the replica is lost, so it may still be running behind a network partition.
+ *
+ * The move waits if the unreachable replicas form a quorum of any bucket. They could then hold the only copy of a
+ * write, or keep serving reads.
  */
 export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
   return topology.buckets.some((bucket) => {
     const { n, r, w, change } = bucket
     const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
-    // The unreachable replicas may not know that the bucket's quorums are being changed, and may still use the old
-    // ones.
+    // While the bucket's quorum sizes are being changed, the unreachable replicas may not know of the change, and may
+    // still use the old sizes.
     const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
     return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)
   })
 }
 
 /**
- * Returns the move driver, the member that proposes the steps of moves: the first live member, preferably in state
- * `up`. Two simultaneous drivers are harmless.
+ * Returns the member that coordinates replica moves, by proposing their topology changes. It is the first live member,
+ * preferably in state `up`. It is harmless if two members do so simultaneously.
  */
 export function driverOf({ members }: Topology, isAlive: MoveView['isAlive']): MemberNumber | undefined {
   const living = members.filter(({ number, state }) => state !== 'removed' && isAlive(number))

@@ -29,8 +29,8 @@ interface WorldOptions {
 }
 
 /**
- * A model cluster whose members follow the policy. Nodes take over, catch up and restart as `StrongNode` does, but
- * without exchanging messages.
+ * A model cluster whose members propose the changes that `nextConfigSteps` returns. Nodes become leaders, catch up and
+ * restart as `StrongNode` does, but without exchanging messages.
  */
 class World {
   topology: Topology
@@ -461,7 +461,7 @@ test('planned steps are limited, and hand-overs before a stop have a limit of th
   expect([0, 3, 100].map((plannedMax) => steps(false, plannedMax))).toEqual([0, 3, 10])
   expect(steps(true, 3)).toBe(16)
   expect(steps(true, 3, 5)).toBe(5)
-  // Leadership transfers in flight count against the limit too.
+  // A leadership transfer that is already in flight also counts against the limit of 5 transfers.
   rows[0]!.push({ term: 2, leader: 2, owners: [1, 2, 3], settled: false })
   expect(steps(true, 3, 5)).toBe(4)
 })

@@ -36,8 +36,8 @@ export interface ConfigPolicyView extends LivenessView {
   /** Whether this member, as leader, has committed the first entry of the given term. */
   readonly isSettled: (partition: number, term: number) => boolean
   /**
-   * If this member cannot lead in the given term because another replica has records that it lacks, returns that
-   * replica, which must lead instead.
+   * Returns the replica that must lead the partition instead of this member, because it has records that this member is
+   * missing. Returns `undefined` if this member has found no such replica in the given term.
    */
   readonly betterLeader: (partition: number, term: number) => MemberNumber | undefined
   /**
@@ -53,8 +53,8 @@ export interface ConfigPolicyView extends LivenessView {
   /** Whether the given member has all or nearly all entries of the partition. */
   readonly isCaughtUp: (partition: number, member: MemberNumber) => boolean
   /**
-   * Whether the member's disk rejects writes, or the member is about to shut down. This node does not know that for
-   * every member.
+   * Whether the member's disk rejects writes, or the member is about to shut down. For some members this node has no
+   * such information.
    */
   readonly refuses: (member: MemberNumber) => boolean
 }
@@ -65,13 +65,13 @@ export interface ConfigPolicyView extends LivenessView {
  * - Failover: a partition whose leader is dead gets a new leader. All members would choose the same successor, and they
  *   propose it at staggered times.
  * - A leader that is shutting down, or whose disk rejects writes, proposes its own successor. Among partitions that are
- *   still available, at most `leaderTransfersMax` such transfers are unsettled at a time.
- * - An unfit leader proposes a fit replica, if one can take over.
- * - The partition's leader proposes all other changes: settling a configuration after leader recovery, yielding to a
- *   replica that must lead, and the planned changes.
+ *   still available, at most `leaderTransfersMax` such transfers are in flight at a time.
+ * - A leader that fails its health checks proposes a healthy replica, if one can take over.
+ * - The partition's leader proposes all other changes: marking a configuration as committed after leader recovery,
+ *   yielding to a replica that has records which the leader is missing, and rebalancing.
  *
- * Planned changes add or remove one replica on the way to the `target`, or balance leadership. There are at most
- * `plannedMax` of them, of which at most `plannedTransfersMax` change the leader.
+ * A rebalancing change adds or removes one replica on the way to the desired replicas (`target`), or balances
+ * leadership. There are at most `plannedMax` such changes, of which at most `plannedTransfersMax` change the leader.
  */
 export function nextConfigSteps(
   topology: Topology,
@@ -96,9 +96,9 @@ export function nextConfigSteps(
 }
 
 /**
- * Whether a change to a partition's configuration may be delayed, to batch it with later ones into one topology change.
- * It may if no client waits for it: the change reconfigures a partition that is still available, or marks such a
- * reconfiguration as committed.
+ * Whether a change to a partition's configuration may be delayed, so that it can be batched with later changes. That is
+ * allowed if no client is waiting for the change, because the partition is still available under its previous
+ * configuration.
  */
 export function canWait({ rows }: Topology, view: ConfigPolicyView, step: ConfigStep): boolean {
   const known = rows[step.partition]
@@ -270,9 +270,9 @@ function fittest(view: ConfigPolicyView, members: readonly MemberNumber[]): read
 }
 
 /**
- * Narrows the candidates for a partition's next leader, after this member has restarted while still being its leader.
- * If this member is still preloading its SSTables, returns the candidates that have finished preloading. Otherwise, or
- * if there are none, returns all candidates.
+ * Narrows the candidates for a partition's next leader, after this member has restarted while it was the leader. While
+ * this member is still preloading its SSTables, candidates that have finished preloading are preferred. In all other
+ * cases, returns all candidates.
  */
 function warmerThanSelf(
   { self, fitness }: ConfigPolicyView,
@@ -284,7 +284,8 @@ function warmerThanSelf(
 
 /**
  * Returns the leadership transfers that this member proposes when it fails its health checks. It transfers a partition
- * only if a healthier replica exists, and a majority of the replicas can store their promises to that new leader.
+ * only if a healthier replica exists, and if a majority of the replicas can write to disk, which they must do to accept
+ * a new leader.
  */
 function unfitLeaderSteps(
   layout: PartitionLayout,
@@ -317,9 +318,11 @@ function unfitLeaderSteps(
 }
 
 /**
- * Returns a valid next replica set that has a live majority and includes `needed`, or `undefined` if there is none. It
- * tries, in order: the current replicas, the replicas of an earlier configuration that the topology still lists, and
- * the current replicas minus one dead replica. The last option helps if exactly half of the replicas are alive.
+ * Returns a valid replica set for the partition's next configuration, or `undefined` if there is none. The set must
+ * have a live majority, and include the member `needed`. It tries, in order:
+ * - the current replicas
+ * - the replicas of each earlier configuration that the topology still keeps
+ * - the current replicas minus a dead one, which helps if exactly half of them are alive
  */
 function viableReplicas(
   configs: PartitionConfigs,
@@ -337,7 +340,7 @@ function viableReplicas(
   )
 }
 
-// Steps for the partitions that this member leads: committing configurations, and adding or removing replicas
+// Changes to the partitions that this member leads: committing configurations, and adding or removing replicas
 
 function settleSteps(
   { lastConfigs, ledPartitions }: PartitionLayout,
@@ -442,8 +445,8 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
   const preferred = preferences.get(target)!.leaders
   const leads = (member: MemberNumber): boolean => Boolean(ledPartitions.get(member)?.length)
   if (!preferred.every(leads)) {
-    // First transfer partitions to the members that lead none. If no such transfer is possible, balance among the other
-    // members only, because a member that leads nothing may be unable to lead for a long time.
+    // First transfer partitions to the members that lead none. If that is impossible, balance only among the members
+    // that lead some. A member that leads none may stay unable to lead for a long time, and must not hold up balancing.
     const first = balanceByCount(layout, view, preferred).filter(({ leader }) => !leads(leader))
     return first.length > 0 ? first : balanceByCount(layout, view, preferred, leads)
   }
@@ -454,9 +457,9 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
       return false
     return isAlive(view, to) && mayBalanceTo(view, view.self, to) && view.isCaughtUp(partition, to)
   }
-  // If this member is any partition's preferred leader, it keeps leading at least one partition. If it led none, all
-  // members would ignore the preferred leaders and use `balanceByCount`. That is desirable only while this member is
-  // warming up after a restart, so it may then give up all partitions.
+  // A preferred leader keeps leading at least one partition. If it led none, all members would stop using the preferred
+  // leaders, and would only even out the partition counts (`balanceByCount`). That is wanted only while this member is
+  // warming up after a restart, so only then may it give up all its partitions.
   const keepsOne = preferred.includes(view.self) && view.fitness?.isWarming(view.self) !== true
   return own
     .filter(isDue)
@@ -465,9 +468,9 @@ function balanceSteps(layout: PartitionLayout, view: ConfigPolicyView): ConfigSt
 }
 
 /**
- * Balances by the number of partitions that each member leads. It waits until all leaders have finished leader
- * recovery, so that the counts are stable. All members plan the same transfers, and each proposes those of the
- * partitions that it leads.
+ * Returns leadership transfers that even out the number of partitions that each member leads. It waits until all
+ * leaders have finished leader recovery, so that these numbers are stable. All members plan the same transfers, and
+ * each proposes only the transfers of its own partitions.
  */
 function balanceByCount(
   { lastConfigs, wanted, ledPartitions }: PartitionLayout,
@@ -486,7 +489,8 @@ function balanceByCount(
   if (lastConfigs.some((config) => !config.settled && hasMajority(view, config.owners))) return []
   const candidates = lastConfigs.map((config, partition) => {
     const living = wanted[partition]!.filter((member) => isAlive(view, member))
-    // Skip partitions with learners, because a new leader would have to restart their snapshots.
+    // Do not transfer a partition that has learners, because a new leader would have to send them their snapshots from
+    // the start.
     const hasLearners = living.some((member) => !config.owners.includes(member))
     return isAvailable(view, config) && !hasLearners
       ? config.owners.filter(

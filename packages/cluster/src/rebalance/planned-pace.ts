@@ -20,14 +20,14 @@ const [busyCommands, busyFractionMin] = [200, 1 / 40]
  */
 const peakSeconds = 60
 /**
- * Determines the speed at which rebalancing starts, as a multiple of the base copy rate. A busy node allows rebalancing
- * only a fraction of `moveLatencyMs` (see `busyCommands`). The initial speed is that fraction times this factor, but at
- * most 1.
+ * Rebalancing starts more slowly on a busy node. Such a node lets rebalancing add only a fraction of `moveLatencyMs` to
+ * its latency (see `busyCommands`). The initial speed, as a multiple of the base copy rate, is that fraction times this
+ * factor, but at most 1.
  */
 const startFactor = 4
 /**
- * A pause in rebalancing that is shorter than this, such as between two batches of changes, still counts as
- * rebalancing. Heartbeats in such a pause therefore do not raise the estimate of the latency without rebalancing.
+ * Rebalancing still counts as running during a pause shorter than this, such as between two batches of changes. Slow
+ * heartbeats in such a pause therefore do not raise the estimated round-trip time of an idle cluster.
  */
 const gapSecondsMax = 3
 /** The rebalancing speed is adjusted at most this often. */
@@ -50,13 +50,13 @@ const [slowest, fastest] = [0.5, 2]
  */
 const [idleWeight, movingWeight] = [0.2, 0.015]
 /**
- * Maximum number of replica changes that a leader proposes in one batch while it serves client traffic. The limit is
- * lower while rebalancing is throttled below the base copy rate.
+ * Maximum number of replica additions and removals that a leader proposes in one topology change while it serves
+ * clients. The limit is lower while rebalancing is throttled below the base copy rate.
  */
 const stepsMax = 128
 /**
- * Number of replica changes that one leadership transfer counts as against the batch limit. A transfer weighs more,
- * because it pauses its partition until all transfers of the batch are done.
+ * In the size limit for a batch of rebalancing changes, one leadership transfer counts as this many replica changes. A
+ * transfer counts for more because it pauses its partition until all transfers of the batch are done.
  */
 const stepsPerLeaderTransfer = 4
 /** Maximum number of partitions for which a leader starts sending snapshots at once, while it serves client traffic. */
@@ -64,7 +64,8 @@ const learnersMax = 48
 
 export interface PaceConfig {
   /**
-   * The base rate for copying partitions. A record's bytes count when it is read, and each time it is sent or removed.
+   * The base rate for copying partitions, in bytes per second. A record is charged against this rate when it is read,
+   * and again each time it is sent or removed.
    */
   readonly passBytesPerSecond: number
   /** Whether copying may exceed the base rate. If not, the base rate is a limit. */
@@ -94,11 +95,12 @@ export interface Activity {
 export type Urgency = 'planned' | 'lacking' | 'recopy'
 
 /**
- * Throttles rebalancing by latency feedback. The pace (`share`) is a multiple of the base rate, and controls how fast
- * this node copies partitions and changes their configurations. `TopologyReconciler` owns it and calls `update`.
+ * Throttles rebalancing by latency feedback. It computes a speed (`share`) as a multiple of the base copy rate. That
+ * speed controls how fast this node copies partitions and changes their configurations. `TopologyReconciler` owns it
+ * and calls `update`.
  *
  * Heartbeats queue for the same event loop, sockets and CPUs as commands do, so their round-trip time stands in for
- * client latency. The pace rises while the round trip exceeds its baseline by less than the latency target, and falls
+ * client latency. The speed rises while rebalancing adds less than the latency target to that time, and falls
  * otherwise. See docs/cluster/strong.md.
  */
 export class PlannedPace {
@@ -145,8 +147,9 @@ export class PlannedPace {
   }
 
   /**
-   * Multiplier for the time between batches of rebalancing changes, always a power of two. When rebalancing speeds up,
-   * batches become more frequent rather than larger, because larger batches would delay clients.
+   * Returns the factor by which the time between batches of rebalancing changes is multiplied. It is always a power of
+   * two. To speed up, rebalancing makes batches more frequent rather than larger, because larger batches would delay
+   * clients.
    */
   get intervalFactor(): number {
     return this.share > 1 ? 1 / 2 : 2 ** Math.round(Math.log2(1 / this.share) / 2)
@@ -180,15 +183,15 @@ export class PlannedPace {
         ? this.#peakPerSecond * 0.5 ** (seconds / peakSeconds)
         : 0
     this.#peakPerSecond = Math.max(commandsPerSecond, faded)
-    // Allow rebalancing to add only a fraction of `moveLatencyMs` on a busy node, because any delay reduces the
-    // throughput of clients that wait for each reply.
+    // On a busy node, rebalancing may add only a fraction of `moveLatencyMs` to the latency. Clients that wait for each
+    // reply before sending their next command lose throughput with any added latency.
     const fraction = Math.max(busyFractionMin, Math.min(1, busyCommands / this.#peakPerSecond))
     const usedShare = (movedBytes - previous.movedBytes) / seconds / passBytesPerSecond
     if (roundTrips > previous.roundTrips) {
       const ms = (roundTripsMs - previous.roundTripsMs) / (roundTrips - previous.roundTrips)
       const factor = this.#factorFor(ms, fraction * moveLatencyMs, isMoving)
-      // Keep the allowed copy rate near the achieved one. If the CPU or the receiver is the bottleneck, the allowed
-      // rate would otherwise keep rising, and take long to come down when clients suffer.
+      // Keep the allowed copy rate near the achieved rate. If the CPU or the receiver is the bottleneck, the allowed
+      // rate would otherwise keep rising, and would take long to come down once client latency rises.
       if (isMoving) this.#allowed = Math.min(this.#allowed, Math.max(1, 1.5 * usedShare)) * factor
     }
     // While no partition moves, bring the allowed speed back to its starting value, but raise it only gradually.

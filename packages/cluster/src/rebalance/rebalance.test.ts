@@ -167,7 +167,8 @@ test('an owner before and after the move repairs a record that was damaged durin
   const { of, run, moveTo } = cluster()
   for (let i = 0; i < 20; i++) of.put(1, `key${i}`, 'old', { level: 'all' })
   moveTo([2, 3, 4])
-  // Members 3 and 4 fetch everything. Member 2 cannot reach member 1 yet.
+  // Members 3 and 4 fetch all of the partition's records. Member 2 cannot finish its fetch yet, because messages from
+  // member 1 do not reach it.
   of.link = (from, to) => !(from === 1 && to === 2)
   run(2000)
   damage(of, 2, 'key3')
@@ -379,7 +380,8 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
   moveTo([2, 3, 4])
   run(3000)
   expect([steps, records(of, 4)]).toEqual([['start'], 1])
-  // An unsynced write stands in for the next step's topology, which a complete node would store.
+  // A real node would store the new topology when the move enters its next phase. These test nodes do not, so simulate
+  // that with an unsynced write.
   of.stores[2]!.slow = true
   of.stores[2]!.putMeta('topology', text('next'))
   of.stores[4]!.slow = false

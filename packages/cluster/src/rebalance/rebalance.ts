@@ -12,15 +12,19 @@ import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-forma
 import { awaitsOutReplica, driverOf, hasMoves, lostMembersOf, nextMoveStep } from './move-policy.js'
 
 /**
- * Interval at which replicas report that they are ready for a move's next step, and the coordinating member checks
- * whether to propose that step.
+ * Interval at which replicas report that they are ready for the next phase of a replica move. The member that
+ * coordinates the moves checks these reports at the same interval.
  */
 const checkEveryMs = 200
-/** Timeout for proposing the next step of replica moves as a topology change. After it, the step is proposed again. */
+/**
+ * Timeout for proposing the topology change that takes replica moves to their next phase. After a timeout, the change
+ * is proposed again.
+ */
 const proposalTimeoutMs = 5000
 /**
- * Maximum pause between two topology proposals, which lets other members get their own changes through consensus. Half
- * of the pause is random, so that two members that both coordinate moves do not collide repeatedly.
+ * Maximum time that this node waits between two of its topology proposals. The wait lets other members get their own
+ * changes through consensus. Half of it is random, so that the proposals of two members that both coordinate replica
+ * moves do not collide repeatedly.
  */
 const pauseMaxMs = 600
 
@@ -33,8 +37,8 @@ export type Propose = (
 ) => void
 
 /**
- * This node's progress in the current phase of a partition's replica move. Its work is complete once the store's writes
- * up to `lsn` are durable. `lsn` is infinite while records are still being fetched.
+ * This node's progress in the current phase of a partition's replica move. The node has finished the phase once its
+ * store is durable up to `lsn`. `lsn` is Infinity while the node is still fetching the partition's records.
  */
 interface MoveProgress {
   readonly replicaEpoch: number
@@ -42,9 +46,10 @@ interface MoveProgress {
 }
 
 /**
- * Runs this node's side of multi-master partition moves (docs/cluster/placement.md). A new replica fetches all records
- * from the old replicas. Every replica reports to one member, the driver, when it is ready for the next step. The
- * driver proposes a step when all replicas are ready for it.
+ * Runs this node's side of moving multi-master partitions to new replicas (docs/cluster/placement.md). A new replica
+ * fetches all records from the old replicas. One member, the driver, coordinates the moves. Every replica reports to
+ * the driver when it has finished a phase of a move. Once all have, the driver proposes the topology change that begins
+ * the next phase.
  *
  * `MultiMasterNode` owns it. Only the topology records the progress of a move, so after any crash the nodes derive the
  * remaining work from the topology.
@@ -53,7 +58,10 @@ export class Rebalance implements ColdReceiver {
   wakeAtMs = 0
   /** Submits a topology change. If `undefined`, this node never proposes to start or advance a replica move. */
   propose: Propose | undefined
-  /** Returns `PlannedPace.intervalFactor`, the throttle by which the limit on concurrent moves is divided. */
+  /**
+   * Returns the factor by which throttling divides the limit on concurrent replica moves. See
+   * `PlannedPace.intervalFactor`.
+   */
   intervalFactor = (): number => 1
   /** Whether the member cannot store writes. Moves treat such a member as dead, because it would never become ready. */
   cannotStore = (_member: MemberNumber): boolean => false
@@ -62,8 +70,8 @@ export class Rebalance implements ColdReceiver {
   readonly #send: SendCold
   readonly #progress = new Map<number, MoveProgress>()
   /**
-   * For each moving partition, the members that have reported being ready for the next step. Used only while this node
-   * coordinates the moves.
+   * For each moving partition, the members that have reported being ready for the move's next phase. Used only while
+   * this node coordinates the replica moves.
    */
   readonly #readyReports = new Map<number, { replicaEpoch: number; members: Set<MemberNumber> }>()
   /** Whether any move is in flight or has yet to start. */
@@ -99,7 +107,8 @@ export class Rebalance implements ColdReceiver {
       this.#recordReady(self, ready)
       this.#drive(now)
     } else if (driver !== undefined && ready.length > 0) this.#sendReady(driver, ready)
-    // Every member keeps checking while there are moves, because it may have to take over coordinating them.
+    // Every member keeps this timer running while any replica is moving, because any member may have to take over as
+    // the coordinator of the moves.
     this.wakeAtMs = this.#hasMoves ? now.monotonicMs + checkEveryMs : Number.POSITIVE_INFINITY
   }
 
@@ -124,8 +133,8 @@ export class Rebalance implements ColdReceiver {
     const progress = this.#progress.get(partition)
     if (progress?.replicaEpoch === replicaEpoch) return progress.lsn <= store.durableTicket
     if (phase === 'readNew') {
-      // Reads already go to the new replicas, so this node only needs to have stored that topology durably. The store's
-      // current LSN covers that write.
+      // The current topology already directs reads to the new replicas. This node only has to wait until its stored
+      // copy of the topology is durable, which it is once the store is durable up to its current LSN.
       this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
@@ -164,8 +173,8 @@ export class Rebalance implements ColdReceiver {
       // it would block the moves of all buckets forever.
       if (old.length === 1 && this.#deps.peers.of(old[0]!) === undefined) continue
       if (sources.length === 0 && isDeleted(routes.topology, bucket)) continue
-      // Wait if the lost replicas could form a write quorum, because they may hold the only copies of an acknowledged
-      // write. That loss is accepted only if the write quorum is 1.
+      // Wait if the dead replicas that are leaving could form a write quorum, because they may hold the only copies of
+      // an acknowledged write. Only with a write quorum of 1 does the move continue and risk losing such a write.
       if (sources.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
       if (!to.slice(0, n).includes(self)) continue
       for (const member of sources)

@@ -46,8 +46,8 @@ const copied = (topology: Topology, count = topology.partitions): Topology => ({
 
 interface ReportOverrides {
   /**
-   * The time until `member` should be replaced or taken back, according to `reporter`. `undefined` if it reports
-   * nothing about that member.
+   * Returns the time until `member` should be replaced (if dead) or get its partitions back (if alive again), according
+   * to `reporter`. `undefined` if `reporter` reports nothing about that member.
    */
   wait?: (reporter: number, member: number) => number | undefined
   /** The used bytes of the member's 10,000-byte disk, on which a partition takes 10 bytes. */
@@ -228,7 +228,8 @@ test('the new owner is added before the dead one goes, so that no single owner c
 
 test('partitions with the fewest copies go first', () => {
   const joined = changed(five, { type: 'join', node: { id: hex(6), host: 'f', zone: '', address: '' }, life: hex(6) })
-  // Make node 1 lead all of its partitions, so that it leads some with and some without the dead node.
+  // Make node 1 the leader of every partition that it holds. It then leads some partitions that have a replica on the
+  // dead node 5, and some that do not.
   const configs = joined.rows.map(([config]) => [config!.owners.includes(1) ? { ...config!, leader: 1 } : config!])
   const out = decided({ ...joined, rows: configs }, [5])
   const lacking = heldBy(out, 5)

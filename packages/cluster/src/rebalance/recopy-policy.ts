@@ -47,8 +47,8 @@ export interface RecopyStatus {
   readonly member: MemberNumber
   readonly phase: 'waiting' | 'maintenance' | 'held' | 'copying' | 'copied' | 'returning'
   /**
-   * Milliseconds until the dead member's partitions are reassigned, or until the returned member gets its partitions
-   * back.
+   * For a dead member, the milliseconds until its partitions are reassigned. For a member that is alive again after
+   * that, the milliseconds until it gets partitions back.
    */
   readonly inMs?: number
   /** Why re-replication is on hold, in the phase `held`. */
@@ -56,8 +56,8 @@ export interface RecopyStatus {
   /** The node that holds up re-replication. Set if `brake` is `disk`, `no-report`, `new-owner-dead` or `damage`. */
   readonly brakeNode?: MemberNumber
   /**
-   * Once the member's partitions are reassigned, the number of them still to be re-replicated. `progress` is the
-   * fraction done, from 0 to 1.
+   * Number of the member's partitions that have yet to be copied to their new replicas. Set only once the partitions
+   * have been reassigned. `progress` is the fraction done, from 0 to 1.
    */
   readonly partitionsLeft?: number
   readonly progress?: number
@@ -115,13 +115,16 @@ export function planRecopy(topology: Topology, view: RecopyView): RecopyPlan {
 
 interface DeadMemberPlan {
   readonly statuses: RecopyStatus[]
-  /** Members that get no new replicas because their disks are full. See `MarkOut.full`. */
+  /**
+   * Members that get none of the dead members' partitions, because they have too little disk space. See `MarkOut.full`.
+   */
   readonly full: readonly MemberNumber[]
 }
 
 /**
- * Plans the re-replication of dead members' partitions. If a recipient has too little disk space, it plans again
- * without that node, and picks the plan that leaves the fewest dead members on hold.
+ * Plans the re-replication of dead members' partitions. If a node that would receive replicas has too little disk
+ * space, it plans again without that node. It picks the plan in which re-replication is blocked for the fewest dead
+ * members.
  */
 function planDead(
   topology: Topology,
@@ -170,8 +173,8 @@ function planInOrder(
       const full = membersWithoutSpace(topology, view.reports, gains, view.diskShareMax)
       for (const each of full) withoutSpace.add(each)
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
-      // A recipient that has not reported its disk usage blocks re-replication. Check that only once re-replication is
-      // due, because the first reports take a moment to arrive.
+      // Re-replication is blocked if a node that would receive replicas has not reported its disk usage. Check that
+      // only once re-replication is due, because the first reports take a moment to arrive.
       const unreported = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
       if (unreported !== undefined && wait === 0)
         return { member, phase: 'held', brake: 'no-report', brakeNode: unreported }
@@ -189,9 +192,9 @@ function clusterHoldReason(
   if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = partitionCountsOf(topology)
-  // When counting dead machines, ignore a member whose partitions were already reassigned and that only blocked
-  // multi-master moves still depend on. Those moves may wait for an operator, and must not block re-replication for
-  // other dead members.
+  // A dead member may hold nothing but multi-master partitions whose moves to new replicas are blocked. Do not count
+  // such a member among the dead machines. Its moves may be waiting for an operator, and must not block re-replication
+  // for other dead members.
   for (const { member, phase } of out)
     if (phase === 'held' && !isReplicaOfAny(topology.rows, member)) loads.delete(member)
   const holders = topology.members.filter(({ number }) => loads.has(number))
@@ -207,10 +210,12 @@ const valueIn = (report: RecopyReport | undefined, member: MemberNumber, kind: M
   report?.findings.find((each) => each.member === member && each.kind === kind)?.value
 
 /**
- * Returns the milliseconds until a majority of the voters wants to replace the member (`dead`) or give it partitions
- * again (`back`). Requiring a majority keeps one node's clock, restart or broken link from deciding. Until a majority
- * has reported, returns this node's own countdown if that is still running, or else the reason why re-replication is on
- * hold.
+ * Returns the milliseconds until a majority of the voters wants to replace the member (`dead`), or to give it
+ * partitions again (`back`). A majority is required so that one node's clock, restart or broken link cannot decide
+ * this.
+ *
+ * Until a majority has reported, returns the time left on this node's own timer. If that timer has expired or is not
+ * running, returns the reason why re-replication is blocked.
  */
 function agreedWait(
   { voters }: Topology,
@@ -237,8 +242,8 @@ function planReturned(topology: Topology, view: RecopyView, members: readonly Me
   return members.map(({ number: member }): RecopyStatus => {
     const wait = agreedWait(topology, view, member, 'back')
     if (typeof wait === 'string') return { member, phase: 'held', brake: 'majority' }
-    // The returned member must itself report that it is back. Its report shows that it knows that its partitions were
-    // reassigned, and that it has not restarted meanwhile.
+    // A member gets partitions back after an outage only once it reports itself as being back. That report shows that
+    // it knows of the reassignment of its partitions, and that it has not restarted meanwhile.
     const own = valueIn(view.reports.get(member), member, 'back')
     if (own === undefined && wait === 0) return { member, phase: 'held', brake: 'no-report', brakeNode: member }
     if (full.includes(member)) return { member, phase: 'held', brake: 'disk', brakeNode: member }

@@ -27,8 +27,8 @@ const reportTtlMs = 3500
 const proposerStaggerMs = 2000
 const proposalTimeoutMs = 3000
 /**
- * Minimum time for which re-replication must be blocked before that is logged. Brief blocks are normal while liveness
- * changes and reports propagate.
+ * A blocked re-replication is logged only after it has been blocked for this long. Short delays are normal while
+ * liveness changes and reports propagate.
  */
 const holdLogDelayMs = 5000
 
@@ -37,7 +37,10 @@ export interface RecopyDeps {
   readonly config: NodeConfig
   readonly topology: () => Topology
   readonly dead: () => readonly MemberNumber[]
-  /** Whether the member cannot store writes. Such a member counts as dead even though it responds. */
+  /**
+   * Whether the member has a stalled disk or is in a crash loop, and so cannot store writes. Re-replication treats such
+   * a member as dead, even though it responds.
+   */
   readonly cannotStore: (member: MemberNumber) => boolean
   readonly disk: () => DiskUse
   /** Returns how many of the given partitions this node has copied to learners, counting fractions. */
@@ -61,8 +64,8 @@ export class Recopy implements ColdReceiver {
   readonly #deps: RecopyDeps
   readonly #reports = new Map<MemberNumber, RecopyReport & { readonly atMs: number }>()
   /**
-   * Monotonic time since which each member has been dead, or alive again after its partitions were reassigned. A key
-   * consists of the member number, `dead` or `back`, and the time of the member's last outage.
+   * The monotonic times at which members were first seen dead, or first seen alive again after their partitions were
+   * reassigned. A map key consists of the member number, `dead` or `back`, and the time of the member's last outage.
    */
   #sinceMs = new Map<string, number>()
   /**
@@ -146,8 +149,9 @@ export class Recopy implements ColdReceiver {
   }
 
   /**
-   * Sends this node's re-replication report to all live members, if it or any other member reports a dead or returned
-   * member. Even a report without such findings is needed then, because it carries this node's disk usage.
+   * Sends this node's re-replication report to all live members. Reports are sent only while some node reports a member
+   * that is dead or back from an outage. This node then sends one even if it has seen no such member itself, because
+   * the others need its disk usage.
    */
   #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
     if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return

@@ -12,7 +12,8 @@ const memberOf = ({ members }: Topology, number: MemberNumber): Member | undefin
   members.find((member) => member.number === number)
 
 /**
- * Whether the member is removed, or is being removed and has stayed dead. No repair waits for such a member's replica.
+ * Whether the member's replicas count as permanently lost, so that no repair waits for them. They do if the member was
+ * removed, or is being removed and has been dead for `giveUpAfterMs`.
  */
 export function isGivenUp(topology: Topology, { deadForMs }: LivenessView, number: MemberNumber): boolean {
   const state = memberOf(topology, number)?.state ?? 'removed'

@@ -25,16 +25,17 @@ export const isMissingData = (member: MemberCondition): boolean =>
   Boolean(member.refusesWrites || member.damagedPartitions || member.lastingDamage || member.partitionsBehind)
 
 /**
- * Whether `clusterOverview` counts the member towards quorums although it is missing data or unresponsive. It already
- * excludes members that are dead or fail their health checks.
+ * Whether `clusterOverview` counts the member towards quorums although the member is missing data or unresponsive.
+ * False for members that are dead or fail their health checks, because `clusterOverview` already excludes them.
  */
 const isOvercounted = (member: MemberCondition): boolean =>
   (isMissingData(member) || (member.state === 'alive' && member.isSilent === true)) && !member.unfitReasons?.length
 
 /**
- * Returns how many nodes, machines or zones may fail now. `quorumTolerance` is the estimate of `clusterOverview`, which
- * considers only the topology, liveness and health checks. This function lowers it for missing data, unresponsive
- * members and broken links. `status` reports the result, and the simulator tests it by injecting that many failures.
+ * Returns how many nodes, machines or zones may fail now. It starts from `quorumTolerance`, an estimate by
+ * `clusterOverview` that considers only the topology, liveness and health checks. It lowers that estimate for missing
+ * data, unresponsive members and broken links. The `status` command reports the result, and the simulator tests it by
+ * injecting that many failures.
  */
 export function toleratedFailures(quorumTolerance: Tolerance, members: readonly LocatedCondition[]): Tolerance {
   let tolerance = byDomain(members.filter(isOvercounted), ({ length }, kind) =>

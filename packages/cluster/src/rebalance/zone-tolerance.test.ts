@@ -28,7 +28,10 @@ function apply(topology: Topology, change: TopologyChange): Topology {
   return outcome.status === 'changed' ? outcome.topology : topology
 }
 
-/** Completes all moves. A final topology change promotes the joining members and updates the voters. */
+/**
+ * Returns the topology with all replica moves completed. It ends with a no-op settings change, which promotes the
+ * joining members and updates the voters.
+ */
 function settled(topology: Topology): Topology {
   const rows = initialConfigs(desiredReplicas(topology)).map(([config]) => [{ ...config!, settled: true }])
   return apply({ ...topology, rows }, { type: 'setSettings', settings: {} })

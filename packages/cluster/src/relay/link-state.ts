@@ -37,11 +37,17 @@ export class LinkState {
   inbound: Route | undefined
   /** The relayed path on which this node sends to the peer, or `undefined` while it sends directly. */
   outbound: Route | undefined
-  /** The highest `Route.number` among the relayed paths that the peer has asked this node to send on. */
+  /**
+   * The id (`Route.number`) of the newest relayed path on which the peer has asked this node to send. Requests for
+   * older paths are refused.
+   */
   lastOutbound = 0
   /** The relaying member named in the last `link-broken` event. Cleared when `link-restored` is reported. */
   reportedRelay: LinkState | undefined
-  /** Whether frames were relayed since the last reported disconnect. Those frames may have arrived. */
+  /**
+   * Whether this node has sent the peer frames through a relay since the last reported disconnect. If so, the next
+   * disconnect must report that frames may have reached the peer.
+   */
   hasRelayed = false
   /**
    * The member that currently relays the peer's replies: the first one to deliver a reply after the direct link fell
@@ -62,16 +68,16 @@ export class LinkState {
   }
 
   /**
-   * Whether the peer has recently replied through a relay instead of directly. Stays true while a replacement relay is
-   * sought.
+   * Whether the direct link to the peer is silent, but the peer has recently replied through another member (a relay).
+   * Stays true for a while after that relay fails, while a replacement is sought.
    */
   get isRelayed(): boolean {
     return this.isSilent && this.#roundsWithoutReply <= replyRounds + leaseRounds
   }
 
   /**
-   * Whether the peer has stopped renewing its request to be sent frames through a relay. New frames then wait until the
-   * relayed ones have arrived, so that direct frames cannot overtake them.
+   * Whether this node is switching from a relay back to the direct link, because the peer has stopped asking for
+   * relayed frames. New frames then wait until the relayed ones have arrived, so that they cannot overtake them.
    */
   get isDraining(): boolean {
     return this.outbound !== undefined && this.#roundsWithoutRequest > leaseRounds

@@ -15,15 +15,17 @@ export const relayType = {
 } as const
 
 /**
- * Envelope kinds, in the order of their numbers in the format.
+ * The kinds of relay message. A kind's index is its number in the wire format.
  *
  * - `frame`, `bulk`: carries a complete frame of the ordinary or the bulk connection.
- * - `query`: the sender receives nothing from the receiver directly. The receiver responds with a `reply` and a direct
- *   `probe`.
+ * - `query`: tests a relay, because the sender receives nothing from the receiver directly. The receiver sends a
+ *   `reply` through the relay, and a `probe` directly.
  * - `request`: like `query`, but also asks the receiver to send its frames through this relay. The receiver responds
- *   with `refused` if it has already left that route.
- * - `drain`: no more frames follow on this route. The receiver responds with `drained` if it has received them all.
- * - `resume`: sent directly, ahead of the first direct frame after the route has ended.
+ *   with `refused` if it has already stopped using that relayed path.
+ * - `drain`: no more frames follow on this relayed path. The receiver responds with `drained` if it has received them
+ *   all.
+ * - `resume`: announces that the sender has returned to the direct link. Sent directly, ahead of the first direct
+ *   frame.
  */
 const kinds = ['frame', 'bulk', 'query', 'request', 'reply', 'refused', 'probe', 'drain', 'drained', 'resume'] as const
 export type EnvelopeKind = (typeof kinds)[number]

@@ -16,7 +16,10 @@ export interface BrokenLink {
 
 export interface RelayDeps {
   readonly self: MemberNumber
-  /** Returns this node's boot number, which is known before the first `adopt`. */
+  /**
+   * Returns how often this node's process has started. It must be known before `Relay.adopt` receives the first
+   * topology.
+   */
   readonly boot: () => number
   /** Sends on the direct connections. */
   readonly sink: Omit<NodeSink, 'reply'>
@@ -36,8 +39,8 @@ const roundMs = 500
 /** Number of members that are tried as a relay for a silent peer in one 500 ms round. */
 const queriesPerRound = 3
 /**
- * Size of the range of `Route` numbers (ids of relayed paths) that each process start gets. A process creates at most
- * one path per link every 500 ms, so this range lasts for 17 years.
+ * Each start of the process gets its own range of ids for relayed paths (`Route.number`), and this is the size of that
+ * range. A process creates at most one path per link every 500 ms, so the range lasts for 17 years.
  */
 const routesPerBoot = 2 ** 30
 const noBytes = new Uint8Array()
@@ -55,7 +58,10 @@ export class Relay implements ColdReceiver {
   /** Link state by peer. Empty while the cluster's protocol does not support relaying. */
   #links = new Map<NodeId, LinkState>()
   #frameBytesMax = 0
-  /** Relayed frames that wait until their enclosing frame has been handled. */
+  /**
+   * Frames that arrived wrapped in a relay's frame. They wait here until the rest of the relay's frame has been
+   * handled.
+   */
   readonly #arrived: [from: NodeId, frame: Uint8Array][] = []
   #round = 0
   #roundAtMs = 0
@@ -119,8 +125,9 @@ export class Relay implements ColdReceiver {
   }
 
   /**
-   * Handles the end of the direct connection to a node. Returns whether frames for that node may have arrived, or
-   * `undefined` if they are being relayed and so are unaffected.
+   * Handles the closing of the direct connection to a node. Returns whether frames that were sent to that node may have
+   * reached it. Returns `undefined` if frames currently go to it through a relay, so that the closing does not affect
+   * them.
    */
   disconnected(id: NodeId, wasSent: boolean): boolean | undefined {
     const link = this.#links.get(id)
@@ -198,7 +205,10 @@ export class Relay implements ColdReceiver {
       this.#transmit(link, relayType.deliver, { ...envelope, member })
   }
 
-  /** Returns the next relayed frame to handle. Its bytes are valid only as long as the enclosing frame. */
+  /**
+   * Returns the next frame that arrived wrapped in a relay's frame. Its bytes are a view of the relay's frame, and are
+   * valid only as long as that frame is.
+   */
   takeArrived(): [from: NodeId, frame: Uint8Array] | undefined {
     return this.#arrived.length === 0 ? undefined : this.#arrived.shift()
   }

@@ -25,8 +25,8 @@ test('equal copies are never taken for different ones, whenever each is read', (
       })
     for (let round = 0; round < 8; round++) {
       const [firsts, seconds] = [readAll(), readAll()]
-      // Stop once acknowledged writes are reported lost, because the replicas then do differ until they learn of the
-      // new leader.
+      // Stop once a leader reports that acknowledged writes were lost. The replicas then really differ until they learn
+      // of the new leader, so finding a difference would be correct.
       if (world.partitions[0]!.hasLosses) break
       const readings = firsts.flatMap((first, i) =>
         first && seconds[i] ? [{ member: i + 1, first, second: seconds[i] }] : [],
@@ -49,7 +49,10 @@ const put = (list: WriteListBuilder, key: Uint8Array, value: Uint8Array, version
   list.put(key, 0, key.length, value, 0, value.length, expiresAt, tag, version)
 const hole: Change = (list, { key }) => list.delete(key, 0, key.length)
 
-/** Changes the record `a` on some members, and compares the replicas while the record `b` is being written. */
+/**
+ * Alters the stored record of the key `a` on some members, and returns the result of comparing the replicas. The key
+ * `b` is written during the comparison.
+ */
 function verdictAfter(changes: Record<number, Change>) {
   const history = new StrongHistory()
   const write = (key: string) => {

@@ -23,8 +23,8 @@ export interface CopyVerdict {
   /** The replicas that differ from the majority. Empty if no majority agrees. */
   readonly wrong: readonly MemberNumber[]
   /**
-   * Whether a divergent replica has a write that the majority is missing, so that replacing the replica would lose that
-   * write.
+   * Whether a replica that differs from the majority has a write that the majority is missing. Overwriting that replica
+   * with the majority's records would then lose the write.
    */
   readonly mayLoseWrites: boolean
 }
@@ -33,9 +33,9 @@ export interface CopyVerdict {
  * Compares the replicas of a partition while writes continue. Returns `undefined` if a replica lags too far, in which
  * case the caller must read all replicas again.
  *
- * Replicas are generally read at different log positions. But a record found on one replica has existed ever since the
- * log entry that wrote it. Any replica that was read earlier, and had already applied that entry, must therefore have
- * had the record too.
+ * Replicas are generally read at different log positions, so their records need not be equal. The comparison uses this
+ * rule instead: if a read finds a record, the record has existed ever since the log entry that wrote it. So an earlier
+ * read of any replica that had applied that entry must have found the record too.
  */
 export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict | undefined {
   const newest = Math.max(...readings.map(({ first }) => first.applied.number))
@@ -58,7 +58,8 @@ export function judgeCopies(readings: readonly ReplicaReadings[]): CopyVerdict |
 }
 
 /**
- * Returns the records that the `later` read has found, and that the `earlier` read should have found too but did not.
+ * Compares two reads of a key range from different replicas. Returns the records in `later` that are missing from
+ * `earlier`, although the replica behind `earlier` had already applied their writes.
  */
 function missingIn(earlier: CopyReading, later: CopyReading): RecordFingerprint[] {
   const hashes = new Set(earlier.marks.map(({ hash }) => hash))

@@ -59,8 +59,8 @@ export function digestRange(store: Records, range: ScrubRange, recordsMax: numbe
 }
 
 /**
- * Returns the fingerprints of these partitions' records in a range. There is no record limit, so pass only a range that
- * `digestRange` has read to its end.
+ * Returns a fingerprint of each record that these partitions have in a key range. The scan has no record limit, so pass
+ * only a range that `digestRange` has covered within its own limit.
  */
 export function markRange(store: Records, range: ScrubRange, partitions: readonly number[]): RecordFingerprint[] {
   const wanted = new Set(partitions)

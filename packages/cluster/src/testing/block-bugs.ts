@@ -38,8 +38,8 @@ export const blockBugs: Record<string, StrongBug> = {
 }
 
 /**
- * Returns a scripted test cluster with batched replication (blocks) enabled. Member 1 is the established leader and all
- * followers are caught up, so the partition is idle and no node has it scheduled for processing.
+ * Returns a scripted test cluster with batched replication enabled. Member 1 is the established leader and all
+ * followers are caught up, so no node has any pending work for the partition.
  */
 export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
   const history = new StrongHistory(options)
@@ -50,8 +50,8 @@ export function withBlocks(options: StrongHistoryOptions = {}): StrongHistory {
 }
 
 /**
- * Replicates a write to only members 1 and 2 of five replicas, calls `then`, and lets the other three continue without
- * the write.
+ * Runs a scenario with five replicas, in which a write reaches only members 1 and 2. After calling `then`, it lets the
+ * other three members continue under a new leader, without the write.
  */
 function withoutMajority(modules: StrongModules | undefined, then: (history: StrongHistory) => void): void {
   const history = withBlocks({ modules, rates: [1, 1, 1, 1, 1] })
@@ -135,7 +135,7 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
     const history = withBlocks({ modules })
     history.write(1)
     history.work(30, [1, 2])
-    // Member 3 receives the entry and its commit notice, and then crashes.
+    // Member 3 receives the write's log entry and the notice that it is committed, and then crashes.
     history.deliver('block', 1, 3, ({ number }) => number === 1)
     history.deliver('block', 1, 3, ({ number }) => number === 2)
     const member = history.member(3)

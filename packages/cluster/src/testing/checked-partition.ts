@@ -48,7 +48,8 @@ export class CheckedPartition {
   readonly #isValidNextReplicaSet: StrongModules['isValidNextReplicaSet']
   readonly #open = new Map<number, Operation>()
   /**
-   * Reported losses: the leader of `term` discarded the entries after `end`. A learner may still apply those entries.
+   * The data losses that leaders have reported: the leader of `term` discarded the log entries after index `end`. A
+   * learner may still apply the discarded entries.
    */
   readonly #losses: { readonly term: number; readonly end: number }[] = []
   readonly #committed: (CommittedEntry | undefined)[] = []
@@ -61,8 +62,8 @@ export class CheckedPartition {
   /** For each node, the id of its last acknowledged write. */
   readonly #written = new Map<MemberNumber, number>()
   /**
-   * Ids of operations that ran ahead of an earlier operation from the same node, because the earlier one must be
-   * retried at another leader. Acknowledging one of them as a write is an ordering violation.
+   * Ids of operations that must not be acknowledged as writes. For each, an earlier operation from the same node has to
+   * be retried at another leader, so an acknowledged write would have overtaken it.
    */
   readonly #overtaking = new Set<number>()
 
@@ -152,8 +153,8 @@ export class CheckedPartition {
   }
 
   /**
-   * Checks the order of writes when operation `id` must be retried at another node. Later writes of the same client
-   * would take effect before the retry, so none that has already been submitted may be acknowledged.
+   * Called when operation `id` must be retried at another node. Checks that no write that the same client has submitted
+   * since is acknowledged, now or later, because it would take effect before the retry.
    */
   #expectNoLater(id: number): void {
     if ((this.#written.get(memberOf(id)) ?? 0) > id) throw new Violation(`operation ${id} runs after later ones`)
@@ -240,7 +241,8 @@ export class CheckedPartition {
     const isDamaged = members.some(wasDamaged)
     if (isDamaged && base > 0 && this.#committed[base]?.term !== baseTerm)
       this.#resetToLeaderRecords(baseTerm, base, members[leader - 1]!.store.contents(this.number))
-    // Skip trailing empty entries, which leaders that never served may have appended.
+    // Skip the uncommitted empty entries at the end of the new leader's journal. Earlier leaders may have appended them
+    // at the start of their terms, without ever serving a command.
     let end = after
     while (journal.entry(end)?.writes.length === 0 && !this.#isCommitted(end, journal.entry(end)!)) end--
     this.#losses.push({ term, end: after })
@@ -248,22 +250,25 @@ export class CheckedPartition {
     for (const member of members) {
       const { number } = member
       const stored = storedBy(member)
-      // Ignore damaged journals, which leader recovery uses only as a last resort.
+      // Skip corrupt journals. It is no violation if one still has the lost entry, because a new leader recovers from
+      // such a journal only as a last resort.
       if (!owners.includes(number) || stored?.state.damaged) continue
       const next = stored?.journal.entry(end + 1)
       if (next !== undefined && this.#isCommitted(end + 1, next))
         throw new Violation(`entry ${end + 1} was given up, but member ${number} has it`)
     }
-    // Corruption can destroy entries of any term, so the leader's journal may have different entries at committed
-    // positions.
+    // Corruption can destroy committed entries of any term. The leader's journal may then have other entries at their
+    // indexes.
     const isOther = (each: CommittedEntry | undefined, number: number) =>
       number > base && number <= end && each !== undefined && each.term !== journal.termAt(number)
     const other = isDamaged ? this.#committed.findIndex(isOther) : -1
     const kept = other === -1 ? end : other - 1
     this.#committed.length = Math.min(this.#committed.length, kept + 1)
-    // Corruption can also destroy the persisted upper bound on issued timestamps, so timestamps may go back.
+    // Corruption can also destroy the stored upper bound on the timestamps issued so far. New entries may then have
+    // lower timestamps than lost ones.
     if (isDamaged) this.#time = this.#committed.at(-1)?.time ?? 0
-    // The leader has kept the trailing empty entries, so they count as committed.
+    // The new leader's journal may end with empty entries up to index `after`. The leader continues its log after them,
+    // so record them as committed too.
     if (kept === end)
       for (let number = end + 1; number <= after; number++)
         this.#committed[number] = { ...journal.entry(number)!, values: new Map() }
@@ -279,7 +284,8 @@ export class CheckedPartition {
    */
   #resetToLeaderRecords(term: number, number: number, records: Record<string, string>): void {
     this.#losses.push({ term, end: 0 })
-    // Timestamps may go back too, because their persisted upper bound may be lost.
+    // Accept any timestamp from here on, because corruption may have destroyed the stored upper bound on the timestamps
+    // issued so far.
     this.#time = 0
     this.#committed.length = 0
     this.#committed[number] = { term, time: this.#time, values: new Map(Object.entries(records)) }

@@ -26,7 +26,10 @@ const beginMs = 1_800_000_000_000
 const latencyMsMax = 10
 const errorMsMax = 2 * latencyMsMax
 
-/** Nodes that only exchange health reports and clock readings. After each step, every node must use the true time. */
+/**
+ * A test cluster whose nodes only exchange health reports and clock samples. Whenever a node reads its clock, the test
+ * checks that it gets the true time.
+ */
 class ClockCluster {
   readonly nodes: readonly ClockNode[]
   readonly #random: SeededRandom

@@ -26,7 +26,8 @@ export function runClockJumps(seed: number, modules?: StrongModules): void {
     const { leader } = history.partitionConfigs.at(-1)!
     for (const { storage } of members) storage.syncsImmediately = false
     for (let jump = 0; jump < 2; jump++) {
-      // Jump further in each round, because the partition keeps the timestamp that it reached in the previous round.
+      // Make the clock jump larger in each round. The partition's timestamps never go back, so a jump must exceed the
+      // previous round's jump to advance them.
       const byMs = random.pick([6000, 60_000]) * 4 ** round
       for (const member of members) member.clockSetBackMs -= byMs
       for (let writes = 1 + random.below(2); writes > 0; writes--) {
@@ -80,8 +81,8 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
   }
 
   for (let round = 0; round < 4; round++) {
-    // Damage the keys around multiples of 10, where the replica that holds the undamaged copy may change. Repairing
-    // such a range then needs records from two replicas.
+    // Each run of 10 keys has one replica on which it stays intact. Corrupt the keys around the borders between runs,
+    // so that repairing one corrupt range can need records from two replicas.
     const borders = Array.from({ length: 1 + random.below(4) }, () => 10 * random.between(1, holders.length))
     for (const index of [...borders, borders[0]!])
       for (const member of random.shuffled(owners))
@@ -97,9 +98,9 @@ export function runOverlappingDamage(seed: number, modules?: StrongModules): voi
 }
 
 /**
- * Takes a minority of the replicas down, one after another, and puts gaps into the backlogs (log entries that the
- * others keep on disk for absent replicas). Either a chunk in the middle is corrupted, or nothing is retained for a
- * while. All replicas must still end with the same records.
+ * Takes a minority of the replicas down, one after another. The other replicas keep a backlog on disk: the log entries
+ * that the absent ones have missed. The test puts gaps into these backlogs, by corrupting a chunk in the middle or by
+ * retaining nothing for a while. All replicas must still end with the same records.
  */
 export function runBacklogGaps(seed: number, modules?: StrongModules): void {
   const random = new SeededRandom(seed)

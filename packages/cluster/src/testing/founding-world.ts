@@ -5,10 +5,10 @@ import { clusterIdOf, type DiscoveryResult, nextStartStep, type StartStep } from
 import type { NodeId } from '../port/identity.js'
 
 /*
- * Randomized simulation of cluster bootstrap, for nodes whose identical `--join` lists all of them. Each discovery
- * request of a round is answered at a different moment. Between any two events, a process may be killed, a disk wiped
- * or an address changed, and a name may resolve to nothing or to the wrong node. Consensus on membership within a
- * cluster is assumed, not simulated.
+ * Randomized simulation of cluster bootstrap. All nodes have the same `--join` option, which lists all of them. A
+ * starting node queries the other nodes in rounds, and each query is answered at a different moment. Between any two
+ * events, a process may be killed, a disk wiped or an address changed, and a name may resolve to nothing or to the
+ * wrong node. Consensus on membership within a cluster is assumed, not simulated.
  */
 
 interface Disk {
@@ -26,7 +26,10 @@ interface Cluster {
 interface Process {
   readonly id: NodeId
   nodeInfo: NewNodeInfo
-  /** The responses that this process has collected in its current round of querying the other nodes. */
+  /**
+   * The responses so far in this process's current round of discovery, in which it queries each node of the `--join`
+   * list.
+   */
   answers: DiscoveryResult[]
   undiscovered: number[]
   /** The bootstrap action that this process has decided on, but not yet persisted. */
@@ -41,7 +44,10 @@ interface Machine {
 }
 
 export interface FoundingReport {
-  /** Number of clusters created. More than one only if every disk of a cluster was wiped. */
+  /**
+   * Number of clusters that were bootstrapped during the run. It exceeds 1 only if every disk of an earlier cluster was
+   * wiped.
+   */
   readonly clusters: number
   readonly replaced: number
   readonly highestBallot: number
@@ -56,7 +62,7 @@ export class FoundingWorld {
   #replaced = 0
   #highestBallot = 0
 
-  /** `decide` is the bootstrap policy under test, which may have a deliberate bug. */
+  /** `decide` chooses a starting node's next bootstrap action. Tests may pass a version with a deliberate bug. */
   constructor(seed: number, decide = nextStartStep) {
     this.#random = new SeededRandom(seed)
     this.#decide = decide

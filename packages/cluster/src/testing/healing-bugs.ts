@@ -39,7 +39,10 @@ export class HealingHistory extends StrongHistory {
     })
   }
 
-  /** Runs until the member has discarded its journal, and its records count as incomplete. */
+  /**
+   * Runs until the member has discarded its journal, and has marked its replica of partition 1 as incomplete
+   * (`partial`).
+   */
   untilPartial(number: MemberNumber): void {
     for (let ms = 0; !this.member(number).node.status(1)!.partial; ms++) {
       if (ms > 1000) throw new Error(`member ${number} keeps its journal`)

@@ -2,7 +2,10 @@ import { inFile } from './strong-bugs.js'
 
 const clock = inFile('cluster-clock.js')
 
-/** Deliberate bugs that need two clock jumps in a row. `runClockHistory` must find each. */
+/**
+ * Deliberate bugs that show only if a node's clock jumps twice in a row. The randomized test `runClockHistory` must
+ * find each.
+ */
 export const clockJumpBugs = {
   'a second jump replaces the correction of the first': clock('this.correctionMs - jumpMs', '-jumpMs'),
   'a jump is not cancelled while the previous one is unconfirmed': clock(

@@ -3,8 +3,8 @@ import type { BacklogChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 
 /**
- * An in-memory `BacklogStorage` for tests, which keeps log entries for absent replicas. Each entry counts as one byte,
- * and a sync completes on the second call of `sync`.
+ * An in-memory test double of `BacklogStorage`, the store for log entries that absent replicas have missed. For size
+ * limits, each entry counts as one byte. `sync` reports new entries as durable only on its second call.
  */
 export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY

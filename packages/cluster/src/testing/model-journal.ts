@@ -67,7 +67,7 @@ export class ModelJournalStorage implements JournalStorage {
   isFull = false
   wasDamaged = false
   version = 1
-  /** The log entries kept for absent replicas, on the same simulated disk as the journal. */
+  /** Stores the log entries that absent replicas have missed. It is on the same simulated disk as the journal. */
   readonly backlog: ModelBacklog = new ModelBacklog()
   #syncing = 0
   #changes: Change[] = []
@@ -87,8 +87,9 @@ export class ModelJournalStorage implements JournalStorage {
   }
 
   /**
-   * Records that the store has lost data, as startup does after `LogJournal.compare`. Call it while the node is down.
-   * It succeeds even on a full disk, because a real startup waits for free space.
+   * Records in the journal that the store has lost data, as a real node does when it detects the loss at startup
+   * (`LogJournal.compare`). Call it while the node is down. It succeeds even on a full disk, because a real startup
+   * waits for free space.
    */
   recordStoreLoss(loss: StoreLoss): void {
     const { isFull } = this
@@ -296,8 +297,9 @@ export class ModelStrongStore implements StrongStore {
   damage: string | undefined
   willHeal = true
   /**
-   * Number of partitions in the cluster, used to hash the keys of internal (hidden) records and keys that begin with a
-   * hash tag. Other keys begin with their partition number.
+   * Number of partitions in the cluster. It is needed only for keys whose partition follows from their hash slot:
+   * internal (hidden) keys, and keys that begin with a hash tag. For other keys, the first byte is the partition
+   * number.
    */
   partitions = 1
   /** Whether any record was ever corrupted, including records that were overwritten since. */
@@ -310,11 +312,14 @@ export class ModelStrongStore implements StrongStore {
   #endDiscarding: (() => void) | undefined
   /** The checkpoints that `keep` has taken, each as a map from key to value. */
   readonly checkpoints: ReadonlyMap<string, Uint8Array>[] = []
-  /** If set, `keep` fails with this reason. */
+  /** If set, taking a checkpoint (`keep`) fails with this reason. */
   keepFailure: string | undefined
-  /** Completes the `keep` call that is in flight. */
+  /** Completes the checkpoint (`keep`) that is in flight. */
   #endKeeping: (() => void) | undefined
-  /** Totals read by `borrowRange`. `bytes` counts a value only when the scan continues past it. */
+  /**
+   * Total records and value bytes that range scans (`borrowRange`) have read. A value's bytes count only once the
+   * caller asks for the next record.
+   */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
   /** Called with the key of each collection that is written, like `EngineStrongStore.onCollection`. */
@@ -363,8 +368,8 @@ export class ModelStrongStore implements StrongStore {
   }
 
   /**
-   * Returns the record in a temporary buffer, and overwrites the previous one, as the engine does when it decompresses
-   * the next value.
+   * Returns the record with its bytes in a temporary buffer, and overwrites the buffer of the previously returned
+   * record. The real engine does the same when it decompresses the next value.
    */
   #lend<T extends BorrowedRecord>(record: T): T {
     this.#lender.reclaim()
@@ -488,8 +493,9 @@ export class ModelStrongStore implements StrongStore {
   *#scan(options?: ScanOptions): Iterable<BorrowedEntry> {
     for (const record of rangeOf(this.#records, options)) {
       if (this.#corruptKeys.size > 0) this.#read(textOf(record.keyBytes))
-      // Do not count transaction lock records, because a partition's few locks are all read before its first command.
-      // Do not count reads of the change history or of paginated key scans either, because they have their own limits.
+      // Leave transaction lock records out of the `scanned` totals, because a partition's few locks are all read before
+      // its first command. Also leave out reads of the change history and paginated key scans, because they have their
+      // own limits.
       const isCounted = record.tag !== valueTag.hidden && options?.lte === undefined && options?.keysOnly === undefined
       if (isCounted) this.scanned.records++
       yield this.#lend(record)
@@ -542,7 +548,7 @@ export class ModelStrongStore implements StrongStore {
     return this.#syncing > this.durableTicket || (this.#endDiscarding ?? this.#endKeeping) !== undefined
   }
 
-  /** Completes a sync in flight. The journal becomes durable before the records. */
+  /** Completes the sync that is in flight. It makes first the journal durable, and then the store's records. */
   completeSync(): void {
     this.#storage.completeSync()
     this.#endKeeping?.()

@@ -232,8 +232,8 @@ export class ModelReplicaStore implements ReplicaStore {
 
   /**
    * Simulates a power loss and the next open. Durable writes survive, as do later writes up to `survivingLsn`, because
-   * a disk may have written more than it acknowledged. Clears `full`, `slow` and a failed sync, but not corrupt records
-   * or `shortage`.
+   * a disk may have written more than it acknowledged. Ends a simulated full disk (`full`), slow fsyncs (`slow`) and a
+   * failed fsync. Corrupt records and a nearly full disk (`shortage`) remain.
    */
   crash(survivingLsn = this.#durableLsn): void {
     const last = Math.max(this.#durableLsn, Math.min(survivingLsn, this.#lsn))
@@ -260,7 +260,8 @@ export class ModelReplicaStore implements ReplicaStore {
   }
 
   /**
-   * Damages a record: reads of it throw CASKADE_CORRUPTION until it is written again. Returns false if there is none.
+   * Corrupts the key's record, so that reads of it throw CASKADE_CORRUPTION until it is written again. Returns false if
+   * the key has no record.
    */
   corrupt(partition: number, key: Uint8Array): boolean {
     const stored = this.#partitions.get(partition)?.get(nameOf(key))

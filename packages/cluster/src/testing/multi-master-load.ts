@@ -32,7 +32,7 @@ export class MultiMasterLoad {
     partitions,
     buckets: [defaultBucket],
   })
-  /** For each key, the index of the node that coordinates its writes. */
+  /** For each key, the index in `#nodes` of the key's first replica, which coordinates writes to that key. */
   readonly #minters = keys.map((key) => this.#topology.claim[partitionOf(storedKey(0, key), partitions)]![0]! - 1)
   readonly #nodes: MultiMasterNode[] = []
   readonly #frames: { from: NodeId; to: NodeId; frame: Uint8Array }[] = []

@@ -17,8 +17,9 @@ export class PagedLists {
   }
 
   /**
-   * Returns the stored key. A list's key gets a hash tag that maps to the partition named by the key's first byte,
-   * because a collection's B-tree pages are stored in the hash slot of its root record.
+   * Returns the key under which a test key is stored. The first byte of a test key names its partition. A list's B-tree
+   * pages, however, are placed by the hash slot of the list's key. So a list's key gets a hash tag whose slot is in the
+   * named partition.
    */
   keyOf(key: Uint8Array): Uint8Array {
     for (let tag = 0; Buffer.from(key).includes('list'); tag++) {

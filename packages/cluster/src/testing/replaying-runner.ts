@@ -29,9 +29,9 @@ export const replayingRunner = ({
 }: ReplayingOptions): LargeRunner => ({
   keysOf,
   begin(job, onEvent) {
-    /** The records fetched so far, by key, each encoded as a list with one put. */
+    /** The records fetched so far, by key. Each is encoded as a write batch that contains a single put. */
     const known = new Map<string, Uint8Array>()
-    /** The pages of range scan results fetched so far, by key range. */
+    /** The responses to the range scans that the command has requested so far, by key range. */
     const pages = new Map<string, RecordResponse>()
     const builder = new WriteListBuilder()
     let missed: RecordRequest | undefined

@@ -23,7 +23,7 @@ const realModules: StrongModules = { StrongNode, isValidNextReplicaSet }
 export interface StrongClusterOptions {
   readonly modules?: StrongModules | undefined
   readonly config: StrongConfig
-  /** The clock rate of each member, where 1 is real time. */
+  /** The speed of each member's clock, as a multiple of real time. */
   readonly rates: readonly number[]
   /** Offset between the wall clocks of consecutive members. */
   readonly clockSkewMs?: number
@@ -175,9 +175,10 @@ export abstract class StrongCluster {
   }
 
   /**
-   * Enables the recovery features of protocols 8 and 9 on all members: repair of corrupt key ranges, retention of log
-   * entries for absent replicas (`backlog`), and a checkpoint before a replica erases what may be the last copy of a
-   * write.
+   * Enables the recovery features of protocols 8 and 9 on all members:
+   * - Replicas repair only their corrupt key ranges.
+   * - Replicas retain the log entries that absent replicas have missed (`backlog`).
+   * - A replica takes a checkpoint before it erases what may be the last copy of a write.
    */
   beginRepairs(): void {
     this.#hasRepairs = true

@@ -28,7 +28,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(150, [2, 3])
     history.restartMachine(3, 0)
     storage.syncsImmediately = true
-    // If member 3 has sent a promise and then lost it, it follows member 1 again.
+    // With the bug, member 3 has promised to follow the new leader, but lost that promise in the power loss. It then
+    // follows the old leader, member 1, again.
     history.write(1)
     history.work(20, [1, 3])
     history.work(200, [2, 3])
@@ -77,7 +78,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
   'a leader with damaged records serves'(modules) {
     const history = withWriteAt(2, modules)
     const { node, store } = history.member(1)
-    // This pending write keeps the damaged leader from stepping down.
+    // Leave a write pending at the leader, so that the leader cannot step down when it detects the corruption below.
     history.operate(history.member(1), 'b', true)
     store.corrupt(0)
     store.scrub()
@@ -113,7 +114,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.member(1).storage.syncsImmediately = true
     history.syncTopology(history.member(1))
     history.work(200, [1, 3, 4, 5])
-    // With the bug, two different entries have the same number and term at this point.
+    // If the restarted leader has wrongly resumed its old term, two different entries now have the same index and term.
     history.work(200, [1, 2, 3, 4, 5])
   },
 
@@ -123,7 +124,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.appoint(2)
     history.work(200, [2, 3], ({ kind }) => kind === 'append')
     history.appoint(1)
-    // The write arrives, but not the first entry of the new term, which follows it.
+    // Member 3 receives the entry of the write from term 1, but not the next entry, which is the first of the new term.
     history.work(250, [1, 3], (message) => message.kind === 'append' && message.prevIndex === 1)
     history.work(30, [1, 3], (message) => message.kind === 'append' && message.prevIndex === 2)
     history.appoint(2)
@@ -233,7 +234,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
       history.write(1)
       history.turn(1)
     }
-    // The leader trims the first write from its journal, while it believes that member 2 is missing that write.
+    // Make the leader trim the first of the three writes from its journal, while it believes that member 2 is missing
+    // that write.
     for (const prevIndex of [1, 2]) {
       history.deliver('append', 1, 3, (message) => message.prevIndex === prevIndex)
       history.turn(3)
@@ -282,7 +284,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(20, [1])
     history.partition.learners = [2]
     for (const member of history.members) history.syncTopology(member)
-    // Write after the snapshot scan has read the first record, but before it has read the last.
+    // Write to the leader in the middle of its scan for member 2's snapshot: after the scan has read the first record,
+    // but before it has read the last.
     history.work(30, [1, 2])
     history.write(1)
     history.work(100, [1, 2])
@@ -304,11 +307,11 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.operate(history.member(1), 'b', true)
     history.work(5, [1, 2])
     storage.syncsImmediately = true
-    // Restart member 1, whose journal does not record that it has applied the last write.
+    // Restart member 1. Its store has the write of `b`, but its journal does not record that this write was applied.
     history.start(history.member(1))
     history.appoint(1)
     history.work(300, [1, 3], ({ kind }, to) => to === 1 && kind === 'appendAck')
-    // Both replicas that had the write lose it.
+    // Members 1 and 2, the only replicas with the write of `b` in their journals, both lose that entry.
     history.restartMachine(2, 0)
     history.member(2).storage.syncsImmediately = true
     storage.damage(0, storage.lsn)
@@ -325,7 +328,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     second!.storage.syncsImmediately = false
     history.write(1)
     history.work(5, [1, 2])
-    // After this power loss, member 2 still has the write, but cannot prove that its journal is intact.
+    // After this power loss, member 2 still has the acknowledged write, but cannot prove that its journal has lost
+    // nothing.
     history.restartMachine(2, 1)
     second!.storage.syncsImmediately = true
     first!.storage.damage(0, first!.storage.lsn)
@@ -347,7 +351,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     leader!.storage.syncsImmediately = false
     history.operate(leader!, 'b', true)
     history.work(50, [1, 2])
-    // Restart the learner, whose journal does not record that it has applied the write.
+    // Restart the learner. Its store has the write of `b`, but its journal does not record that this write was applied.
     history.start(learner!)
     history.restartMachine(1, 0)
     leader!.storage.syncsImmediately = true
@@ -368,7 +372,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(200, [2, 3])
     history.appoint(3)
     history.work(250, [1, 3])
-    // Member 1 reads the topology again, in case member 3 has found that another replica must lead.
+    // Member 3 may have found that member 1 has the better journal, and handed leadership to it. Give member 1 the
+    // latest topology, so that it would take over.
     history.syncTopology(history.member(1))
     history.work(250, [1, 3])
   },
@@ -454,7 +459,7 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(30, [1, 2, 3])
     storage.sync()
     storage.completeSync()
-    // The store loses both writes, and the journal loses the first one.
+    // The store loses the writes of both `a` and `b`, and the journal loses the write of `a`.
     history.loseUnsynced(member, 1, 0)
     storage.damage((storage.lsn - 2) / storage.lsn, 1)
     storage.syncsImmediately = true
@@ -507,8 +512,8 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.work(250, [1, 3], isAppend)
     history.appoint(2)
     history.work(250, [2, 3])
-    // After the power losses, members 2 and 3 still have the entry of term 2. If they have lost the entry of term 4,
-    // however, member 1's journal looks newer than theirs, because it has an entry of term 3.
+    // Members 2 and 3 keep their entry of term 2 through the power losses. With the bug, they lose their entry of term
+    // 4. Member 1's journal then looks newer than theirs, because it ends with an entry of term 3.
     history.restartMachine(2, 0)
     history.restartMachine(3, 0.5, 0)
     history.appoint(2)

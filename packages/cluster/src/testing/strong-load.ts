@@ -35,9 +35,9 @@ export class StrongLoad {
   readonly #keys = Buffer.from(Array.from({ length: keys }, (_, i) => `user${String(i).padStart(12, '0')}`).join(''))
   /** The keys of the current batch, concatenated as in a socket buffer. */
   readonly #received = Buffer.alloc(batch * keyLength)
-  /** The partition of each key in the current batch. */
+  /** The partition number of each key in the current batch of benchmark operations. */
   readonly #partitions = new Uint8Array(batch)
-  /** Index of the last key that was received. */
+  /** Position in `#keys`, counted in keys, of the key that the latest simulated command uses. */
   #at = 0
   #answers = 0
   #operations = 0

@@ -36,7 +36,10 @@ const usualWeights = {
   fill: 1,
   time: 3,
 }
-/** The kinds of store and journal faults, repeated to weight them. They are drawn from a separate random generator. */
+/**
+ * The kinds of store and journal faults. A kind that is listed twice is twice as likely. Faults are drawn from a
+ * separate random generator.
+ */
 const storeFaults = ['rot', 'rot', 'entry', 'entry', 'scrub', 'repair', 'tail', 'tail'] as const
 const kinds = Object.keys(usualWeights) as (keyof typeof usualWeights)[]
 
@@ -204,7 +207,8 @@ export class StrongWorld extends StrongCluster {
     this.#crashingMember = 0
     // Free the disk, because a real node waits for free space before it starts.
     member.storage.isFull = false
-    // The restarted node may read an older topology than it knew before.
+    // Sometimes give the restarted node a topology that is `late` configurations old, which may be older than the one
+    // it knew before.
     const late = this.random.chance(0.3) ? this.random.below(4) : 0
     if (late > 0 && member.number !== this.#withoutTopology) member.knownConfigs.clear()
     this.start(member)
@@ -294,8 +298,9 @@ export class StrongWorld extends StrongCluster {
   }
 
   /**
-   * Ends all faults, and checks that writes are soon acknowledged again. Then checks the same after a failover in which
-   * the old leader still reaches other replicas, but gets no topology updates and cannot reach its successor.
+   * Ends all faults, and checks that writes are soon acknowledged again. Then forces a failover, and checks again that
+   * writes are acknowledged. In that failover, the old leader still reaches other replicas, but gets no topology
+   * updates and cannot reach its successor.
    */
   heal(): void {
     for (const { storage } of this.members) storage.isFull = false
@@ -309,8 +314,8 @@ export class StrongWorld extends StrongCluster {
       // Complete any sync that was in flight.
       store.completeSync()
     }
-    // Detect all remaining corruption. A node that cannot repair itself online, such as a sole replica, is repaired
-    // offline.
+    // Make each node detect all its remaining corruption. If it cannot repair itself online, for example because it is
+    // the sole replica, repair it offline and restart it.
     for (const member of this.members.filter(({ store }) => store.wasDamaged)) {
       member.store.scrub()
       if (member.node.isHealing) continue
@@ -328,7 +333,8 @@ export class StrongWorld extends StrongCluster {
     this.#expectProgress('everything works again')
     const last = this.partitionConfigs.at(-1)!
     this.#expectReads(last.leader)
-    // Wait for online repair to finish, because the restarts in `#expectReads` may have found a corrupt journal.
+    // Wait for online repairs to finish. `#expectReads` has restarted nodes, and a restarted node may have found its
+    // journal corrupt and begun a repair.
     for (let ms = 0; ms < 500 && this.members.some(({ node }) => node.damagedPartitions > 0); ms++) this.run()
     const caughtUp = last.owners.filter((replica) => this.partition.isCaughtUp(this.member(replica)))
     if (caughtUp.length < majorityOf(last.owners))
@@ -379,7 +385,8 @@ export class StrongWorld extends StrongCluster {
     for (let i = 0; i < 60 || (i < 600 && this.answered - answered < 10); i++) {
       for (const member of this.members) this.#syncTopology(member)
       this.run(this.config.leaseMs / 10)
-      // A leader that finds corruption only at this point abandons its term, and needs a new configuration.
+      // The leader may detect earlier corruption only now. It then stops leading in its term, and must be appointed
+      // again in a new term.
       const { leader, term, owners } = this.partitionConfigs.at(-1)!
       const { storage, node } = this.member(leader)
       if (storage.wasDamaged && node.hasAbandonedTerm(this.partition.number, term))

@@ -64,8 +64,9 @@ const partitionOf = (key: string) => key.charCodeAt(0)
 /** Time after the last fault within which all abandoned transactions must be resolved. */
 const lockedMaxMs = 5000
 /**
- * Replaces `lockedMaxMs` in runs in which some commands are offloaded from the leader to a worker thread. Such a
- * command waits 10 s if a request to a leader is lost, and other commands queue behind it.
+ * Time after the last fault within which all abandoned transactions must be resolved, in runs that offload some
+ * commands from the leader to a worker thread. It is longer than `lockedMaxMs`, because such a command waits 10 s if a
+ * request to a leader is lost, and other commands queue behind it.
  */
 const largeMaxMs = 30_000
 /**
@@ -74,19 +75,20 @@ const largeMaxMs = 30_000
  */
 const sweepMs = 100
 /**
- * How long a keepalive from a long transaction's coordinator pauses the timeouts of waiting commands, unless it is
- * withdrawn (rule 16 of docs/cluster/transactions.md).
+ * The coordinator of a long transaction sends keepalives, which pause the timeouts of commands that wait for the
+ * transaction. This is how long one keepalive lasts, unless the coordinator cancels it (rule 16 of
+ * docs/cluster/transactions.md).
  */
 const keepaliveTtlMs = 2000 + sweepMs
 /**
- * Time within which the record that stores a finished transaction's outcome is removed (rule 6 of
- * docs/cluster/transactions.md). It includes the five timer intervals (`sweepMs`) that a leader needs to visit all its
- * partitions.
+ * Time within which a leader must remove the stored outcome of a finished transaction (rule 6 of
+ * docs/cluster/transactions.md). It allows five intervals of the cleanup timer (`sweepMs`), which the leader needs to
+ * visit all its partitions.
  */
 const outcomeRemovalMs = 1500 + 5 * sweepMs
 /**
- * Age of a transaction's stored outcome at which a leader resends the transaction's writes itself, without waiting for
- * the coordinator (rule 7 of docs/cluster/transactions.md).
+ * If a transaction's outcome has been stored for this long, the partition's leader stops waiting for the transaction's
+ * coordinator, and resends the transaction's writes itself (rule 7 of docs/cluster/transactions.md).
  */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
@@ -99,9 +101,11 @@ function isWithdrawal(keepalive: Uint8Array): boolean {
 }
 
 /**
- * Scans all keys of the partition that executes the transaction (`home`), which locks them, and compares the result
- * with point reads. On a mismatch it writes an invalid value rather than throwing. The test then fails only if this
- * execution commits, because an aborted one may see inconsistent data.
+ * Checks inside a transaction that a key scan agrees with point reads. The scan covers and locks all keys of the
+ * partition that executes the transaction (`home`).
+ *
+ * A mismatch writes an invalid value rather than throwing, so that the test fails only if this execution commits. An
+ * aborted execution is allowed to see inconsistent data.
  */
 function checkListing(records: PartitionStore, command: Uint8Array, home: number): void {
   const listed = Array.from(storedKeys(records, {}), ({ key }) => Buffer.from(key).toString('latin1'))
@@ -135,8 +139,8 @@ export class TransactionWorld implements ListCluster {
   #delayMaxMs: number
   #isHealed = false
   /**
-   * Number of keepalive withdrawals that were lost or are still in flight. A withdrawal cancels the keepalive of a long
-   * transaction (rule 16 of docs/cluster/transactions.md).
+   * Number of messages that cancel a long transaction's keepalive, and that were lost or are still in flight (rule 16
+   * of docs/cluster/transactions.md).
    */
   #undeliveredWithdrawals = 0
   /** For each partition, the time of the last leader change in the topology. */
@@ -242,7 +246,7 @@ export class TransactionWorld implements ListCluster {
         return true
       },
       propose: (change, _, ended) => this.#propose(change, () => ended({ status: 'ok', epoch: 0 }, this.clock(member))),
-      // Ignore events, because the clients' checks detect any data loss.
+      // Ignore the node's log events, including reports of data loss. The clients' own checks detect any loss.
       event: () => {},
       now: this.clock(member),
     })
@@ -254,8 +258,10 @@ export class TransactionWorld implements ListCluster {
 
   /**
    * Creates the simulated worker thread for commands that are offloaded from the leader. The thread knows only each
-   * command's first key in advance. Its size limits are high, so that it writes no B-tree pages before the commit. Such
-   * pages could be orphaned, and nothing in this test would delete them.
+   * command's first key in advance.
+   *
+   * The size limits are so high that the thread never writes B-tree pages ahead of the commit. Pages written ahead
+   * could be orphaned, and nothing in this test would delete them.
    */
   #largeRunner({ store }: TransactionMember): LargeRunner {
     const sizes = { stagedBatchBytes: 1 << 30, commitBytes: 1 << 30, bytesMax: 1 << 30 }
@@ -467,8 +473,9 @@ export class TransactionWorld implements ListCluster {
     if (!clients.isDone) throw new Violation(`${this.#open.size} commands have no answer`)
 
     if (openRecords().length > 0) this.run(outcomeRemovalMs)
-    // Measure the deadline from the last leader change, because a new leader restarts the timer after which it resolves
-    // a transaction's outcome record. Leader balancing can change leaders even after the faults.
+    // A leader cleans up a transaction's stored outcome after a timeout, which starts again with each new leader. So
+    // measure the deadline from the last leader change. Leader balancing can change leaders even after the faults have
+    // ended.
     const appointedAtMs = Math.max(0, ...openRecords().map((key) => this.#appointedAtMs[partitionOf(key)]!))
     this.#runUntil(() => openRecords().length === 0, appointedAtMs + outcomeAgeMs + outcomeRemovalMs)
     expectNone(openRecords())

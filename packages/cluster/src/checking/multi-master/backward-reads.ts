@@ -42,11 +42,11 @@ const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
   kind === 'get' && outcome === 'ok' && strict && r > 1
 
 /**
- * Returns `write` with the lowest timestamp that reads after `read` may return for it.
+ * Returns `write` with the lowest timestamp that it may have in any read that follows `read`.
  *
- * Under last-write-wins, a write can have two timestamps: its client may retry it, or its coordinating replica may
- * reissue it with a later one. If `read` was guaranteed to find the acknowledged write, the acknowledged timestamp
- * applies. Otherwise the timestamp that `read` returned applies.
+ * Under last-write-wins, one write can get a second timestamp, if its client retries it or its coordinating replica
+ * reissues it. If `read` was guaranteed to see the acknowledged write, the result keeps the timestamp from the
+ * acknowledgement. Otherwise it has the timestamp that `read` returned.
  */
 function asShown(write: Operation, read: Operation): Operation {
   const isSettled = !write.contested && write.endedAtMs < read.beganAtMs && quorumsMeet(read, write)

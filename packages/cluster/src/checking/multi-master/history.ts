@@ -128,8 +128,8 @@ export interface History {
   /** The greatest error of any node's wall clock, in milliseconds. A value may expire this much early or late. */
   readonly clockErrorMaxMs: number
   /**
-   * Number of replicas of a key that may have been lost to disk corruption on nodes that remained members. A write may
-   * be lost if at most this many replicas acknowledged it.
+   * Number of nodes that may have lost their replica of a key to disk corruption, and that stayed in the cluster. A
+   * write may be lost if at most this many replicas acknowledged it.
    */
   readonly damagedNodes: number
   /**
@@ -139,10 +139,10 @@ export interface History {
    */
   readonly lostDisks: number
   /**
-   * Whether any member was down for so long that its partitions could be re-replicated without it (the state `out`).
-   * The re-replication must not lose a write. However, a request that needed only one replica may have been served by
-   * that member. The checkers therefore do not assume that such a request shares a replica with a request at the level
-   * `all`.
+   * Whether any member was down for so long that the cluster could re-replicate its partitions to other members (the
+   * state `out`). Re-replication must not lose a write. But the replaced member alone may have served a request that
+   * needed only one replica. The checkers therefore do not assume that such a request overlaps with a request at the
+   * consistency level `all`.
    */
   readonly wasAnyOut?: boolean
 }
@@ -163,8 +163,8 @@ export interface Finding {
 export type Checker = (history: History) => Finding
 
 /**
- * Returns how many disks have lost data. A write may be lost if at most this many replicas acknowledged it. Injected
- * corruption and disk replacement hit the same node, so the two counts are not added.
+ * Returns how many disks have lost data. A write may be lost if at most this many replicas acknowledged it. The result
+ * is a maximum and not a sum, because tests corrupt and replace the disk of the same node.
  */
 export const disksWithLoss = ({ damagedNodes, lostDisks }: Pick<History, 'damagedNodes' | 'lostDisks'>): number =>
   Math.max(damagedNodes, lostDisks)
@@ -188,8 +188,8 @@ export function byKey(operations: readonly Operation[]): Map<string, Operation[]
 }
 
 /**
- * Returns the keys whose only record was on a corrupt disk. These keys cannot be repaired, and must not be reported as
- * absent: reads at the level `all` fail until the key is written again.
+ * Returns the keys that are corrupt on some replica, and have a readable record on none. These keys cannot be repaired,
+ * and must not be reported as absent: reads at the consistency level `all` fail until the key is written again.
  */
 export function keysBeyondRepair({ copies }: Pick<History, 'copies'>): Set<string> {
   const alive = new Set(copies.filter(({ record }) => record !== undefined).map(({ key }) => key))

@@ -19,8 +19,8 @@ export class KeyHistory {
   }
 
   /**
-   * Whether the result of `read` is consistent with `write`: the result contains the written value, or the value may
-   * have expired or been overwritten. The overwriting write is checked recursively.
+   * Whether the result of `read` is consistent with `write`. It is if the result contains the written value, or if that
+   * value may have expired or been overwritten. The result must then also be consistent with the overwriting write.
    */
   accountsFor(read: Operation, write: Operation, visited = new Set<Operation>()): boolean {
     if (write.kind === 'put' && (read.values.includes(write.value) || this.#mayHaveExpired(write, read.endedAtMs)))
@@ -39,8 +39,8 @@ export class KeyHistory {
   }
 
   /**
-   * Under `lww`, the read must contain a value with the same or a later timestamp. If it is empty, there must be a
-   * deletion or an expired value with such a timestamp.
+   * Whether `read` is consistent with `write` under last-write-wins. A returned value must have a timestamp at least as
+   * late as the write's. An empty result needs a deletion or an expired value with such a timestamp.
    */
   #lwwAccountsFor(read: Operation, write: Operation): boolean {
     const preferred = (other: Operation) =>
