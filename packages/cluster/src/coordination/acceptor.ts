@@ -31,6 +31,8 @@ export class Acceptor {
   #value: Uint8Array
 
   /**
+   * Loads the voter's promised ballot and accepted value from the store.
+   *
    * @throws CASKADE_CORRUPTION, CASKADE_IO or MalformedFrameError if the stored state is unreadable. The node must then
    * not vote.
    */
@@ -50,7 +52,11 @@ export class Acceptor {
     return this.#value
   }
 
-  /** @throws if the store rejects the write. No response may be sent in that case. */
+  /**
+   * Handles a Paxos prepare request, and returns the response.
+   *
+   * @throws if the store rejects the write. No response may be sent in that case.
+   */
   prepare({ ballot }: PrepareMessage): PromiseMessage {
     if (compareBallots(ballot, this.#promised) > 0) {
       this.#store.putMeta(promisedName, encodePromised(ballot))
@@ -59,7 +65,11 @@ export class Acceptor {
     return { ...this.#response(ballot), acceptedAt: this.#acceptedAt, value: this.#value }
   }
 
-  /** @throws if the store rejects the write. No response may be sent in that case. */
+  /**
+   * Handles a Paxos accept request, and returns the response.
+   *
+   * @throws if the store rejects the write. No response may be sent in that case.
+   */
   accept({ ballot, value }: AcceptMessage): AcceptedMessage {
     if (compareBallots(ballot, this.#promised) >= 0 && compareBallots(ballot, this.#acceptedAt) !== 0) {
       const copy = new Uint8Array(value)

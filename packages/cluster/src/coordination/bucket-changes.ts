@@ -31,9 +31,10 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
  * Changes a multi-master bucket's settings. Nodes learn of a topology at different times, so `n`, `r` and `w` change in
  * two steps.
  *
- * This first step sets quorums that intersect both the old and the requested ones. It also starts a replica move of
- * every partition, usually to the same replicas, only so that all replicas learn the new topology and fetch each
- * other's records. When the moves have finished, `endAlterations` sets the requested values.
+ * This function takes the first step: it sets interim quorums that intersect both the old and the requested quorums. It
+ * also starts a replica move for every partition, usually to the same replicas. The moves make all replicas learn the
+ * new topology and fetch each other's records. When they have finished, `endAlterations` takes the second step, and
+ * sets the requested values.
  */
 export function alterBucket(topology: Topology, name: string, change: Partial<BucketOptions>): Topology {
   const bucket = topology.buckets.find((each) => each.name === name)
@@ -72,8 +73,8 @@ export function endAlterations(topology: Topology): Topology {
 }
 
 /**
- * Records the next topology epoch as every partition's last replica change. Requests in flight then restart, and
- * replicas reject requests from earlier epochs.
+ * Marks the replicas of every partition as changed in the next topology epoch (`changedAt`). Requests in flight then
+ * restart, and replicas reject requests from earlier epochs.
  */
 const markReplicasChanged = (topology: Topology): Topology => ({
   ...topology,

@@ -23,8 +23,8 @@ export class ChangeRun implements RegisterReply {
    */
   #proposed = false
   /**
-   * Whether the latest topology was read by consensus after the change was requested. Only then is a refusal final,
-   * because this node's own copy may be stale.
+   * Whether the latest topology has been read by consensus since the change was requested. Until then the change is not
+   * refused, because the refusal may be based on this node's stale copy of the topology.
    */
   #hasFreshRead = false
 

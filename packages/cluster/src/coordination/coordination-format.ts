@@ -47,7 +47,8 @@ export interface AcceptedMessage {
   /** The ballot of the request. */
   readonly ballot: Ballot
   /**
-   * The voter's highest promised ballot: equal to `ballot` if the voter agrees, and higher if it rejects the request.
+   * The highest ballot that the voter has promised. It equals `ballot` if the voter grants the request, and is higher
+   * if the voter rejects it.
    */
   readonly promised: Ballot
 }
@@ -61,7 +62,10 @@ export interface PromiseMessage extends AcceptedMessage {
 export interface JoinMessage {
   /** Id of the joining node's data directory (see `Member.life`). */
   readonly life: string
-  /** The joining node's latest incarnation number as far as the node knows, or 0 if it knows of none. */
+  /**
+   * The joining node's latest incarnation number in the cluster, according to that node. 0 if it knows of no earlier
+   * incarnation.
+   */
   readonly after: number
   /** Name of the etcd that the joining node is configured to use, or empty if none. */
   readonly etcd: string
@@ -73,8 +77,9 @@ export interface JoinMessage {
 }
 
 /**
- * Rejects a join request. The code CASKADE_OTHER_LIFE means that the request named the wrong incarnation. The node then
- * retries immediately if `incarnation` differs from the one it knew. See `JoiningNode` for the other codes.
+ * Rejects a join request. The code CASKADE_OTHER_LIFE means that the request's `after` is not the node's latest
+ * incarnation number in the topology. The joining node then adopts `incarnation` and retries immediately, unless it
+ * already used that number. See `JoiningNode` for the other codes.
  */
 export interface JoinRefusedMessage {
   readonly code: string
@@ -84,8 +89,8 @@ export interface JoinRefusedMessage {
 }
 
 /**
- * Reports that the sender found no usable topology in this etcd, and knows no topology newer than `epoch`. A node that
- * agrees echoes the message.
+ * Reports that the sender found no usable topology in the etcd named `etcd`, and knows no topology newer than `epoch`.
+ * A receiver that is in the same situation confirms by echoing the message.
  */
 export interface KeyLostMessage {
   readonly round: number

@@ -58,7 +58,10 @@ export interface CoordinationDeps {
  */
 const checkAcceptedMs = 3000
 
-/** Discards the result of a read that only serves to make the proposer learn the chosen topology. */
+/**
+ * A reply handler that ignores the result. It is for consensus reads whose only purpose is that this node learns the
+ * chosen topology.
+ */
 const ignoredReply: RegisterReply = { done() {}, conflict() {}, failed() {} }
 
 /**
@@ -80,9 +83,12 @@ export class Coordination implements ColdReceiver {
   /** Responses from the local acceptor to the local proposer. Each is delivered once its LSN is durable. */
   readonly #localResponses: { readonly lsn: number; readonly type: number; readonly body: Uint8Array }[] = []
   readonly #joining = new Set<string>()
-  /** The epoch of the topology that this voter accepted last. */
+  /** The epoch of the last topology that this node's Paxos acceptor has accepted. */
   #acceptedEpoch = 0
-  /** When to read the register to learn whether `#acceptedEpoch` was chosen. Infinite if no read is needed. */
+  /**
+   * When to run a consensus read, to learn which topology was chosen for `#acceptedEpoch`. Infinite if no read is
+   * needed.
+   */
   #checksAtMs = Number.POSITIVE_INFINITY
   #pendingChanges = 0
 

@@ -18,7 +18,10 @@ export interface NewNode {
 }
 
 export interface NewCluster {
-  /** The cluster's initial members, which get the numbers 1, 2, … and `firstLife` as their data directory id. */
+  /**
+   * The cluster's initial members. They get the member numbers 1, 2, …, and all get the same fixed data directory id
+   * (`firstLife`).
+   */
   readonly nodes: readonly NewNode[]
   readonly partitions: number
   readonly buckets?: readonly Bucket[]

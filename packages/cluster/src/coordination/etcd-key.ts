@@ -18,8 +18,8 @@ export type KeyCallback = (response: KeyResponse, now: Now) => void
  */
 export interface EtcdKey {
   /**
-   * Identifies the etcd cluster and key prefix (see `Topology.etcd`). It is always set on a node that is not a member
-   * yet.
+   * Identifies the etcd cluster and key prefix (see `Topology.etcd`). A node that is not a member yet always knows the
+   * name, because it contacts etcd at startup.
    */
   readonly name: string | undefined
   read(reply: KeyCallback): void

@@ -32,8 +32,9 @@ const longOutageMs = 3000
  * The `Register` that stores the topology in an etcd key, used by `Coordination` instead of `Proposer`. At most one
  * etcd request is in flight. See docs/cluster/topology.md.
  *
- * The key is usable only if its topology names this etcd and is at least as new as the one this node knows. Otherwise,
- * changes wait until the key has been rewritten (see `KeyLossPoll`). A new cluster creates its key the same way.
+ * The topology in the key is usable only if its `etcd` field matches the etcd that it was read from, and it is at least
+ * as new as this node's topology. Otherwise, changes wait until the key has been rewritten (see `KeyLossPoll`). A new
+ * cluster creates its key the same way.
  */
 export class EtcdRegister implements Register {
   readonly #deps: EtcdRegisterDeps
@@ -134,9 +135,9 @@ export class EtcdRegister implements Register {
   }
 
   /**
-   * Marks an etcd request as in flight, and returns its callback. The callback uses the topology and the waiting
-   * operations from the time of sending. etcd may have produced its response before any later topology or read arrived,
-   * so the response says nothing about those.
+   * Marks an etcd request as in flight, and returns its callback. The callback compares the response with the topology
+   * that was known when the request was sent, and completes only the reads that were waiting then. The response may be
+   * too old for any topology or read that arrived later.
    */
   #callbackFor(isWrite: boolean): KeyCallback {
     const [known, requested] = [this.#known, [...this.#waiting]]
@@ -163,8 +164,9 @@ export class EtcdRegister implements Register {
   }
 
   #onResponse(content: KeyContent, known: Topology, requested: readonly RegisterOperation[], now: Now): void {
-    // During a long outage, etcd may have been restored from a backup, and this node's topology may be stale too. Delay
-    // writes, so that a node with a newer topology has time to notice the stale key and delete it.
+    // etcd may have been restored from a backup during a long outage, and this node may not notice if its own topology
+    // is stale too. So delay writes after such an outage. A node with a newer topology then has time to find the stale
+    // topology in etcd and delete it.
     if (now.monotonicMs - this.#unreachableSinceMs >= longOutageMs) this.#writesAtMs = now.monotonicMs + checkMs
     this.#unreachableSinceMs = Number.POSITIVE_INFINITY
     this.#checksAtMs = now.monotonicMs + checkMs
@@ -175,7 +177,7 @@ export class EtcdRegister implements Register {
     else if (stored.epoch > known.epoch || sameTopology(stored, known)) this.#onTopologyFound(stored, requested, now)
     else {
       this.#report(`etcd has gone back to an older topology (epoch ${stored.epoch}, after ${known.epoch})`)
-      // Delete the stale key, so that another outdated node cannot build on it.
+      // Delete the stale topology from etcd, so that a node that is equally outdated cannot base a change on it.
       this.#write(undefined)
     }
   }
@@ -224,8 +226,8 @@ const withEtcdName = (etcd: string, topology: Topology): Topology =>
   topology.etcd === etcd ? topology : { ...topology, etcd, epoch: topology.epoch + 1, previousVoters: topology.voters }
 
 /**
- * Decodes the topology in the etcd key. Returns `undefined` if it is absent or malformed, or if it names another etcd.
- * In the last case it was copied from that etcd, where a newer topology may exist.
+ * Decodes the topology in the etcd key. Returns `undefined` if it is absent or malformed, or if its `etcd` field refers
+ * to a different etcd. Such a topology was copied from that other etcd, which may hold a newer one.
  */
 function topologyIn({ name, value }: KeyContent): Topology | undefined {
   try {

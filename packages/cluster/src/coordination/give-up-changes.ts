@@ -21,7 +21,10 @@ export interface GiveUp {
 /** A strong partition that cannot recover without a forced reconfiguration. */
 export interface BlockedPartition {
   readonly partition: number
-  /** The best surviving replica, or `undefined` if no data survives. */
+  /**
+   * The surviving replica with the most up-to-date data, preferring undamaged ones (see `bestFirst`). `undefined` if no
+   * data survives.
+   */
   readonly best: PartitionCopy | undefined
   /** The highest term that a survivor knows of. */
   readonly term: number
@@ -34,9 +37,11 @@ export const survivorsOf = ({ members }: Topology, lost: readonly MemberNumber[]
   members.filter(({ number, state }) => state !== 'removed' && !lost.includes(number)).map(({ number }) => number)
 
 /**
- * Returns the sets of members that vote when the cluster is forced to continue without the `lost` members. A majority
- * of each set must respond. If a majority of `voters` survives, they are the only set. Otherwise each surviving member
- * is a set of its own, so all must respond, and the proposer finds every value that any of them has accepted.
+ * Returns the sets of members that replace `voters` when the cluster is forced to continue without the `lost` members.
+ * The Paxos proposer needs a majority of every returned set.
+ *
+ * If a majority of `voters` survives, the only set is `voters`. Otherwise there is a one-member set for each surviving
+ * member. All survivors must then respond, so the proposer finds every value that any of them has accepted.
  */
 export function votersWithout(topology: Topology, voters: readonly MemberNumber[], lost: readonly MemberNumber[]) {
   return keepsMajority(voters, lost) ? [voters] : survivorsOf(topology, lost).map((member) => [member])
@@ -107,8 +112,8 @@ function firstConfig(
 }
 
 /**
- * Forces the reconfiguration of multi-master partitions that have lost a majority. An ordinary move cannot finish
- * without majorities of both the old and the new replicas.
+ * Forces new replica sets on the multi-master partitions that have lost a majority of their replicas. An ordinary
+ * replica move could not finish there, because it needs majorities of both the old and the new replicas.
  */
 function claimWithout(topology: Topology, lost: readonly MemberNumber[]) {
   const claim = [...topology.claim]

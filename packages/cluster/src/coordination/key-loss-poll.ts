@@ -4,9 +4,9 @@ import type { Topology } from '../port/topology.js'
 import { coordinationType, decodeKeyLost, encodeKeyLost, type KeyLostMessage } from './coordination-format.js'
 
 /**
- * One round of asking all members whether they also find no usable topology in etcd. If all agree, no member has a
- * newer topology or uses another etcd, so this node may write its own topology to the key. A majority is not enough,
- * because only one node may know of the latest change.
+ * One round of asking all members whether they also find no usable topology in etcd. If all confirm, no member has a
+ * newer topology or uses another etcd, so this node may restore its own topology to etcd. A majority is not enough,
+ * because the latest topology change may be known to just one node.
  */
 export class KeyLossPoll {
   readonly #request: KeyLostMessage

@@ -21,11 +21,12 @@ import { pairOf } from './two-nodes.js'
 import { chooseVoters, voterCandidates } from './voter-policy.js'
 
 /**
- * Adds a member with a new member number. If the node id is already known with another data directory id (`life`), the
- * node has lost its data: its old member becomes `leaving`, and that member's partitions move.
+ * Adds a node as a member with a new member number. If the topology already has the node's id with a different data
+ * directory id (`life`), the node has lost its data. Its old membership then gets the state `leaving`, and the
+ * partitions move off it.
  *
- * If `knownIncarnation` is given, it must equal the node's newest incarnation in the topology. Otherwise a delayed
- * request, sent before the node lost its data, could replace the node's current member.
+ * If `knownIncarnation` is given, it must equal the node's newest incarnation number in the topology. Without this
+ * check, a delayed join request from before the data loss could replace the node's current membership.
  */
 export function join(
   topology: Topology,
@@ -174,16 +175,16 @@ export function renewVoters(topology: Topology, isUrgent = false): Topology {
   const all = voterCandidates(topology)
   const eligible = all.filter(({ number }) => number !== pairOf(topology)?.copy)
   const voters = chooseVoters(isUrgent && eligible.length === 0 ? all : eligible, before, topology)
-  // While a long-dead member has the state `out`, keep the current voters unless the new ones are better spread over
-  // hosts and zones. `markOut` chose the current voters knowing which members were alive, whereas this function might
-  // choose dead ones.
+  // While any member is `out` (dead for too long), keep the current voters unless the new ones are better spread over
+  // hosts and zones. This function does not know which members are alive, so it might choose dead ones. `markOut` had
+  // that knowledge when it chose the current voters.
   const areEligible = before.length >= 3 && before.every((voter) => all.some(({ number }) => number === voter))
   if (areEligible && members.some(({ state }) => state === 'out') && !isBetterSpread(members, voters, before))
     return topology
-  // Do not drop below three voters while a voter is being replaced. Three tolerate one failure, so the departing voter
-  // keeps voting until its successor is eligible.
+  // Do not drop below three voters while one is being replaced, because three tolerate one failure. The departing voter
+  // keeps voting until another member is eligible to take its place.
   const awaitsSuccessor = voters.length < 3 && before.length === 3 && members.filter(isPlaced).length >= 3
-  // Also keep the old voters if no member is eligible to vote, which happens when all members are being replaced.
+  // Keep the current voters if no member is eligible to vote, which happens when all members are being replaced.
   return voters.length === 0 || (awaitsSuccessor && !isUrgent) ? topology : { ...topology, voters }
 }
 

@@ -17,11 +17,11 @@ import { ChangeRefusal } from './change-outcome.js'
 export type MoveStep = 'start' | 'advance' | 'finish' | 'abort'
 
 /**
- * Applies one step of a multi-master replica move to these partitions. `readyAt` is the epoch in which their replicas
- * were ready for the step.
+ * Applies `step` (start, advance, finish or abort) to the replica moves of these multi-master partitions. `readyAt` is
+ * the topology epoch in which their replicas were ready for that step.
  *
- * The step is refused if any of the moves has changed since `readyAt`. Checking the phase is not enough: a move that
- * was restarted may be in the same phase again, although its new replicas have fetched no records yet.
+ * The step is refused if any of the moves has changed since `readyAt`. Checking the move's phase is not enough: a move
+ * that was restarted may be in the same phase again, although its new replicas have fetched no records yet.
  */
 export function applyMoveStep(
   topology: Topology,

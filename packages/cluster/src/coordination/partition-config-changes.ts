@@ -8,7 +8,7 @@ import { ChangeRefusal } from './change-outcome.js'
 
 interface ConfigStepBase {
   readonly partition: number
-  /** The term of the latest configuration that the proposer knows. */
+  /** The term of the partition's latest configuration, as known to the member that proposes this change. */
   readonly term: number
 }
 
@@ -30,9 +30,9 @@ export interface AppointStep extends ConfigStepBase {
 export type ConfigStep = SettleStep | AppointStep
 
 /**
- * Applies configuration steps to strong partitions. A step is ignored if the partition has a newer configuration than
- * its proposer knew, or if it names a member that has since been removed. Several members can therefore propose steps
- * concurrently.
+ * Applies changes (`steps`) to the configurations (leader and replicas) of strong partitions. A change is ignored if
+ * the partition has a newer configuration than the proposing member knew, or if it names a member that has since been
+ * removed. Several members can therefore propose changes concurrently.
  */
 export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[]): Topology {
   const present = new Set(topology.members.filter(({ state }) => state !== 'removed').map(({ number }) => number))
@@ -55,9 +55,9 @@ export function applyConfigSteps(topology: Topology, steps: readonly ConfigStep[
 }
 
 /**
- * Appends a partition's next configuration. Earlier uncommitted (not `settled`) configurations with the same replicas
- * are redundant, and are dropped. Since `isValidNextReplicaSet` also restricts the new replicas, a partition never
- * lists more than three configurations.
+ * Appends a partition's next configuration (leader and replicas). Earlier configurations with the same replicas are
+ * redundant, and are dropped unless they are committed (`settled`). Together with the limit that
+ * `isValidNextReplicaSet` puts on replica changes, this keeps a partition's list at three configurations or fewer.
  */
 function appoint(configs: PartitionConfigs, { partition, term, leader, owners }: AppointStep): PartitionConfigs {
   const next = owners === undefined ? configs.at(-1)!.owners : ascending(owners)

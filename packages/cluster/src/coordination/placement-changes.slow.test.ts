@@ -51,7 +51,10 @@ const sharesOf = ({ members, partitions, settings }: Topology) =>
   fairShares(members.filter(isPlaced), partitions, settings.replicas)
 const copysets = ({ rows }: Topology) => new Set(rows.map(([config]) => config!.owners.join())).size
 
-/** Adds nodes together, and checks that at most twice their fair shares of partitions move. */
+/**
+ * Adds `count` nodes at once. Checks that the number of moved partition replicas is at most twice the number that the
+ * new nodes hold in a balanced placement.
+ */
 function grown(before: Topology, shape: Shape, count = 1): Topology {
   const indexes = range(before.nextMember - 1, before.nextMember - 1 + count)
   const after = changed(before, ...indexes.map((i) => joinOf(shape, i)))
@@ -110,8 +113,8 @@ describe.for<[name: string, shape: Shape, twoPeersFrom: number]>([
       checkReplicas(topology)
       expect.soft(copysets(topology)).toBeLessThanOrEqual(count)
       if (count >= twoPeersFrom) checkPeers(topology, 2, 2)
-      // Allow more peers in a small cluster: a host or zone with few nodes may need a replica of every partition, so
-      // its nodes replicate with many others.
+      // In a small cluster, allow each node to replicate with more other nodes. A host or zone with few nodes may need
+      // a replica of every partition, so its nodes share partitions with many others.
       else checkPeers(topology, 4, count < 30 ? count : 8)
     }
   })

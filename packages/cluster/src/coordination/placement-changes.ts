@@ -11,8 +11,9 @@ export interface Replacement {
 }
 
 /**
- * Computes each partition's desired replicas (`target`) and the copyset ring (`circle`) for the current members and
- * settings. `returning` lists the members that get their share of partitions back.
+ * Computes each partition's desired replicas (`target`) for the current members and settings. Also computes `circle`,
+ * the cyclic order of members from which replica sets are formed. `returning` lists the members that are to be assigned
+ * partitions again, for example after a drain or a long outage.
  */
 export function placementOf(
   topology: Topology,
@@ -32,8 +33,8 @@ export function placementOf(
   const targetMembers = new Set(topology.target.flat())
   const { circle, target } = nextPlacement(placed, settings.replicas, {
     circle: previousRing,
-    // When members return, a partition may list too many replicas. `targetWithHeld` puts the unnecessary ones last, so
-    // truncating the list drops them.
+    // When members get their partitions back after a drain or an outage, a partition may list more replicas than the
+    // replication factor. `targetWithHeld` has put the surplus ones last, so truncating the list drops them.
     target: topology.target.map((replicas) =>
       withReplacement(
         returning.length > 0
@@ -45,8 +46,8 @@ export function placementOf(
     joining: placed.filter(({ state }) => state === 'joining').map(({ number }) => number),
     retired: previousRing.filter((number) => states.get(number) === 'leaving' && !targetMembers.has(number)).length,
   })
-  // A member that is drained or `out` (long dead) may return, so put it back on the copyset ring, right after the
-  // member that preceded it before.
+  // A member that is drained or `out` (dead for too long) may get partitions again. So keep it in the cyclic order from
+  // which replica sets are formed (`circle`), right after its previous predecessor.
   const fullRing = [...circle]
   for (const [i, number] of previousRing.entries())
     if (states.get(number) === 'out' || states.get(number) === 'drained')

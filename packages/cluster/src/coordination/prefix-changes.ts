@@ -4,13 +4,17 @@ import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
 /**
- * A change to the key prefixes that define buckets. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ * Creates, changes or deletes a bucket, which consists of all keys that begin with `prefix`. See
+ * docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export type PrefixStep = { readonly prefix: string } & (
   | /** Creates a bucket. Without `options`, it is strongly consistent rather than multi-master, and is active immediately. */
   { readonly step: 'create'; readonly ttlMs: number; readonly options: BucketOptions | undefined }
   | { readonly step: 'expire'; readonly ttlMs: number }
-  /** Starts deleting a multi-master bucket. A strong bucket is removed immediately. */
+  /**
+   * Deletes a bucket. A strongly consistent bucket is removed immediately, whereas a multi-master bucket first enters
+   * the state `deleting`.
+   */
   | { readonly step: 'delete' }
   /**
    * Finishes the bucket creation or deletion that began in epoch `since`, unless it has already finished. The bucket
@@ -54,16 +58,16 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
 }
 
 /**
- * Whether the bucket belonged to a prefix that has been deleted. Buckets that were created for a prefix have numeric
- * names.
+ * Whether clients have deleted this multi-master bucket: it was created for a key prefix, and no prefix refers to it
+ * any more. Buckets that were created for a key prefix are recognizable by their numeric names.
  */
 export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
   /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
 /**
- * Finds or creates an unused multi-master `Bucket` with these options, to store the keys of a new key prefix. Deleting
- * a prefix keeps its `Bucket`, so that repair and tombstone collection can finish there. Another prefix can then reuse
- * that `Bucket`.
+ * Finds or creates an unused multi-master `Bucket` with these options, to store the keys of a new key prefix. An unused
+ * `Bucket` exists after a prefix was deleted: it stays in the topology, so that anti-entropy and tombstone collection
+ * can finish there.
  */
 function emptyBucket(topology: Topology, options: BucketOptions): [Topology, name: string] {
   checkOptions(topology, options)

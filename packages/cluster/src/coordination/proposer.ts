@@ -15,9 +15,9 @@ export interface ProposerConfig {
   /** Timeout of one attempt. Without a majority by then, a new attempt starts with a higher ballot. */
   readonly attemptMs: number
   /**
-   * After being preempted by a higher ballot, the proposer backs off for a random time. The upper bound starts at
-   * `backoffMinMs`, or at twice the attempt's duration if that is longer, and doubles with each further preemption up
-   * to `backoffMaxMs`. A change by another node resets the bound.
+   * Bounds for the random backoff after a Paxos round is preempted by a higher ballot. The longest possible backoff
+   * starts at `backoffMinMs`, or at twice the round's duration if that is longer. It doubles with each further
+   * preemption, up to `backoffMaxMs`, and is reset when another node's topology is chosen.
    */
   readonly backoffMinMs: number
   readonly backoffMaxMs: number
@@ -44,14 +44,17 @@ export interface ProposerSink {
 type VoterSet = readonly MemberNumber[]
 
 interface Operation extends RegisterOperation {
-  /** For a read only: the epoch of the topology that each voter has last accepted, as reported since the read began. */
+  /**
+   * Collects the epoch of the topology that each voter has last accepted, from the responses since this operation
+   * began. Only reads have this field.
+   */
   readonly reports?: VoterReports
 }
 
 interface Attempt {
   readonly ballot: Ballot
   readonly base: Topology
-  /** A majority of each of these sets must promise. */
+  /** Sets of voters. The Paxos prepare phase needs promises from a majority of each set. */
   prepareSets: VoterSet[]
   readonly promised: Set<MemberNumber>
   /**
@@ -139,8 +142,8 @@ export class Proposer implements Register {
    */
   learn(topology: Topology, now: Now): void {
     if (topology.epoch <= this.#base.epoch) return
-    // Reset the backoff, because the epoch that the proposers competed for is decided. If this node kept a long
-    // backoff, the winner would win the next epoch too.
+    // Reset the backoff, because a topology has been chosen for the epoch that the proposers competed for. If this node
+    // kept a long backoff, the proposer that won would also win the next epoch.
     this.#backoffExponent = 0
     this.#base = topology
     if (this.#attempt !== undefined && this.#attempt.proposal === undefined) this.#startAttempt(now)
@@ -148,8 +151,8 @@ export class Proposer implements Register {
   }
 
   /**
-   * Stops waiting for members that an operator has declared lost. All survivors must already reject messages from those
-   * members, and no survivor may have a newer topology than this node (see `GiveUp`).
+   * Stops waiting for members that an operator has declared lost. Before the call, all remaining members must already
+   * reject messages from the lost ones, and none may have a newer topology than this node (see `GiveUp`).
    */
   continueWithout(members: readonly MemberNumber[], now: Now): void {
     this.#givenUp = [...this.#givenUp, ...members]
@@ -169,9 +172,9 @@ export class Proposer implements Register {
   }
 
   /**
-   * Completes the waiting reads for which a majority of voters has accepted nothing newer than the last chosen topology
-   * (see `VoterReports`). A read whose own Paxos round is running continues, because that round may be getting an
-   * accepted topology chosen.
+   * Completes queued reads without a Paxos round of their own, if a majority of the voters has reported that it
+   * accepted nothing newer than the last chosen topology (see `VoterReports`). A read whose round is already running is
+   * not cut short, because that round may be needed to get an accepted topology chosen.
    */
   #endReportedReads(now: Now): void {
     const base = this.#base
@@ -235,15 +238,15 @@ export class Proposer implements Register {
   #startAttempt(now: Now): void {
     const { value } = this.#waiting[0]!
     if (value !== undefined && value.epoch <= this.#base.epoch) {
-      // A topology has already been chosen for the proposed epoch. Reply without starting a Paxos round, which could
-      // preempt other proposers.
+      // Some topology has already been chosen for the epoch that this operation wants to set. Reply without starting a
+      // Paxos round, which could preempt other proposers.
       this.#attempt = undefined
       this.#completeOperation(this.#base, now)
       return
     }
-    // Also require promises from the new topology's voters, to make sure that a majority of them is alive. Once a
-    // topology is accepted, Paxos must get it chosen before any other, so one with dead voters would block all later
-    // changes.
+    // Require promises from the proposed topology's voters too, to make sure that a majority of them is alive. Once a
+    // topology has been accepted, Paxos must get it chosen before any other. If its voters were dead, that would be
+    // impossible, and all later changes would be blocked.
     const nextVoters = value?.epoch === this.#base.epoch + 1 ? [value.voters] : []
     const attempt: Attempt = {
       ballot: { counter: ++this.#counter, ...this.#self },
@@ -274,8 +277,9 @@ export class Proposer implements Register {
   }
 
   /**
-   * Handles a value that a voter reports as accepted. If the value is the newest so far, majorities of its voters and
-   * of its previous voters must promise too.
+   * Handles a topology (`value`) that a voter reports as accepted in the Paxos prepare phase. If it is the newest
+   * reported so far, the prepare phase also needs promises from a majority of `value.voters` and from a majority of
+   * `value.previousVoters`.
    */
   #considerAccepted(attempt: Attempt, value: Topology, at: Ballot): void {
     if (value.epoch <= attempt.base.epoch) return
@@ -352,7 +356,7 @@ export class Proposer implements Register {
   }
 }
 
-/** Returns the voters in any of the sets that have not responded. */
+/** Returns the voters that belong to any of `sets` and are not in `responded`. */
 function votersOf(
   { base, newest }: Attempt,
   sets: readonly VoterSet[],

@@ -6,13 +6,16 @@ import { ChangeRefusal } from './change-outcome.js'
 export interface RaiseProtocol {
   readonly type: 'raiseProtocol'
   readonly protocol: number
-  /** The members that support the protocol, and whose data directories older releases can no longer open. */
+  /**
+   * The members that are prepared for `protocol`: they support it, and have raised their on-disk format so that older
+   * releases cannot open their data directories.
+   */
   readonly ready: readonly MemberNumber[]
 }
 
 /**
- * Raises the cluster protocol. The change is refused unless all members are `ready`, because a member that joined after
- * the readiness check may run an old release.
+ * Raises the cluster's protocol version. The change is refused unless `ready` lists every current member. A member that
+ * is missing from the list may have joined after the list was made, and may run an old release.
  */
 export function raiseProtocol(topology: Topology, { protocol, ready }: RaiseProtocol): Topology {
   if (!Number.isInteger(protocol) || protocol > highestProtocol)

@@ -75,8 +75,8 @@ function withLiveVoters(topology: Topology, dead: readonly MemberNumber[]): Topo
   )
   const liveFirst = topology.voters.toSorted((a, b) => Number(dead.includes(a)) - Number(dead.includes(b)))
   const voters = chooseVoters(eligible, liveFirst, topology)
-  // If fewer than three voters were chosen, keep the current ones. `renewVoters` runs afterwards, and decides whether
-  // to change them.
+  // If the selection has fewer than three voters, keep the current voters for now. `renewVoters` runs later in the same
+  // topology change, and decides whether to replace them.
   return voters.length < 3 ? topology : { ...topology, voters }
 }
 

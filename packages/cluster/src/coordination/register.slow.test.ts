@@ -34,7 +34,7 @@ function run(seed: number, { nodes, changes, gapMaxMs, wipes, faults }: Scenario
     if (world.random(3) > 0) world.change(node, { type: 'createBucket', name: `b${i}`, options }, 3000)
     else {
       const voters = Array.from({ length: nodes }, (_, each) => each + 1).filter(() => world.random(2) === 0)
-      // With wipes, use at least three voters, so that a majority survives the loss of node 1's disk.
+      // If node 1 may lose its disk (`wipes`), use at least three voters, so that a majority survives that loss.
       if (voters.length > (wipes > 0 ? 2 : 0)) world.change(node, { type: 'setVoters', voters }, 3000)
     }
   }

@@ -29,8 +29,9 @@ export interface RegisterReply {
   /** The operation succeeded. `topology` is the value that was read or set. */
   done(topology: Topology, now: Now): void
   /**
-   * The compare-and-set lost: `topology` was chosen for the requested epoch or a later one, and is not necessarily the
-   * newest value. If `topology` has a later epoch, the requested value may still have been chosen for its own epoch.
+   * The compare-and-set failed, because `topology` was chosen for the requested epoch or a later one. Even newer
+   * topologies may exist. If `topology` has a later epoch than requested, the outcome is unknown: the requested value
+   * may have been chosen and then superseded.
    */
   conflict(topology: Topology, now: Now): void
   /** The operation timed out. If `uncertain`, the value may have been set, or may still be set. */
@@ -43,6 +44,8 @@ export interface RegisterOperation {
   readonly value: Topology | undefined
   readonly deadlineMs: number
   readonly reply: RegisterReply
-  /** Whether the value has been sent, after which it may be chosen. */
+  /**
+   * Whether `value` has been sent to the voters or to etcd, so that it may take effect even if the operation times out.
+   */
   proposed: boolean
 }

@@ -17,7 +17,8 @@ export interface TopologyChangeRequest {
 }
 
 /**
- * The result of a topology change. Besides the refusals, the error codes are:
+ * The result of a topology change. An error has either a `ChangeRefusalCode`, if the topology does not allow the
+ * change, or one of these codes:
  *
  * - CASKADE_UNCERTAIN: the change may have been made, or may still be made. Retry with the same change id.
  * - CASKADE_UNAVAILABLE: no majority of the voters responded, or the node is not a member yet. Nothing was changed.

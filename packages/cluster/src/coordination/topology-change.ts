@@ -27,8 +27,8 @@ import { voterCandidates } from './voter-policy.js'
 
 export type TopologyChange =
   /**
-   * Adds a node. `life` is its data directory id. `after`, if given, is the node's latest incarnation number as far as
-   * the node knows. The join is refused if the topology records a different one.
+   * Adds a node as a member. `life` is the id of its data directory. If `after` is given, the join is refused unless it
+   * equals the node's latest incarnation number in the topology.
    */
   | { readonly type: 'join'; readonly node: NewNode; readonly life: string; readonly after?: number }
   | { readonly type: 'leave'; readonly member: MemberNumber }
@@ -49,8 +49,8 @@ export type TopologyChange =
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
   | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
   /**
-   * Advances the replica moves of multi-master partitions by one step. `readyAt` is the epoch in which the replicas
-   * were ready for the step (see `applyMoveStep`).
+   * Starts, advances, finishes or aborts (`step`) the replica moves of multi-master partitions. `readyAt` is the
+   * topology epoch in which the replicas were ready for that (see `applyMoveStep`).
    */
   | {
       readonly type: 'moves'

@@ -43,7 +43,8 @@ test('a decoded topology shares the lists that have not changed with the one bef
   }))
   const first = createTopology({ nodes, partitions: 2, strong: true })
   const config = first.rows[1]![0]!
-  // Change only the leader, and keep the term, as in a topology of another cluster.
+  // Change a partition's leader without changing its term. One cluster never does that, but topologies of two different
+  // clusters can differ in this way.
   const second = { ...first, rows: first.rows.with(1, [{ ...config, leader: (config.leader % 3) + 1 }]) }
   const [before, after] = [first, second].map((topology) => decodeTopology(encodeTopology(topology)))
   expect(after!.rows).toEqual(second.rows)

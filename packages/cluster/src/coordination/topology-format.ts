@@ -164,7 +164,11 @@ function writeAllConfigs(
   starts[rows.length] = writer.length
 }
 
-/** @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded */
+/**
+ * Decodes and validates a topology.
+ *
+ * @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded
+ */
 export function decodeTopology(bytes: Uint8Array): Topology {
   if (bytes.length > topologyBytesMax)
     throw new MalformedFrameError(0, `a topology of ${bytes.length} bytes, at most ${topologyBytesMax} allowed`)
@@ -200,8 +204,8 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   )
   const knownMembers = new Set(members.map(({ number }) => number))
   const copysetRing = (flagged & withCopysetRing) !== 0 && { circle: readCopysetRing(reader, knownMembers) }
-  // Reuse unchanged sections of the previously decoded topology without validating them again. They are still valid if
-  // the epoch has not decreased, and the new topology lists all members of the previous one.
+  // Sections whose bytes equal those of the previously decoded topology are reused without being validated again. That
+  // is safe only if the epoch has not decreased, and the new topology lists all members of the previous one.
   const before =
     last !== undefined &&
     last.topology.epoch <= epoch &&

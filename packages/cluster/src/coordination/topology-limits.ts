@@ -2,7 +2,7 @@
 export const topologyLimits = {
   /** Maximum number of members that are not `removed`. */
   members: 1024,
-  /** Maximum number of `removed` members that the topology still remembers. */
+  /** Maximum number of removed members that stay listed in the topology. */
   removed: 256,
   buckets: 4096,
   prefixes: 256,

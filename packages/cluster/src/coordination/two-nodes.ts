@@ -12,8 +12,9 @@ export interface NodePair {
 }
 
 /**
- * Returns the roles of a two-node cluster. Returns `undefined` if there are no strong partitions, if they are not
- * placed on exactly two members, or if the replication factor is 2.
+ * Returns which member of a two-node cluster is the voter (`owner`), and which is the learner (`copy`). Returns
+ * `undefined` if there are no strong partitions, if they are not placed on exactly two members, or if the replication
+ * factor is 2.
  */
 export function pairOf({ target, settings, rows }: Topology): NodePair | undefined {
   const placed = target[0]!

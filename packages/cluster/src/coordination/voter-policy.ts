@@ -37,9 +37,9 @@ export function chooseVoters(
   topology: Pick<Topology, 'protocol' | 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // Never reduce the number of voters if there are more than five, because an administrator has chosen that. Do not
-  // reduce it below protocol 9 either, because nodes of earlier releases would undo the reduction with their next
-  // topology change.
+  // The number of voters is never reduced in two cases. If there are more than five, an administrator has chosen that.
+  // And if the cluster's protocol version is below 9, nodes of earlier releases would undo the reduction with their
+  // next topology change.
   const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
   const count = mayReduce
     ? voterCount(eligible, topology.settings.replicas)
@@ -48,8 +48,9 @@ export function chooseVoters(
 }
 
 /**
- * Returns the number of voters to choose. Three are preferred over five if only three keep a majority after the loss of
- * a zone or host, unless the replication factor is at least five.
+ * Returns the number of voters to choose. A cluster that is large enough for five voters gets only three if the loss of
+ * one zone or host would leave a majority of three, but not of five. That exception does not apply if the replication
+ * factor is at least five.
  */
 function voterCount(eligible: readonly Member[], replicas: number): number {
   const wanted = votersWanted(eligible.length)
@@ -58,7 +59,10 @@ function voterCount(eligible: readonly Member[], replicas: number): number {
   return (three.perZone === 1 && five.perZone > 2) || (three.perHost === 1 && five.perHost > 2) ? 3 : votersMax
 }
 
-/** Picks voters from the pools in order, each time from the host and zone with the fewest voters so far. */
+/**
+ * Picks up to `count` voters from the candidate lists in `pools`, exhausting each list before using the next. Each pick
+ * prefers the host and zone with the fewest voters so far.
+ */
 function pick(
   pools: readonly (readonly Member[])[],
   count: number,

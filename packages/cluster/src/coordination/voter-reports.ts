@@ -13,12 +13,18 @@ export class VoterReports {
   readonly #counterBefore: number
   readonly #epochs = new Map<MemberNumber, number>()
 
-  /** `counterBefore` is at least the counter of every ballot that the proposer used before the read began. */
+  /**
+   * `counterBefore` is the proposer's ballot counter when the topology read began. It must be at least the counter of
+   * every earlier ballot, because responses to those ballots may predate the read and must be ignored.
+   */
   constructor(counterBefore: number) {
     this.#counterBefore = counterBefore
   }
 
-  /** Records the accepted epoch in a voter's response. The response must be to a ballot of this process. */
+  /**
+   * Records the epoch of the topology that a voter reports as accepted in its prepare response. The caller must pass
+   * only responses to this process's ballots.
+   */
   record({ voter, ballot, value }: PromiseMessage): void {
     if (ballot.counter <= this.#counterBefore || this.#epochs.has(voter)) return
     this.#epochs.set(voter, value.length === 0 ? 0 : decodeTopology(value).epoch)

@@ -102,11 +102,11 @@ export interface CoordinatedNodeOptions {
 const bootRetryMs = 500
 const readdressTimeoutMs = 30_000
 const readdressRetryMs = 500
-/** Timeout for reading the topology register. The read is then retried. */
+/** Timeout for reading the latest topology by consensus. The read is then retried. */
 const readTimeoutMs = 2000
 /**
  * Time without a journal fsync after which the health check forces one (see `SyncSource.quietMs`). The journal is
- * fsynced every 5 seconds anyway, to reserve timestamps.
+ * fsynced every 5 seconds anyway, to persist an upper bound on the timestamps of its entries.
  */
 const journalQuietMs = 4000
 const storeQuietMs = 10_000
@@ -132,7 +132,7 @@ export class CoordinatedNode {
   #relay: Relay | undefined
   /** Multi-master requests that wait until the other members have confirmed or corrected this node's clock. */
   readonly #heldRequests: ClientRequest[] = []
-  /** Earliest deadline among `#heldRequests`. */
+  /** Earliest deadline of the requests that wait for other members to confirm this node's clock (`#heldRequests`). */
   #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
   /**
@@ -149,14 +149,16 @@ export class CoordinatedNode {
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
   /**
-   * The cluster's protocol version when this node last checked its addresses in the topology. After an upgrade it
-   * checks again, because a later protocol may store more addresses (such as TLS ones).
+   * The cluster's protocol version when this node last checked that the topology has its current addresses. When the
+   * version rises, the node checks again, because a later version may store more kinds of addresses (such as TLS ones).
    */
   #readdressProtocol = Number.POSITIVE_INFINITY
   readonly #earlyChanges: TopologyChangeRequest[] = []
   #halted: string | undefined
 
   /**
+   * Loads the node's identity and topology from the store, or stores a new identity if there is none.
+   *
    * @throws CASKADE_CORRUPTION, CASKADE_IO or CASKADE_DISK_FULL, and RangeError if the disk belongs to another node or
    * cluster
    */
@@ -304,8 +306,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Handles a refused connection to a node. The node's process counts as ended, unless the node responds through a
-   * relay.
+   * Handles a refused connection to node `id`. The refusal is taken as proof that the node's process has exited, unless
+   * its messages still arrive through a third node.
    */
   absent(id: NodeId): void {
     if (this.#relay?.isRelayed(id) !== true) this.strong?.absent(id)
@@ -337,9 +339,11 @@ export class CoordinatedNode {
   }
 
   /**
-   * Runs the health timers, and starts the requests in `#heldRequests` once this node's clock is confirmed, the wait
-   * for that has timed out (see `Health.awaitsTime`), or their first deadline has passed. Returns the current time with
-   * any clock correction applied.
+   * Runs the health timers, and returns the current time with any clock correction applied.
+   *
+   * Also starts the requests that were waiting for other members to confirm this node's clock (`#heldRequests`). They
+   * start once the clock is confirmed, the confirmation has timed out (see `Health.awaitsTime`), or the earliest of
+   * their deadlines has passed.
    */
   #tickHealth(options: HealthOptions, inputNow: Now): Now {
     const { clock } = options
@@ -537,8 +541,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts membership and coordination once the boot number is durable. Before that, other nodes could not distinguish
-   * this process from the previous one.
+   * Starts the membership protocol and the topology consensus once the incremented count of process starts (the boot
+   * number) is durable. Other nodes need that number to distinguish this process from the previous one.
    */
   #startCoordination(now: Now): void {
     const { store, sink } = this.#options
@@ -643,8 +647,8 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts the strong partitions, after waiting for other members to confirm this node's clock. After a store error,
-   * such as a full disk, the start is retried later.
+   * Starts the strong partitions, unless this node is still waiting to compare its wall clock with the other members'
+   * clocks. After a store error, such as a full disk, the start is retried later.
    */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
     this.#awaitsTime = this.#health?.awaitsTime(now) === true
@@ -666,9 +670,9 @@ export class CoordinatedNode {
   }
 
   /**
-   * Reads the latest topology by consensus, by proposing an empty change. A corrupt replication log may have lost this
-   * node's promises for any term up to the latest in the topology, so the node must know those terms before it starts
-   * its partitions.
+   * Reads the latest topology by consensus, by proposing an empty change. A node with a corrupt replication log does
+   * this before it starts its partitions. The log may have lost the terms that the node has promised to leaders, and
+   * the latest topology gives an upper bound for them.
    */
   #readRegister(now: Now): void {
     const onDone = (result: ChangeResult) => {
@@ -737,8 +741,9 @@ export class CoordinatedNode {
   }
 
   /**
-   * Wipes the member state and halts, because the disk is an old copy. The disk may be missing any votes, write ids
-   * (version vector dots) and deletions, so its data must not be used. The next start joins as a new member.
+   * Wipes the member's stored state and halts, because a later process of this node has run on another copy of the data
+   * directory. This copy may be missing votes, write ids (version vector dots) and deletions, so its data must not be
+   * used. The next start joins as a new member.
    */
   #onSupplanted(): void {
     const { store, sink } = this.#options

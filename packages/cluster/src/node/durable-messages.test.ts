@@ -4,8 +4,8 @@ import { SmallCluster, text, valuesOf } from '../testing/small-cluster.js'
 import { frameHeaderBytes, messageHeaderBytes } from '../wire/frame-format.js'
 import { messageType } from '../wire/message-type.js'
 
-// A crash must not undo anything that a node has told other nodes about its store. Each test keeps a store from
-// becoming durable.
+// A crash must not undo anything that a node has told other nodes about its store. Each test stalls the syncs of a
+// node's store, so that its writes do not become durable.
 
 function typesIn(frame: Uint8Array): number[] {
   const types: number[] = []
@@ -15,7 +15,7 @@ function typesIn(frame: Uint8Array): number[] {
   return types
 }
 
-/** Gives member 1 a record that is not durable, and that no other member has. */
+/** Writes a record that only member 1 has, and keeps that write from becoming durable. */
 function withUndurableRecord(cluster: SmallCluster): void {
   cluster.put(1, 'other', 'makes the minting epoch durable', { level: 'all' })
   cluster.stores[1]!.slow = true

@@ -93,8 +93,8 @@ export class FrameReceiver {
   }
 
   /**
-   * Dispatches the buffered requests that were waiting for a newer topology, for their handler to start, or for this
-   * node's clock to be confirmed.
+   * Dispatches the buffered peer requests that can be handled now. A request is buffered while it waits for a newer
+   * topology, for its handler to start, or for other members to confirm that this node's wall clock is right.
    */
   dispatchEarly(now: Now): void {
     if (this.#early.isEmpty) return
@@ -148,8 +148,8 @@ export class FrameReceiver {
   }
 
   /**
-   * Whether a message has arrived too early: its unknown sender may be a member in a newer topology, or its receiver
-   * has not started yet.
+   * Whether a message cannot be handled yet. Either its sender is unknown (`member` is 0) but has a newer topology, in
+   * which it may be a member. Or no handler is registered yet for the message's type.
    */
   #isEarly(member: MemberNumber, { epoch }: FrameHeader, type: number): boolean {
     return member === 0 ? epoch > this.#ownHeader.epoch : type >= 32 && !this.#coldReceivers.has(type)
@@ -191,13 +191,16 @@ export class FrameReceiver {
     else if (type === messageType.ping) messenger.reply(from, { requester: requesterKind.ping, id: 0 }, replyStatus.ok)
   }
 
-  /** Returns `part`, which must be the last part of a message. Throws if any bytes follow. */
+  /** Throws if the current message has unread bytes. Otherwise returns `part`, the fields that were decoded last. */
   #expectEnd<Part>(part: Part): Part {
     this.#reader.expectEnd()
     return part
   }
 
-  /** Returns `part`, which must be the last part of a message. Throws if its record is invalid or any bytes follow. */
+  /**
+   * Throws if `part.record` is invalid, or if the current message has unread bytes. Otherwise returns `part`, the
+   * fields that were decoded last.
+   */
   #checkRecordAndEnd<Part extends Pick<Reply, 'record'>>(part: Part): Part {
     if (part.record !== undefined) checkRecord(part.record)
     return this.#expectEnd(part)

@@ -36,7 +36,7 @@ export function decodeIdentity(stored: Uint8Array): StoredIdentity | undefined {
 }
 
 export interface StoredPromise {
-  /** Id of the node that promised to bootstrap a cluster with the plan in `founding`. */
+  /** Id of the node that has agreed to the cluster bootstrap plan in `founding`. */
   readonly id: NodeId
   readonly founding: FoundingPlan
 }

@@ -8,7 +8,7 @@ const identityName = 'identity'
 const bootName = 'boot'
 const foundingName = 'founding'
 const wipedName = 'forgotten'
-/** Number of metadata entries that a wipe removes per scan. */
+/** Number of metadata entries that `wipeMemberState` lists and removes at a time. */
 const scanPageSize = 256
 
 /** The identity as stored on the node's disk. `member` and `incarnation` are 0 until the node has joined. */
@@ -47,8 +47,8 @@ export function dropIdentity(store: ReplicaStore): void {
 }
 
 /**
- * Returns this node's latest promise to bootstrap a cluster with a given plan. The promise is kept after the node
- * becomes a member.
+ * Returns the latest cluster bootstrap plan that this node has agreed to, if any. The plan stays on disk after the node
+ * has become a member.
  */
 export function storedPromise(store: ReplicaStore): StoredPromise | undefined {
   const bytes = store.getMeta(foundingName)
@@ -73,9 +73,9 @@ export function incrementBoot(store: ReplicaStore): number {
 }
 
 /**
- * Wipes a disk that is an old copy, so that the next start joins as a new member. Otherwise the disk could resurrect
- * records whose deletion it has missed. The identity is removed last: after a crash in between, the node again detects
- * that its disk is stale, and repeats the wipe.
+ * Wipes a data directory that is an outdated copy of a member's, so that the next start joins as a new member.
+ * Otherwise the copy could resurrect records whose deletion it has missed. The identity is removed last: after a crash
+ * during the wipe, the node again detects that its data is outdated, and repeats the wipe.
  */
 export function wipeMemberState(store: ReplicaStore, partitions: number): void {
   for (let partition = 0; partition < partitions; partition++) store.dropPartition(partition)

@@ -3,7 +3,10 @@ import { MultiMasterLoad } from '../testing/multi-master-load.js'
 
 let load: MultiMasterLoad | undefined
 
-/** Measures the cost of one operation, summed over all nodes. */
+/**
+ * Returns a benchmark that measures the cost of one get or put, summed over all nodes. With `atMinter`, the request is
+ * sent directly to the replica that coordinates the key's writes.
+ */
 const costOf = (type: 'get' | 'put', atMinter: boolean) => async () => {
   load ??= await MultiMasterLoad.start()
   const results: number[] = []

@@ -81,8 +81,10 @@ export class MultiMasterNode {
   #seenDurable = 0
 
   /**
-   * @throws CASKADE_CORRUPTION or CASKADE_IO if the node cannot read its stored multi-master state: the epoch under
-   * which it assigns write ids, its anti-entropy watermarks, or its hints. It must not start without them.
+   * Loads the node's stored multi-master state: the epoch under which it assigns write ids, its anti-entropy
+   * watermarks, and its hints.
+   *
+   * @throws CASKADE_CORRUPTION or CASKADE_IO if that state is unreadable. The node must not start without it.
    */
   constructor(options: MultiMasterNodeOptions) {
     const { identity, config, random, store, sink, topology, liveness } = options
@@ -182,8 +184,8 @@ export class MultiMasterNode {
   }
 
   /**
-   * Delays writes that other nodes have forwarded while `isAwaitingTime` returns true, because this node's unconfirmed
-   * clock could give them a wrong timestamp.
+   * Delays the writes that other nodes have forwarded, as long as `isAwaitingTime` returns true. Until this node's
+   * clock has been checked against the other members' clocks, it could give the writes a wrong timestamp.
    */
   holdWritesWhile(isAwaitingTime: (now: Now) => boolean): void {
     this.#frames.isAwaitingTime = isAwaitingTime
@@ -224,8 +226,8 @@ export class MultiMasterNode {
   }
 
   /**
-   * Handles a closed or failed connection to a node: in-flight requests immediately turn to other replicas.
-   * `mayHaveArrived` is false if none of the frames sent since the previous call has left this process.
+   * Handles a closed or failed connection to a node: requests in flight immediately switch to other replicas.
+   * `mayHaveArrived` is false if none of the frames for that node has left this process since its previous disconnect.
    */
   disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
     const peer = this.#deps.peers.of(this.#deps.routes.memberOf(id)?.number ?? 0)

@@ -32,7 +32,10 @@ export interface FoundingSettings {
 
 /** A cluster bootstrap plan: everything from which the first topology is derived. */
 export interface FoundingPlan {
-  /** Ballot number. Each promise of a node has a higher ballot than the node's previous promise. */
+  /**
+   * Ballot number of the plan. A node that has agreed to one plan agrees to a different one only if that has a higher
+   * ballot.
+   */
   readonly ballot: number
   /** The first nodes of the cluster, in ascending order of id. */
   readonly founders: readonly NewNode[]
@@ -67,7 +70,8 @@ export interface MemberNodeInfo {
   /** Why no node can join: this node has found a record that is too large to replicate. */
   readonly refusal?: string
   /**
-   * Set only in the info that a node sends when it probes an address in search of a dead member: that member's number.
+   * The number of a dead member that the sending node is looking for. Set only in the node info with which it probes an
+   * address for that member.
    */
   readonly misses?: MemberNumber | undefined
 }
@@ -97,9 +101,9 @@ export type ClusterAffiliation = Pick<MemberNodeInfo, 'clusterId' | 'members'>
  * Whether this node must stop serving, because `caller`, a node of another cluster, expects one of that cluster's
  * members at this node's address.
  *
- * If this node's cluster has several nodes, it stops only if the caller's cluster has a live majority, and has a dead
- * member at every address of this node's cluster. Otherwise the caller might itself be left over from an earlier
- * cluster.
+ * If this node belongs to a cluster of several nodes, the caller might instead be the leftover of an earlier cluster.
+ * This node then stops only if two conditions hold: the caller's cluster has a live majority, and it lists a dead
+ * member at every address that this node's cluster uses.
  */
 export function isStranger(own: ClusterAffiliation, caller: MemberNodeInfo): boolean {
   if (caller.misses === undefined || caller.clusterId === own.clusterId) return false

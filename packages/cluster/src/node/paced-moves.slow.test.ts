@@ -57,8 +57,8 @@ function loadedCluster(nodes: number, partitions: number, rate: number, config: 
 }
 
 /**
- * Returns the seconds needed to add a fourth node. At the base copy rate (`passBytesPerSecond`), one scan of the test's
- * records takes about 20 seconds.
+ * Returns the seconds that it takes to add a fourth node to a cluster of three. For comparison: at the configured rate
+ * for copying partitions (`passBytesPerSecond`), one scan of the test's records takes about 20 seconds.
  */
 function secondsForFourthNode(rate: number, config: Partial<StrongConfig> = {}, frameMs = 1): number {
   const { cluster, submit, run, secondsToAdd } = loadedCluster(3, 16, rate, { passBytesPerSecond: 1000, ...config })

@@ -74,8 +74,8 @@ export class RequestIntake {
   }
 
   /**
-   * Starts a write. If this node is a replica of the key, it first loads the key's record from disk, because versioning
-   * or merging the write needs that record.
+   * Starts a write. If this node is a replica of the key, it first loads the key's current record from disk, because it
+   * needs that record to assign the write's version or to merge the write.
    */
   #write(id: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {
     const { routes, loads, self, store } = this.#deps

@@ -91,8 +91,8 @@ test('an emptied node prefers a cluster to a node that is alone, and to a foundi
   expect(stepOf([fresh('a', ['a'])], [member('d')], ['a'])).toMatchObject(joins)
   const ofOtherMachine = membersAt('abc', 'a').map((each) => ({ ...each, host: 'z' }))
   expect(stepOf([member('b', { members: ofOtherMachine })])).toMatchObject({ do: 'join', replaces: undefined })
-  // The node waits, because its own cluster may be down, and the member that contacted it may belong to a different
-  // cluster.
+  // Node `a` waits instead of joining `d`, which has contacted it. The `--join` nodes `b` and `c` may be its own
+  // cluster and merely be down, and `d` may belong to a different cluster.
   expect(stepOf([fresh('a'), down('b'), down('c')], [member('d')]).do).toBe('wait')
 })
 

@@ -13,9 +13,9 @@ import {
  * docs/cluster/topology.md#cluster-bootstrap.
  *
  * A new node cannot distinguish a cluster that is down from one that never existed. A majority is therefore not enough
- * to bootstrap a cluster: every address in the list must report a new node. Each node then stores the same plan on its
- * disk, and no node starts before all have done so. A node that has started thus always finds the others ready to
- * follow, even if they were killed meanwhile.
+ * to bootstrap a cluster: every `--join` address must report a new node. Each node then stores the same bootstrap plan
+ * on its disk, and no node starts the cluster before all have done so. Once one node has started it, the others can
+ * therefore do the same, even if they were killed and restarted meanwhile.
  */
 
 /**
@@ -96,7 +96,8 @@ export function nextStartStep(
     .filter(isMember)
     .filter((each) => each.nodeInfo.clusterId === (clusterId ?? each.nodeInfo.clusterId))
   if (members.length > 0) return stepForExistingCluster(startingNode, members)
-  // A standalone node has a new cluster id after each start, so it is accepted regardless of `clusterId`.
+  // A standalone node generates a new cluster id at each start. So this node may join it even if it had begun to join a
+  // cluster with a different id (`clusterId`).
   const standalone = results
     .filter(isMember)
     .filter((each) => each.nodeInfo.members.length === 0 && each.nodeInfo.address !== '')
@@ -130,8 +131,9 @@ function problemOf(result: DiscoveryResult): string {
 }
 
 /**
- * Returns the next step when members of a cluster have responded. Of several clusters, the largest is chosen: the
- * others are probably wiped nodes without `--join`.
+ * Returns what a starting node does next when existing cluster members have responded. If they belong to different
+ * clusters, it chooses the largest. The smaller ones are probably nodes that lost their data and restarted without
+ * `--join`.
  */
 function stepForExistingCluster(
   { nodeInfo: own, clusterId }: StartingNode,
@@ -144,9 +146,9 @@ function stepForExistingCluster(
   const { nodeInfo } = seeds.reduce((best, each) => (each.nodeInfo.epoch > best.nodeInfo.epoch ? each : best))
   const mismatch = partitionsRefusal(own.terms.partitions, nodeInfo.partitions)
   if (mismatch !== undefined) return { do: 'refuse', reason: mismatch }
-  // This node may be one of the nodes that bootstrapped the responding member's cluster. If so, use that cluster's
-  // bootstrap plan, even if this node has since promised a different plan. The different plan cannot succeed, because
-  // the responding member will never agree to it.
+  // The bootstrap plan of the cluster that responded may list this node as an initial member. If so, start from that
+  // plan, even if this node has since agreed to a different one. The different plan cannot succeed, because the member
+  // that responded will never agree to it.
   const founding = [own.promise, ...seeds.map((each) => each.nodeInfo.founding)].find(
     (each) =>
       each !== undefined &&
@@ -159,8 +161,8 @@ function stepForExistingCluster(
   if (nodeInfo.isChecking)
     return wait(`it waits while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
   const former = formerMember(own.self, nodeInfo)
-  // A former member is replaced only once a majority considers it dead. Until then it may just be slow, or may have
-  // moved without the cluster knowing yet.
+  // Replace the member that used to have this node's address (`former`) only once a majority considers it dead. Until
+  // then it may just be slow, or may have moved to an address that the cluster does not know yet.
   if (former !== undefined && !nodeInfo.hasMajority)
     return wait(`it waits for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
   if (former?.isDead === false)
@@ -169,8 +171,8 @@ function stepForExistingCluster(
 }
 
 /**
- * Returns the member that ran here before the data directory was wiped. The host must match too, because an address may
- * have been reassigned to another machine.
+ * Returns the member that had this node's address before the data directory was wiped, if any. The host name must match
+ * too, because the address may have been reassigned to another machine.
  */
 const formerMember = (self: NewNode, { members }: MemberNodeInfo) =>
   members.findLast(
@@ -178,7 +180,10 @@ const formerMember = (self: NewNode, { members }: MemberNodeInfo) =>
       id !== self.id && address === self.address && host === self.host && state !== 'leaving',
   )
 
-/** Returns the next bootstrap step when all `--join` entries lead to new nodes, including this node. */
+/**
+ * Returns the next step towards bootstrapping a cluster. It applies when all `--join` addresses were answered by empty
+ * nodes without a cluster, and this node is one of them.
+ */
 function stepForFounding(
   { nodeInfo: own, hasListened }: StartingNode,
   newNodes: readonly ReachedNodeWith<NewNodeInfo>[],
@@ -206,8 +211,9 @@ function stepForFounding(
     ? { ...plan, ballot: highest + 1 }
     : plan
   if (!same(own.promise, founding)) return { do: 'promise', founding }
-  // The node with the lowest id starts last, because in a two-node cluster it can serve without the other node.
-  // Starting last ensures that it serves only after a second node has recorded the cluster on disk.
+  // The node with the lowest id does not start the cluster, but waits until another node has. In a two-node cluster, it
+  // is the only voter and could serve alone. Waiting ensures that it serves only after a second node has the cluster on
+  // disk.
   const mayBegin = promises.every((each) => same(each, founding)) && founders[0]!.id !== own.self.id
   return mayBegin ? { do: 'found', founding } : wait(awaitingFoundersReason)
 }

@@ -72,8 +72,8 @@ export interface RestoredRecord {
   /** The siblings, newest first. Never empty. An `expiresAt` of 0 means no expiry. */
   readonly values: readonly { readonly value: Uint8Array; readonly expiresAt: number }[]
   /**
-   * Whether the write also replaces those siblings at the coordinating replica that its causal context does not cover.
-   * This makes the write safe to repeat.
+   * Whether the write replaces all siblings that the coordinating replica has, including those that the write's causal
+   * context does not cover. Repeating the write then adds no duplicate siblings.
    */
   readonly replaces: boolean
 }
@@ -84,7 +84,8 @@ export interface PutRequest extends Write {
   /** Expiry time, in milliseconds since 1970. */
   readonly expiresAt?: number
   /**
-   * Siblings to write instead of `value`. Not allowed under the `lww` rule. Requires the protocol gate `recordCopies`.
+   * Siblings to write instead of `value`. Not allowed if the bucket uses last-writer-wins (`lww`), or if the cluster's
+   * protocol version is below that of `gates.recordCopies`.
    */
   readonly restoredRecord?: RestoredRecord | undefined
 }

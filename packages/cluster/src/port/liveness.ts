@@ -10,8 +10,8 @@ export type Verdict = 'alive' | 'suspect' | 'dead' | 'left'
 export interface Liveness {
   of(node: NodeId): Verdict
   /**
-   * Whether the member's process has exited, or its heartbeats have stopped and probes have failed. This is known
-   * before the verdict becomes `dead`.
+   * Whether the member's process has exited, or its heartbeats have stopped and probes have failed. This becomes true
+   * before `of` reports the node as `dead`.
    */
   isUnreachable?(member: MemberNumber): boolean
   /** Requests an immediate probe of a node that has stopped responding. */

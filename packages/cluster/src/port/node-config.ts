@@ -43,7 +43,10 @@ export interface NodeConfig {
   readonly recopyAfterMs: number
   /** Re-replication does not start if it would fill a disk beyond this fraction, from 0 to 1. */
   readonly recopyDiskShareMax: number
-  /** Whether this node may drive partition moves. If no node may, an administrator has to propose each step. */
+  /**
+   * Whether this node may propose the topology changes that start, advance and finish partition moves. If no node may,
+   * an administrator has to propose each of them.
+   */
   readonly drivesMoves: boolean
   /**
    * Maximum tolerated clock skew. A remote timestamp that is further ahead of this node's wall clock does not advance

@@ -21,8 +21,8 @@ export interface PartitionConfig {
 export type PartitionConfigs = readonly PartitionConfig[]
 
 /**
- * Whether two configuration lists of the same partition are equal. Comparing terms and `settled` is enough, because
- * nothing else can change.
+ * Whether two configuration lists of the same partition are equal. Comparing `term` and `settled` (whether the term's
+ * first entry is committed) is enough, because a term's leader and replicas never change.
  */
 export const sameConfigs = (a: PartitionConfigs, b: PartitionConfigs): boolean =>
   a.length === b.length && a.every(({ term, settled }, i) => term === b[i]!.term && settled === b[i]!.settled)
@@ -57,8 +57,8 @@ export function reachedByMajority(
 }
 
 /**
- * Returns the configurations whose leaders may have acknowledged a write: from the last one before `term` whose first
- * entry is committed (`settled`), up to and including `term`.
+ * Returns the configurations whose leaders may have acknowledged a write. The list ends with the configuration of
+ * `term`. It begins with the latest earlier one whose first log entry is committed (`settled`).
  */
 export function activeConfigs(configs: PartitionConfigs, term: number): PartitionConfigs {
   const upToTerm = configs.filter((each) => each.term <= term)

@@ -16,7 +16,7 @@ export const implicitProtocol = 5
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? implicitProtocol
 
 interface ProtocolGate {
-  /** The first protocol that has the feature. Must not change after release. */
+  /** The first protocol version that has the feature. It must not change once the feature has been released. */
   readonly protocol: number
   /** Description that `caskade upgrade status` shows to operators. A gate without a text is not listed. */
   readonly text?: string
@@ -30,8 +30,8 @@ interface ProtocolGate {
  */
 export const gates = {
   /**
-   * A replica with corrupt records but a complete log counts towards the quorum of a new leader. Takes effect together
-   * with the `blocks` gate, whose journal format it needs.
+   * A replica with corrupt records but a complete log counts towards the quorum of a new leader. This needs the journal
+   * format of the `blocks` feature, so both are enabled together.
    */
   damagedVotes: {
     protocol: 6,
@@ -60,7 +60,10 @@ export const gates = {
   undeclaredKeys: { protocol: 6 },
   /** Member stores use manifest version 3, which releases without this protocol refuse to open. */
   manifestV3: { protocol: 7 },
-  /** A comment line in a secret file is not accepted as a secret. Earlier protocols accept it. */
+  /**
+   * From this protocol version on, a comment line in the cluster's secret file is not accepted as a secret. Under
+   * earlier versions it is.
+   */
   secretComments: { protocol: 7 },
   longFrames: { protocol: 7, text: 'Nodes can send each other commits and records of more than 32 MiB.' },
   /**
@@ -80,8 +83,8 @@ export const gates = {
     text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
   },
   /**
-   * The change history records periods in which a node's clock ran ahead. Takes effect together with the `timelines`
-   * gate.
+   * The change history records the periods in which a node's clock ran ahead of the other members' clocks. Enabled
+   * together with the `timelines` feature.
    */
   clocksAhead: { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
   redisCommands: { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
@@ -102,14 +105,17 @@ export const gates = {
   fullDisks: { protocol: 8, text: 'The full disk of one node does not cut the history of the cluster.' },
   /** Member stores use manifest version 4, which releases without this protocol refuse to open. */
   manifestV4: { protocol: 8 },
-  /** Members exchange health reports and clock readings, and persist their crash count. */
+  /**
+   * Members send each other their health status and the time on their clocks. Each member also stores on disk how often
+   * it has crashed.
+   */
   health: { protocol: 8, text: 'An unfit node gives up leadership, and a wrong clock is outvoted.' },
   /** Enables journal version 3 and the messages that repair key ranges. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
   /**
-   * Enables subtasks of scatter-gather range jobs, leased commands, filters in range scans, and the `pagePending`
-   * message.
+   * Enables the additions for operations that all leaders run in parallel over a key range: splitting the work into
+   * subtasks, commands that run under a lease, filters in range scans, and the `pagePending` message.
    */
   rangeJobs: {
     protocol: 8,
@@ -135,8 +141,8 @@ export const gates = {
    */
   replicationFactor: { protocol: 9, text: 'The replication factor can be changed, with "caskade replicas".' },
   /**
-   * Allows a cluster, including a new one, to have fewer consensus voters. Spreading the voters across zones when they
-   * change needs no gate.
+   * Allows a cluster, including a new one, to have three consensus voters instead of five. Spreading the voters across
+   * zones when they change works under every protocol version.
    */
   fewerVoters: { protocol: 9, text: 'There are three voters where five would have their majority in one zone.' },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
@@ -153,8 +159,9 @@ export const gates = {
     text: 'A node with a damaged journal saves its records under lost/ if they may be the last copy of some writes.',
   },
   /**
-   * Anti-entropy responses state whether the replica is intact. Also, corruption repair can set a value aside in the
-   * node's metadata (see `HiddenValues`) until the other replicas show whether it was deleted.
+   * Anti-entropy responses state whether the replica is intact. Also, corruption repair can hide a value that some
+   * replicas report as deleted while the others cannot tell. The value moves to the node's metadata, where reads do not
+   * find it, and is removed once all replicas confirm the deletion.
    */
   refetchWithoutDead: {
     protocol: 9,

@@ -152,12 +152,15 @@ export interface ClientAddresses extends ClientPorts {
 /** Whether the member takes part in the desired replica placement (`Topology.target`). */
 export const isPlaced = ({ state }: Member): boolean => state === 'joining' || state === 'up'
 
-/** Whether the member is drained, leaving or removed. The cluster does not wait for such a member if it is dead. */
+/**
+ * Whether the member is drained, leaving or removed. If such a member is dead, the cluster does not wait for it to come
+ * back.
+ */
 export const isDeparting = (member: Member): boolean => !isPlaced(member) && member.state !== 'out'
 
 /**
- * Whether the current placement (`claim`) says where records are stored. In a cluster with strong partitions and no
- * multi-master buckets it does not, and is just a copy of the desired placement (`target`).
+ * Whether `claim` lists the members that actually store each partition's records. In a cluster with strong partitions
+ * and no multi-master buckets it does not: there it is just a copy of the desired placement (`target`).
  */
 const usesClaim = ({ rows, buckets }: Topology): boolean => rows.length === 0 || buckets.length > 0
 
@@ -182,7 +185,8 @@ export const heldOnlyBy = (topology: Topology, member: MemberNumber): number[] =
   heldBy(topology, member).filter((partition) => {
     const strong = topology.rows[partition]?.at(-1)?.owners
     const target = topology.target[partition]!
-    // In a two-node cluster, the second node keeps a copy as a learner.
+    // In a two-node cluster, the member with the lower number is the only voting replica, but the other has a copy as a
+    // learner.
     const hasLearner = target.length === 2 && member === Math.min(...target)
     const isSoleStrongReplica = strong?.length === 1 && strong[0] === member && !hasLearner
     const claimed = topology.claim[partition]!
@@ -204,12 +208,18 @@ export interface Bucket {
   readonly name: string
   /** Bucket number from 0 to 65535, never reused. It forms the first two bytes of each stored key. */
   readonly number: number
-  /** Number of replicas. At most `Settings.replicas`, unless the bucket is deleted. */
+  /**
+   * Number of replicas. At most the cluster's replication factor (`Settings.replicas`), except in a deleted bucket,
+   * which stays in the topology.
+   */
   readonly n: number
   /** Read quorum (`r`) and write quorum (`w`) at the level `quorum`, with r + w > n. */
   readonly r: number
   readonly w: number
-  /** Present while the bucket is being altered. `n`, `r` and `w` then satisfy both the old and the new settings. */
+  /**
+   * The requested settings, present while the bucket's quorums are being changed. Meanwhile `n`, `r` and `w` have
+   * interim values, whose quorums intersect both the old and the requested ones.
+   */
   readonly change?: BucketChange
   readonly resolution: Resolution
 }
@@ -230,11 +240,14 @@ export interface BucketPrefix {
 /** The settings that a bucket gets once all moves have finished. */
 export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
   /**
-   * Number of replicas, counted from the start of the replica list, that hold the bucket both before and after the
-   * change. Only these replicas coordinate writes.
+   * Number of replicas that hold the bucket under both its old and its new `n`. They are the first ones in each
+   * partition's replica list, and only they coordinate writes.
    */
   readonly ownersMin: number
-  /** Minimum number of replicas that hold each quorum write: the `w` from before the change. */
+  /**
+   * The bucket's write quorum (`w`) before its settings began to change. Each quorum write is on at least this many
+   * replicas.
+   */
   readonly copiesMin: number
 }
 
@@ -251,8 +264,8 @@ export const defaultSettings: Settings = { replicas: 3, movesMax: 256 }
 export const firstSettings = (replicas = defaultSettings.replicas): Settings => ({ ...defaultSettings, replicas })
 
 /**
- * Maps each node to its current member. A node that lost its data appears in `members` more than once. Its earlier
- * members never respond again, even after the newest one is removed.
+ * Maps each node id to the node's current entry in `members`. A node that lost its data and rejoined has several
+ * entries. The earlier ones never count as current, even after the newest one is removed.
  */
 export function presentMembers({ members }: Topology): Map<NodeId, Member> {
   const present = new Map<NodeId, Member>()

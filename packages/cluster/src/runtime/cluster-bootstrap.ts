@@ -13,7 +13,10 @@ const retryMs = 250
  * members at this address, it probes the address within that time, and so prevents a second cluster.
  */
 const listenMs = 2000
-/** Time for which a probe from a member of an existing cluster keeps this node from bootstrapping a new one. */
+/**
+ * After a member of an existing cluster has contacted this node, this node does not bootstrap a new cluster for this
+ * long.
+ */
 const callerTtlMs = 10_000
 
 export interface ClusterBootstrapDeps {

@@ -9,7 +9,7 @@ const requestTimeoutMs = 1000
 const changeTimeoutMs = 5000
 /** Maximum time to wait for the local topology to reach the catalog (metadata) revision that a peer has reported. */
 const catchUpMs = 2000
-/** Maximum time to wait for live nodes to confirm a catalog change. */
+/** Maximum time to wait until the live nodes confirm that they have a change to the catalog (cluster-wide metadata). */
 const propagationTimeoutMs = 15_000
 const everyMs = 10
 
@@ -81,8 +81,8 @@ export class ClusterCatalog {
     const responders = members.filter(
       ({ number }) => number === node.member || responses[peers.indexOf(number)] !== undefined,
     )
-    // Require responses from a majority only if the cluster's protocol has a catalog. Nodes of earlier protocols do not
-    // understand the revision request.
+    // Require responses from a majority only if the cluster's protocol version supports a catalog (cluster-wide
+    // metadata). Nodes of earlier versions do not understand the request for their catalog revision.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
       throw unavailable('this node cannot tell which indexes and history there are now: try again')

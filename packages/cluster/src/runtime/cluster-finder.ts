@@ -29,7 +29,10 @@ export interface FinderNode {
   /** The members that are considered dead, or `undefined` if the node is not active in its cluster yet. */
   dead(): readonly MemberNumber[] | undefined
   hasLeaders(): boolean
-  /** Why other nodes cannot join this one (see `LongRecordCheck`). */
+  /**
+   * Whether this node's records keep other nodes from joining it: it has one that is too large to replicate, or is
+   * still checking for such records (see `LongRecordCheck`).
+   */
   joinObstacle(): Pick<MemberNodeInfo, 'isChecking' | 'refusal'>
   /** Called when a member of the node's cluster is discovered at an address. */
   found(id: NodeId, address: Address): void
@@ -45,7 +48,10 @@ export interface FinderNode {
 export class ClusterFinder {
   /** The latest cluster bootstrap plan that this node has agreed to and stored on disk. */
   promise: FoundingPlan | undefined
-  /** Why the most recently discovered member rejects joins, or `undefined` if it has reported no such reason. */
+  /**
+   * The reason for rejecting all joins that the most recently discovered member has reported, or `undefined` if it
+   * reported none.
+   */
   refusal: string | undefined
   readonly #options: ClusterFinderOptions
   readonly #node: FinderNode

@@ -39,7 +39,7 @@ import { FullDisks } from './full-disks.js'
 import { HistoryTimes } from './history-times.js'
 import type { NodeRequests } from './node-requests.js'
 
-/** The subset of a member's record store that the change history needs. */
+/** The parts of a member's record store that `ClusterHistory` uses. */
 export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' | 'derivedBytes'>
 
 /** Interval at which the leaders are polled while readers wait for changes. */
@@ -80,8 +80,8 @@ export class ClusterHistory implements StoreHistory {
   #polledAtMs = 0
   #added: TaskHandle[] | undefined
   /**
-   * The revision of the catalog (cluster-wide metadata) that history maintenance saw last, and when it first saw that
-   * revision.
+   * The revision of the catalog (cluster-wide metadata) that the background task `#maintain` saw last, and when that
+   * task first saw it.
    */
   #seen = { revision: 0, atMs: 0 }
 
@@ -127,8 +127,8 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Answers a peer's request about history times, full disks or the catalog revision. Returns `undefined` for any other
-   * request.
+   * Answers a peer's request for this node's clock and timestamp report (see `HistoryTimes`), for whether its disk is
+   * full, or for its catalog revision. Returns `undefined` for any other request.
    */
   answer(request: Uint8Array): Uint8Array | undefined {
     return (
@@ -139,13 +139,14 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Resolves once every leader, and therefore every future leader, uses the index and history settings (the catalog)
-   * that this node has now. The result is an upper bound on the hybrid time of entries that were written under earlier
-   * settings.
+   * Waits until every partition leader uses the index and history settings (the catalog) that this node has now. All
+   * future leaders then use them too. Resolves with an upper bound on the hybrid time of the entries that were written
+   * under earlier settings.
    */
   async confirmCatalog(): Promise<number> {
-    // Poll all leaders twice. After answering the first poll, a leader may still have run a transaction together with
-    // another leader that had not adopted the new settings yet. The second poll's time bound covers such transactions.
+    // Poll all leaders twice for their latest timestamp. After a leader has answered the first poll, it may still take
+    // part in a transaction with a leader that uses the old settings. The timestamp from the second poll is late enough
+    // to cover such transactions.
     await this.#list(undefined, 0, changeTimeoutMs)
     return (await this.#list(undefined, 0, changeTimeoutMs)).history!.latest
   }
@@ -160,9 +161,9 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Completes switching the change history on or off. A switch takes two catalog changes, and this makes the second,
-   * which records the time at which the switch took effect (rule 6 in docs/engine/history.md). Any node may call it,
-   * because the node that began the switch may have crashed.
+   * Completes turning the change history on or off, which takes two changes of the catalog (cluster-wide metadata).
+   * This method makes the second, which records when the new setting took effect (rule 6 in docs/engine/history.md).
+   * Any node may call it, because the node that made the first change may have crashed.
    */
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog
@@ -185,8 +186,9 @@ export class ClusterHistory implements StoreHistory {
   }
 
   /**
-   * Waits until the closed timestamp of all leaders has reached the change history's start time, which can take a while
-   * because clocks differ. After a timeout it returns anyway, and readers get an error with the reason.
+   * Waits until the change history is readable: every leader's closed timestamp (up to which it commits no further
+   * writes) must have reached the history's start time. That can take a while because clocks differ. After a timeout
+   * the method returns anyway, and readers get an error that explains why.
    */
   async #untilReadable(): Promise<void> {
     await until(this.#node.runtime, { timeoutMs: changeTimeoutMs, everyMs: pollMs }, async () => {
@@ -238,7 +240,10 @@ export class ClusterHistory implements StoreHistory {
 
   // Background tasks that remove old change history
 
-  /** Starts the background tasks once the topology has a catalog. Call it with each topology. */
+  /**
+   * Starts the background tasks that maintain and trim the change history, once the topology has a catalog (index and
+   * history settings). Call it with each topology.
+   */
   adopt({ catalog }: Topology): void {
     if (catalog === undefined || this.#added !== undefined) return
     const trimmer = this.#trimmer()
@@ -260,8 +265,8 @@ export class ClusterHistory implements StoreHistory {
     if ((catalog.history?.since ?? catalog.historyEnd) === 0) return isNew ? undefined : this.#finishSwitch()
     this.#space.writtenBytes = this.#store.derivedBytes
     await trimmer.run(round)
-    // Copy the cluster's catalog into the local store, so that a checkpoint that is opened standalone can interpret its
-    // internal records, such as history and index entries.
+    // Copy the cluster's catalog (index and history settings) into the local store. If a checkpoint of the store is
+    // later opened without a cluster, it needs the catalog to interpret its history and index records.
     const own = this.#store.records.catalog
     if (!this.#node.isClosed && settingsOf(own?.value) !== settingsOf(catalog)) await own?.change(() => catalog)
   }
@@ -279,8 +284,8 @@ export class ClusterHistory implements StoreHistory {
       clockMs,
       isDiskFull: () => this.#disks.isFullHere,
       canOthersWrite: () => this.#disks.canOthersWrite(),
-      // Measure retention against the leaders' closed timestamp rather than the local clock, so that one fast clock
-      // cannot remove the change history of all nodes.
+      // Measure the age of history records against the closed timestamp (up to which no leader commits further writes),
+      // not against the local clock. Otherwise one node with a fast clock could expire the change history of all nodes.
       closedMs: async (isUrgent) => {
         if (unchangedMs() < trimEveryMs) return undefined
         const closed = this.#read(undefined, 0).then(({ end }) => wallMsOf(end.time))
@@ -292,7 +297,9 @@ export class ClusterHistory implements StoreHistory {
     })
   }
 
-  /** Stops the background tasks and ends the reads. Readers can resume at other nodes. */
+  /**
+   * Stops the background tasks, and ends the change stream reads in progress. Their clients can resume at other nodes.
+   */
   close(): void {
     for (const task of this.#added ?? []) task.stop()
     this.#feed.close()
@@ -302,8 +309,8 @@ export class ClusterHistory implements StoreHistory {
 const endOfListing = ({ last }: ListedPage): number => timeOfHistoryKey(last!, 0)
 
 /**
- * Serializes a catalog for comparison. It omits the change history's start time (`since`), which changes whenever old
- * history is removed.
+ * Serializes a catalog (index and history settings), so that two catalogs can be compared. It ignores the change
+ * history's start time (`since`), which advances whenever old history is removed.
  */
 const settingsOf = (catalog: Catalog | undefined): string =>
   JSON.stringify(catalog?.history === undefined ? catalog : { ...catalog, history: { ...catalog.history, since: 0 } })

@@ -62,8 +62,8 @@ export async function checkState(
   let reason: string | undefined
   try {
     const stores = await openState()
-    // If this node is the cluster's only member, keep using the repaired state store, although it may have lost data.
-    // No other node knows its votes or has its records.
+    // A repair of the state store may have lost data. If this node is the cluster's only member, keep using the store
+    // anyway, because no other node knows its votes or has its records.
     if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state)))
       return await stores.engine.healing.forgetRepair()
     reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)
@@ -103,8 +103,9 @@ export function knownAddresses(list: readonly Address[], marker: MemberMarker | 
 }
 
 /**
- * Waits until the cluster runs without this member, then moves the member's files to `lost/member`. Throws
- * `CASKADE_CORRUPTION` if no other member's address is known, or if there is no `recordsDirectory`.
+ * Waits until the cluster serves all records without this corrupt member, then moves the member's files to the
+ * directory `lost/member`. Throws `CASKADE_CORRUPTION` if no other member's address is known, or if the option
+ * `recordsDirectory` is not set.
  */
 export async function setMemberAside(options: DamagedStateOptions, damage: DamagedStateError): Promise<void> {
   const { directory, recordsDirectory, sink } = options
@@ -121,7 +122,8 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
       addresses,
       `its state is damaged, and it waits for a cluster that works without it: ${damage.message}; ${runbook}`,
     )
-    // Keep files that were set aside earlier, because they may be the last copy of some records.
+    // If `lost/member` exists from an earlier corruption, rename it instead of overwriting it. It may hold the last
+    // copy of some records.
     if (existsSync(aside)) {
       await rename(aside, `${aside}-${timeName(statSync(aside).mtimeMs)}`)
       await syncDirectory(dirname(aside))

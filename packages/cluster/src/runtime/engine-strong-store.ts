@@ -63,8 +63,7 @@ function hiddenPrefixes(partitions: number): (partition: number) => Uint8Array {
 
 /**
  * Returns a function that maps an idempotency token to the internal key that stores its transaction's reply. A
- * standalone node uses the same key, so the partition's leader still finds the reply after the node has become a
- * cluster.
+ * standalone node uses the same key, so stored replies are still found after that node has grown into a cluster.
  */
 export function tokenKeys(partitions: number): (token: Uint8Array, partition?: number) => Uint8Array {
   const prefixOf = hiddenPrefixes(partitions)

@@ -4,7 +4,10 @@ import type { Topology } from '../port/topology.js'
 
 type FormatVersion = 2 | 3 | 4 | 5
 
-/** Returns the lowest manifest version that releases without support for this cluster protocol refuse to open. */
+/**
+ * Returns the manifest version for the stores of a cluster with this protocol version. It is just high enough that
+ * releases too old for the protocol refuse to open the stores.
+ */
 function formatFor(protocol: number): FormatVersion {
   if (protocol >= gates.manifestV5.protocol) return 5
   if (protocol >= gates.manifestV4.protocol) return 4
@@ -77,8 +80,8 @@ export class FormatGate {
   }
 
   /**
-   * Raises the stores' format versions in the order in which a node opens them. After a crash in between, an old
-   * release then fails at the first store, before it changes any file.
+   * Raises the stores' format versions in the order in which a node opens the stores. If a crash leaves only some of
+   * them raised, an old release then fails at the first store, before it has changed any file.
    */
   async #raiseAll(version: FormatVersion): Promise<void> {
     for (const store of [this.state, this.journal, this.records]) await store!.raiseFormat(version)

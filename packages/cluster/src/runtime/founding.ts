@@ -40,14 +40,17 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
   await Promise.all(founders.map(({ begin }) => begin(clusterId, topology)))
 }
 
-/** Returns a new cluster's first topology, which every bootstrapping node derives from the same agreed plan. */
+/**
+ * Derives a new cluster's first topology from its bootstrap plan. All bootstrapping nodes have the same plan, and so
+ * get the same topology.
+ */
 export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: FoundingPlan): Topology {
   return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
 }
 
 function firstTopology(cluster: NewCluster): Topology {
   const first = createTopology({ ...cluster, strong: true })
-  // The partitions' first configurations start out as committed (`settled`), because there are no earlier replicas for
-  // a leader to recover from.
+  // Mark each partition's first configuration (leader and replicas) as already committed (`settled`). A new cluster has
+  // no earlier replicas from which a leader would have to recover entries.
   return { ...first, rows: first.rows.map(([partitionConfig]) => [{ ...partitionConfig!, settled: true }]) }
 }

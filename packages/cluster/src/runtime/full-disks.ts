@@ -8,9 +8,9 @@ const [yes, no] = [Buffer.from('true'), Buffer.from('false')]
 const requestTimeoutMs = 1000
 
 /**
- * Asks the other members whether their disks are full, for a node whose own disk is full. Leaders already learn that
- * from their followers' heartbeat acks. This node must ask instead, because a full disk makes it give up leadership
- * wherever another replica can take over.
+ * Lets a node with a full disk ask the other members whether their disks are full too. A leader would learn that from
+ * its followers' heartbeat acks. But a node with a full disk gives up leadership wherever another replica can take
+ * over, so it cannot rely on those acks.
  */
 export class FullDisks {
   readonly #node: NodeRequests

@@ -56,9 +56,9 @@ export class GivenUpNodes {
   }
 
   /**
-   * Whether to drop a frame because its sender was declared lost. Once any node has been declared lost, frames from
-   * members outside the topology are dropped too. Such a sender may have joined a cluster that the lost nodes continued
-   * among themselves, and may carry its conflicting topology.
+   * Whether to drop a frame because an operator has declared its sender lost. Once any node has been declared lost,
+   * frames are also dropped if their sender has a member number but is not in this node's topology. The lost nodes may
+   * have kept running as a separate cluster, and such a sender may belong to it and spread its conflicting topology.
    */
   refuses(from: NodeId, frame: Uint8Array, topology: Topology | undefined): boolean {
     if (this.#ids.size === 0) return false

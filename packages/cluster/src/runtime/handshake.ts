@@ -27,7 +27,10 @@ export interface OwnHello {
   readonly run: number
   /** The secret that all nodes of a cluster share. */
   readonly secret: string
-  /** The lowest protocol to accept: the cluster's, or else the lowest that this release supports. */
+  /**
+   * The lowest protocol version to accept: the cluster's if it is known, and otherwise the lowest that this release
+   * supports.
+   */
   readonly lowest: number
 }
 
@@ -164,8 +167,8 @@ export interface HandshakeAcceptor {
 }
 
 /**
- * Runs the callee's side of a handshake, and returns the caller's hello message. A caller that knows none of the
- * secrets is sent no HMAC computed from them.
+ * Runs the callee's side of a handshake, and returns the caller's hello message. The callee sends an HMAC of a secret
+ * only after the caller has proved that it knows that secret.
  */
 export async function acceptHandshake(
   socket: Socket,

@@ -19,9 +19,12 @@ const joinTimeoutMs = 3000
 const retryMs = 50
 
 /**
- * Maintains two lists in the cluster's catalog for `ClusterHistory`: the change history's timelines (its periods
- * between restarts), and the spans in which commit timestamps were ahead of the clocks. Decisions are based on time
- * reports from the live members. See rules 8 and 9 in docs/engine/history.md.
+ * Maintains two lists in the cluster's catalog (shared metadata) for `ClusterHistory`. One has the change history's
+ * timelines, which are its periods between cluster restarts. The other has the time spans in which commit timestamps
+ * were ahead of most members' wall clocks.
+ *
+ * To decide whether a list needs a new entry, it asks the live members for their clocks and latest timestamps
+ * (`TimeReport`). See rules 8 and 9 in docs/engine/history.md.
  */
 export class HistoryTimes {
   readonly #ownId: string
@@ -32,7 +35,7 @@ export class HistoryTimes {
   #joining: Promise<void> | undefined
   readonly #records: Pick<Store, 'borrowRange'>
   readonly #jumps = new ClockJumps()
-  /** Monotonic time at which `recordClockLead` last checked the partitions' timestamps. */
+  /** Monotonic time at which `recordClockLead` last compared the latest commit timestamp with the wall clock. */
   #checkedAtMs: number | undefined
 
   constructor(node: NodeRequests, records: Pick<Store, 'borrowRange'>, catalog: ClusterCatalog) {
@@ -94,8 +97,9 @@ export class HistoryTimes {
   }
 
   /**
-   * If commit timestamps are ahead of the members' clocks, records the affected time span in the history settings. Call
-   * it about once a second. It contacts peers only if a timestamp is ahead of the local clock.
+   * If commit timestamps are ahead of most members' wall clocks, records the affected time span in the change history's
+   * settings. Call this method about once a second. It asks peers for their clocks only if a timestamp is ahead of the
+   * local clock.
    */
   async recordClockLead(): Promise<void> {
     if (this.#node.clusterClock?.isKnown === false) return
@@ -114,9 +118,9 @@ export class HistoryTimes {
   }
 
   /**
-   * Returns the hybrid time at which commit timestamps began to run ahead of the members' clocks. Normally that is the
-   * time of the previous check in `recordClockLead`. If the local clock was ahead too, or there was no previous check,
-   * `aheadSpanStart` determines the time.
+   * Returns the hybrid time at which commit timestamps began to run ahead of the members' wall clocks. Normally the
+   * result is the time of the previous check by `recordClockLead`. If there was no previous check, or this node's own
+   * clock was ahead too, `aheadSpanStart` derives the result from the stored change history instead.
    */
   #aheadSince(history: CatalogHistory, now: number): number {
     const { wallMs, monotonicMs } = this.#node.now
@@ -126,8 +130,8 @@ export class HistoryTimes {
   }
 
   /**
-   * Edits the catalog's history settings. Both edits in this class are idempotent, so an uncertain outcome is reported
-   * as the retryable `CASKADE_UNAVAILABLE`.
+   * Applies `edit` to the change history's settings in the catalog. All callers pass idempotent edits, so an uncertain
+   * outcome is reported as the retryable `CASKADE_UNAVAILABLE`.
    */
   async #change(edit: (history: CatalogHistory) => CatalogHistory): Promise<void> {
     try {
@@ -150,7 +154,10 @@ export class HistoryTimes {
     return [this.#report(), ...others]
   }
 
-  /** Answers a peer's request for this node's time report. Returns `undefined` for any other request. */
+  /**
+   * Answers a peer's request for this node's clock, start time and latest stored timestamps (`TimeReport`). Returns
+   * `undefined` for any other request.
+   */
   handleRequest(request: Uint8Array): Uint8Array | undefined {
     if (!timesRequest.equals(request)) return undefined
     return Buffer.from(this.#node.clusterClock?.isKnown === false ? '' : JSON.stringify(this.#report()))
@@ -164,9 +171,9 @@ export class HistoryTimes {
       found,
       startedMs: this.#startedMs + (this.#node.clusterClock?.startCorrectionMs ?? 0),
       clockMs: Math.floor(now.wallMs),
-      // A timeline is the change history's period since the cluster last restarted. This process also belongs to the
-      // current timeline if it has persisted a lower bound for its timestamps, because only a process in that timeline
-      // asks others to do so.
+      // A timeline is the change history's period since the cluster last restarted. This process also counts as part of
+      // the current timeline if it has persisted a lower bound for its timestamps. It does that only on request, and
+      // only processes in the current timeline send that request.
       isInTimeline: this.#isInTimeline || hasSavedTimeFloor,
       ownId: this.#ownId,
       revision: this.#catalog.revision,

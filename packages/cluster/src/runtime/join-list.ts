@@ -10,15 +10,16 @@ import type { PeerTransport } from './peer-transport.js'
 /** Maximum number of IP addresses to probe per host name. */
 const addressesMax = 32
 /**
- * Number of retries, and the pause between them, while `findSeed` waits for a node that is checking whether its records
- * are small enough to replicate.
+ * A node accepts no joins while it checks that its records are small enough to replicate. `findSeed` then retries up to
+ * `checksMax` times, with a pause of `checkMs` before each retry.
  */
 const checksMax = 200
 const checkMs = 100
 
 /**
- * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. `misses`, if given,
- * is an unreachable member that this node tells them it is looking for (see `MemberNodeInfo`).
+ * Exchanges node info with the nodes at these addresses. A host name may resolve to several nodes. If `misses` is
+ * given, the contacted nodes are told that this node is looking for the unreachable member with that number (see
+ * `MemberNodeInfo`).
  */
 export async function discoverNodes(
   transport: PeerTransport,

@@ -8,8 +8,8 @@ import { ByteWriter } from '../wire/byte-writer.js'
 /** Bytes per unit of a `RecordLog` offset: offsets advance by one for every 4 bytes of a record. */
 const bytesPerOffsetUnit = 4
 /**
- * Number of bytes whose checksum is verified first when reading one journal record out of a larger log record, before
- * its length is known. Most journal records are shorter.
+ * A log record can contain many journal records. To read one of them, whose length is not known yet, the checksum is
+ * first verified for this many bytes. That covers most journal records entirely.
  */
 const firstVerifiedBytes = 256
 
@@ -21,8 +21,8 @@ export const offsetAfter = (offset: number, bytes: number): number => offset + b
 
 /**
  * Stores journal records in an engine `RecordLog`, for `LogJournal`. Since format version 2, all journal records of one
- * commit are packed as parts of one block, which is a single log record. Each part still has its own offset, and can be
- * read individually.
+ * commit are packed into a single log record, called a block. Each journal record (a "part" of the block) still has its
+ * own offset, and can be read individually.
  */
 export class JournalRecords {
   writesBlocks = false
@@ -86,7 +86,7 @@ export class JournalRecords {
   }
 
   /**
-   * Appends journal records that are already encoded as parts of a block (one log record), and returns the offset of
+   * Appends journal records that are already encoded for packing into a shared log record, and returns the offset of
    * the first. If it throws, nothing has changed.
    */
   appendParts(bytes: Uint8Array, start: number, end: number): number {
@@ -126,7 +126,10 @@ export class JournalRecords {
     return reader
   }
 
-  /** Returns the index in `#blocks` of the first block that ends after `offset`. */
+  /**
+   * Returns the index in `#blocks` of the first block (a log record that packs several journal records) that ends after
+   * `offset`.
+   */
   #firstEndingAfter(offset: number): number {
     const blocks = this.#blocks
     let low = 0
@@ -141,7 +144,8 @@ export class JournalRecords {
   /** Lets the log delete the records before `offset`. */
   dropBefore(offset: number): void {
     this.#log.dropBefore(offset)
-    // Always keep the offsets of the last block, because more journal records may be appended to it.
+    // Always keep the offsets of the last log record in `#blocks`, because more journal records may still be packed
+    // into it.
     this.#blocks.dropFirst(Math.min(this.#firstEndingAfter(offset), this.#blocks.length - 2))
   }
 }

@@ -13,8 +13,8 @@ import { diskUseOf } from './disk-use.js'
 export const defaultBacklogBytesMax: number = 16 * 2 ** 30
 
 /**
- * Segment size of the backlog, the log of entries kept for absent replicas. It is a trade-off: the segment being
- * written or loaded is held in memory, and each segment needs a file descriptor.
+ * Segment size of the backlog, the log of entries that offline replicas have missed. Larger segments need more memory,
+ * because the one being written or loaded is held there. Smaller ones need more file descriptors.
  */
 const segmentBytes = 16 << 20
 /**
@@ -165,8 +165,8 @@ export class LogBacklog implements BacklogStorage {
   }
 
   /**
-   * Whether more log entries may be kept for absent replicas. They must use less than `bytesMax`, and less than the
-   * disk space that is still free beyond `reserveBytes`.
+   * Whether this log of entries for offline replicas may grow. Its size must be below both `bytesMax` and the free disk
+   * space minus `reserveBytes`.
    */
   hasFreeSpace(): boolean {
     const { directory, bytesMax } = this.#options

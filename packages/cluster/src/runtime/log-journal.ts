@@ -66,12 +66,12 @@ export class LogJournal implements JournalStorage {
   #syncedSequence: number
   /**
    * The record store whose sequence numbers this journal logs. It is `undefined` until `compare` has checked the store
-   * for lost writes. If the journal is corrupt, it stays so until `markRecovered`.
+   * for lost writes, or, if the journal is corrupt, until `markRecovered` is called.
    */
   #store: StoreSequences | undefined
   /**
-   * The record store, kept here instead of in `#store` while the journal is corrupt. Its sequence numbers may be logged
-   * only once the journal has marked the partitions as damaged (see `markRecovered`).
+   * Holds the record store in place of `#store` while the journal is corrupt, so that the store's sequence numbers are
+   * not logged yet. `markRecovered` moves it to `#store` once the partitions are marked as damaged in the journal.
    */
   #heldStore: StoreSequences | undefined
 
@@ -88,19 +88,19 @@ export class LogJournal implements JournalStorage {
     this.reservedTime = replay.reservedTime
     this.timeFloorMs = replay.timeFloorMs
     this.hadPowerLoss = log.lostUnsynced || replay.hadPowerLoss
-    // Write the power loss to the journal now, so that it is part of the first commit. After that commit,
-    // `log.lostUnsynced` would not reveal the power loss to the next start.
+    // Append a power loss record now, so that the first commit includes it. After that commit, the log itself
+    // (`log.lostUnsynced`) would not report the power loss to the next start.
     if (log.lostUnsynced) this.#recordPowerLoss(true)
     this.#stored = [...replay.result()]
     this.isEmpty = this.#stored.length === 0 && replay.storeSequence === undefined
-    // A version 1 journal may not record up to which sequence number the record store was fsynced. After a clean
-    // shutdown, all of the store's writes were.
+    // A version 1 journal may not record up to which sequence number the record store was fsynced. In that case, count
+    // all of the store's writes as fsynced, or none if there was a power loss.
     this.#syncedSequence = replay.syncedSequence ?? (this.hadPowerLoss ? 0 : this.#reachedSequence)
   }
 
   /**
-   * The sequence number that the record store is known to have reached. It is 0 if the journal records
-   * `MAX_SAFE_INTEGER`, which stands for an unknown number.
+   * The highest sequence number that the record store is known to have written. If the journal has `MAX_SAFE_INTEGER`
+   * for it, the number is unknown, and the result is 0.
    */
   get #reachedSequence(): number {
     return this.#sequence === Number.MAX_SAFE_INTEGER ? 0 : this.#sequence
@@ -117,8 +117,9 @@ export class LogJournal implements JournalStorage {
       wasRepaired,
     )
     if (this.isDamaged) {
-      // The journal is corrupt, so append nothing until the partitions have been marked as damaged in it. If the
-      // process crashed in between, an appended record could hide the corruption from the next start.
+      // The journal is corrupt, so append nothing until the partitions have been marked as damaged in it. A record
+      // appended earlier could hide the corruption, and after a crash the next start would find neither the corruption
+      // nor those marks.
       this.#heldStore = store
       return loss
     }
@@ -155,8 +156,9 @@ export class LogJournal implements JournalStorage {
   }
 
   /**
-   * Initializes a new log for a store that already has records. In each partition they become the state after entry 1,
-   * which other replicas can get only as a snapshot. `time` is the latest hybrid time that the store has used.
+   * Initializes a new log for a store that already has records. Each partition treats its existing records as the state
+   * after log entry 1, so other replicas can get them only through a snapshot. `time` is the latest hybrid time that
+   * the store has used.
    */
   adoptRecords(partitions: number, time = 0): void {
     const first = { number: 1, term: 0 }
@@ -278,8 +280,8 @@ export class LogJournal implements JournalStorage {
   }
 
   /**
-   * Writes the record store's sequence number to the journal, and fsyncs the journal. Afterwards, every write that the
-   * store had at the call comes from a journal entry that survives a power loss.
+   * Writes the record store's sequence number to the journal, and fsyncs the journal. Afterwards, the journal entries
+   * behind all writes that the store had at the time of the call survive a power loss.
    */
   async syncStoreSequence(): Promise<void> {
     this.#recordSequence()
@@ -293,8 +295,9 @@ export class LogJournal implements JournalStorage {
   }
 
   commit(): void {
-    // Log the record store's sequence number only if this commit has other journal records. Without new records, the
-    // journal marks no further entries as applied, so the number that was logged last still suffices.
+    // Log the record store's sequence number only if this commit has other records to write. An empty commit marks no
+    // further entries as applied, so the previously logged sequence number still covers all entries that the journal
+    // calls applied.
     if (this.lsn !== this.committedLsn) this.#tryRecordSequence()
     this.#log.commit()
     this.committedLsn = this.lsn

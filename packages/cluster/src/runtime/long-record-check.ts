@@ -12,21 +12,22 @@ import { clusterRecordBytesMax, forwardedBytesMax } from '../strong/commands/com
 
 const shownKeyBytesMax = 200
 /**
- * The key ranges to search for oversized records. The change history's range is listed separately, because a standalone
- * store omits it from a full scan.
+ * The key ranges to search for records that are too long to replicate: all keys, and the change history's internal
+ * keys. The history needs its own range, because a scan of all keys in a standalone store skips it.
  */
 const searched: readonly KeyRange[] = [{}, { prefix: hiddenPrefix(hiddenSpace.history) }]
 
 /**
- * Searches a standalone node's store for a record that is too long to send between nodes, so that `RunningNode` can
- * reject joins while one exists. Such a record may come from a program that embeds the store, or from a node with a
- * high `--value-bytes-max`. Cluster members accept no such write, so one search that finds nothing is enough.
+ * Searches a standalone node's store for a record that is too long to send between nodes. `RunningNode` rejects joins
+ * while one exists. Such a record may have been written by a program that embeds the store, or by a node with a high
+ * `--value-bytes-max`. A cluster rejects writes of that size, so after one search that finds nothing, no further search
+ * is needed.
  */
 export class LongRecordCheck {
   readonly #store: Store
   #found: Uint8Array | undefined
   #search: Promise<void> | undefined
-  /** The store's sequence number at the start of the last search that found no oversized record. */
+  /** The store's sequence number when the last search for oversized records began, if that search found none. */
   #cleanSequence: number | undefined
 
   constructor(store: Store) {
@@ -34,8 +35,9 @@ export class LongRecordCheck {
   }
 
   /**
-   * Why other nodes cannot join, or an empty object if they can. Starts the search for oversized records if necessary,
-   * which finishes immediately on a small store.
+   * Why other nodes cannot join: an oversized record exists (`refusal`), or the search for one is still running
+   * (`isChecking`). Empty if they can join. Reading this property starts the search if necessary, and on a small store
+   * the search finishes immediately.
    */
   get joinObstacle(): { readonly isChecking?: true; readonly refusal?: string } {
     if (this.#cleanSequence === undefined && this.#refusal === undefined) void this.#run()
@@ -55,8 +57,8 @@ export class LongRecordCheck {
   }
 
   /**
-   * Call this when a snapshot contains a record that is too long to send. It searches for the record, and passes a
-   * description to `onRefusal`. A cluster can have such a record if an earlier release let nodes join despite it.
+   * Finds the record that has made a snapshot too long to send, and passes a description of it to `onRefusal`. A
+   * cluster can have such a record if it was formed under an earlier release, which did not prevent joins in that case.
    */
   report(onRefusal: (refusal: string) => void): void {
     if (this.#search !== undefined) return

@@ -16,14 +16,14 @@ export interface CheckedBytes {
 
 /** The corruption that a member knows of in its files. */
 export interface MemberDamage {
-  /** Number of partitions that the member is refetching from other replicas. */
+  /** Number of corrupt partitions whose records the member is fetching again from other replicas. */
   readonly partitions: number
   /**
-   * Description of corruption that cannot heal, because it is in the node's own state or in records that no other node
-   * has.
+   * Description of corruption that cannot be repaired automatically, because it is in the node's own metadata or in
+   * records that no other node has.
    */
   readonly lasting: string | undefined
-  /** Number of partitions in which the member has reported possibly lost writes since it started. */
+  /** Number of partitions for which the member has reported, since it started, that writes may have been lost. */
   readonly partitionsWithLosses: number
   /** Directories under `lost/` with records that may be the last copy of acknowledged writes. */
   readonly keptRecords?: readonly string[]
@@ -61,7 +61,7 @@ const healAgainMs = 5000
 export class MemberFiles {
   /** Corruption in the state store that could not be removed. */
   #lastingDamage: string | undefined
-  /** Corruption in a manifest that the last check could not rewrite. */
+  /** Description of manifest corruption that the last call of `check` found and could not repair. */
   #manifestDamage: string | undefined
   readonly #deps: MemberFilesDeps
   #isClosed = false
@@ -83,8 +83,8 @@ export class MemberFiles {
   get damage(): MemberDamage {
     const { strong, node } = this.#deps.node
     const { partitions = 0, ofOnlyCopy, withLosses = 0 } = strong?.damage ?? {}
-    // While healing is in progress, report at least one damaged partition, even if the affected partitions are not
-    // identified yet or only the removal of corrupt SSTable blocks remains.
+    // Report at least one damaged partition as long as any corruption repair is running. That includes the time before
+    // the affected partitions are identified, and the final removal of corrupt SSTable blocks.
     const isBusy =
       this.#cancelHealing !== undefined || this.#cancelHealingLog !== undefined || strong?.isHealing === true
     return {
@@ -145,15 +145,16 @@ export class MemberFiles {
     const { disk, state, markerWriter } = this.#deps
     const { damages } = disk.storage
     const known = damages.size
-    // Skip corrupt journal segments that were reported earlier (`damages`). The recovery that those reports triggered
-    // repairs the segments too.
+    // Leave out the journal corruption that has been reported before (`damages`). The earlier report has already
+    // triggered a recovery, which also repairs the corrupt segments.
     const journalDamages = disk.storage.verifyStructure().filter(({ message }) => !damages.has(message))
     const manifestDamages = [...journalDamages, ...this.stores.flatMap(({ healing }) => healing!.checkManifest())]
     this.#manifestDamage = manifestDamages.find(({ isHealed }) => isHealed !== true)?.message
     for (const { message } of manifestDamages) yield { bytes: 0, damage: message }
     yield* this.#checkJournal(known)
     yield { bytes: 0, damage: await markerWriter.check() }
-    // The record store reports any corruption to the node directly, so no healing is started here.
+    // Only verify the record store's files. That store reports corruption to the node itself, so no repair has to be
+    // started here.
     yield* disk.store.records.healing!.checkFiles()
     for await (const file of state.healing!.checkFiles()) {
       if (file.damage !== undefined && this.#cancelHealingLog === undefined) this.#healState(file.damage)
@@ -162,8 +163,8 @@ export class MemberFiles {
   }
 
   /**
-   * Verifies the journal's checksums, yielding periodically. `known` is the number of corruptions that were known
-   * before the check.
+   * Verifies the journal's checksums, yielding periodically. `known` is the number of entries that the journal's
+   * `damages` had before the verification began. Only corruption beyond those is reported.
    */
   *#checkJournal(known: number): Generator<CheckedBytes> {
     const { disk, node, wake } = this.#deps
@@ -188,16 +189,16 @@ export class MemberFiles {
   onStateEvent({ name, details }: StoreEvent): void {
     const { node, disk, event } = this.#deps
     if (name === 'tables-set-aside' && this.#lastingDamage === undefined) this.#healState(String(details.reason))
-    // A truncated write-ahead log counts as corruption only if there was no power loss. Regular anti-entropy restores
-    // the writes that a power loss drops.
+    // If the engine had to truncate its write-ahead log, treat that as corruption only if there was no power loss. A
+    // power loss is expected to drop writes, and regular anti-entropy restores them.
     if (name !== 'tail-cut' || details.hasLaterFrames === undefined || disk.storage.hadPowerLoss) return
     event('store-damaged', { where: `${details.file} at offset ${details.offset}` })
     node.node?.repair.refetchAll()
   }
 
   /**
-   * Removes corruption from the state store's write-ahead log. The work starts from a timer, because the caller may be
-   * a read that is still in progress.
+   * Removes corruption from the write-ahead log of the node's state store. The removal is deferred with a timer,
+   * because this method may be called from inside the read that found the corruption.
    */
   #healLog(where: string, afterMs = 0): void {
     if (this.#cancelHealingLog !== undefined) return
@@ -209,8 +210,8 @@ export class MemberFiles {
         rewriteMeta()
         await state.healing!.discardDamagedLog()
       } finally {
-        // Fetch the multi-master records from other replicas even if removing the corruption failed, because a failed
-        // attempt may have dropped writes too.
+        // Fetch the multi-master records from other replicas even if `discardDamagedLog` failed, because it may have
+        // dropped writes before failing.
         if (!this.#isClosed) node.node?.repair.refetchAll()
         wake()
       }

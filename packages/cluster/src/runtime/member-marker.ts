@@ -17,7 +17,10 @@ export interface MemberMarker {
   readonly addresses: readonly string[]
   /** Sequence number up to which the state store was fsynced. */
   readonly sequence: number
-  /** Set when a member with corrupt state is moving its files aside, or has done so. */
+  /**
+   * Set if the member's state store was corrupt, and its files are being moved to `lost/member` (`moving`) or have been
+   * moved there (`moved`).
+   */
   readonly step?: 'moving' | 'moved'
 }
 
@@ -26,8 +29,8 @@ const checksumOf = (json: string) => crc32(json).toString(16).padStart(8, '0')
 const delayMs = 100
 
 /**
- * Reads the `MEMBER` file. Returns `undefined` if the node has never been a member, or only under a release that writes
- * no such file.
+ * Reads the `MEMBER` file. Returns `undefined` if there is none: either the node has never been a member, or it was one
+ * only under an old release that does not write the file.
  */
 export function readMemberMarker(directory: string): MemberMarker | undefined {
   let text: string
@@ -60,7 +63,10 @@ export class MemberMarkerWriter {
   #writing: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  /** `fields` returns `undefined` while the node is not a member. */
+  /**
+   * The callback `fields` supplies the content of the `MEMBER` file. It returns `undefined` while the node is not a
+   * member.
+   */
   constructor(
     directory: string,
     store: Store,
@@ -92,8 +98,8 @@ export class MemberMarkerWriter {
 
   #begin(): void {
     this.#cancelTimer = undefined
-    // Errors can be ignored. If the store's fsync fails, its other callers report that. If the disk is full, the older
-    // `MEMBER` file stays in place.
+    // Errors can be ignored here. A failed fsync of the store is reported by the other code that syncs the store. If
+    // the disk is full, the older `MEMBER` file stays in place.
     this.#writing = this.#writing.then(() => this.#write()).catch(() => {})
   }
 

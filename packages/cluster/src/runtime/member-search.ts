@@ -7,8 +7,8 @@ import type { PeerTransport } from './peer-transport.js'
 
 const searchMs = 1000
 /**
- * While the node sees a majority and no dead member, it probes the entire `--join` list only once in this many searches
- * for disconnected members.
+ * While the cluster looks healthy (a live majority and no dead member), the search for disconnected members probes all
+ * `--join` addresses only in one of this many rounds.
  */
 const stableRounds = 5
 
@@ -24,17 +24,17 @@ export interface MemberSearchDeps {
 
 /**
  * Probes the `--join` addresses while any member is disconnected, because all addresses in the topology may be stale.
- * One connection is enough, since gossip then spreads the current addresses. `ClusterFinder` starts the search once the
- * node has a cluster.
+ * Reaching one member is enough, since gossip then spreads the current addresses of all. `ClusterFinder` starts the
+ * search once the node has a cluster.
  *
- * It also probes the `--join` addresses at which no current member has responded, so that new nodes there do not found
- * a second cluster.
+ * It also probes the `--join` addresses at which no current member has responded. New nodes at those addresses thereby
+ * learn of this cluster, and do not bootstrap a second one.
  */
 export class MemberSearch {
   readonly #deps: MemberSearchDeps
   /**
-   * Members whose address turned out to belong to an unrelated node. Each is listed while this node is telling that
-   * node which member it expected.
+   * Members at whose address a node from outside this cluster has answered. A member stays in the set while the
+   * notification to that outside node (see `metStranger`) is in flight.
    */
   readonly #notifying = new Set<NodeId>()
   /** The member that last responded at each `--join` address. */

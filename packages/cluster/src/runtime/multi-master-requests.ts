@@ -31,7 +31,7 @@ const tooLate: KeyResult = {
 
 /**
  * Admission queue for this process's requests to multi-master buckets. The server submits requests, and `RunningNode`
- * calls `run` in each turn.
+ * calls `run` whenever it processes its pending work.
  *
  * Requests wait in FIFO order while too many are running. Results are delivered from `run` rather than from inside the
  * node's state machine, so a callback can safely submit the next request.

@@ -36,8 +36,8 @@ export abstract class NodeRequests {
   /** Wakes the node, so that it does its pending work after the current event loop iteration. */
   protected abstract readonly wake: () => void
   /**
-   * Cached current time, so that consecutive commands need not each read the clocks. The subclass must clear it in each
-   * event loop iteration, and for each received frame.
+   * Cached current time, so that consecutive commands need not each read the clocks. Subclasses of `NodeRequests` must
+   * reset it to `undefined` in each event loop iteration, and for each received frame.
    */
   protected submittedAt: Now | undefined
   readonly #clock: () => number
@@ -130,7 +130,7 @@ export abstract class NodeRequests {
 
   /**
    * Like `submit`, but takes the command as a slice of a buffer and avoids allocations. The bytes must not change until
-   * the command is answered. A successful reply goes to `asker.answeredIn`, if the asker has that method.
+   * the command is answered. A successful reply is delivered to `asker.answeredIn` if that optional callback exists.
    */
   pass(
     asker: Asker,
@@ -149,8 +149,9 @@ export abstract class NodeRequests {
   }
 
   /**
-   * Finishes a command that the caller ran directly on this node, as the partition's leader, after `strong.beginHere`.
-   * The command's bytes must not change, because it runs again if the leader changes before the commit.
+   * Finishes a command that the caller has executed itself, because this node leads the command's partition. The caller
+   * must have called `strong.beginHere` before executing it. The command's bytes must not change, because it runs again
+   * if the leader changes before the commit.
    */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()

@@ -93,8 +93,9 @@ export class NodeStores {
     this.#node.formats.state = engine
     this.stateStore = engine
     const { failed } = this.#options.sink
-    // A node must never forget its identity or votes, so such metadata is always fsynced, and also updates the `MEMBER`
-    // file. Hints (for hinted handoff) need only be as durable as the records in them.
+    // A node must never forget its identity or votes. Writes of such metadata are therefore always fsynced, and also
+    // trigger an update of the `MEMBER` file. Hints (for hinted handoff) are exempt, because they need only the
+    // durability of ordinary records.
     const markerWriter = new MemberMarkerWriter(
       this.#options.directory,
       engine,
@@ -218,7 +219,7 @@ export class NodeStores {
     return this.#files
   }
 
-  /** Closes all resources except the first `count`, in reverse order. */
+  /** Closes the stores and other resources in `opened`, newest first, but leaves the first `count` open. */
   async closeAfter(count: number): Promise<void> {
     for (const opened of this.opened.splice(count).reverse()) await opened.close()
   }

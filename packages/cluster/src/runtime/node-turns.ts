@@ -12,9 +12,12 @@ const delaysMax = 4
 const delayMsMax = 2
 
 export interface TurnHandler {
-  /** Called at the end of each event loop iteration in which a call of `turn` is pending. */
+  /**
+   * Called at the end of each event loop iteration in which the node has pending work, even if the work (`turn`) is
+   * deferred further.
+   */
   onLoopIteration(): void
-  /** Reports that the timer for the next call of `turn` fired `ms` milliseconds late. */
+  /** Reports that the timer for the node's next scheduled work (`turn`) fired `ms` milliseconds late. */
   onLateTimer(ms: number): void
   /** Does the node's pending work. Returns the monotonic time at which it must be called again. */
   turn(): number
@@ -54,8 +57,8 @@ export class NodeTurns {
   }
 
   /**
-   * Runs the node's pending work after this event loop iteration, or defers it up to `delays` times while each
-   * iteration brings more input.
+   * Runs the node's pending work after this event loop iteration. If more input has arrived by then, the work is
+   * postponed by another iteration, at most `delays` times and not beyond `untilMs`.
    */
   #turnSoon(delays: number, untilMs: number): void {
     this.#hasMore = false

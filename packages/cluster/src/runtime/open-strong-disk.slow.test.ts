@@ -258,7 +258,7 @@ describe('the comparison of journal and store at a start', () => {
       .filter((name) => name.endsWith('.log'))
       .map((name) => `${directory}/${name}`)
 
-  /** Makes twenty writes that are applied to the store, but not fsynced there. */
+  /** Makes twenty writes that reach the record store, but that the store has not fsynced yet. */
   async function written(config = {}) {
     const storage = new PowerCutStorage({ mapped: true })
     const replica = await TestReplica.start(storage, 1, { checkpointBytes: 1e9, ...config })

@@ -25,15 +25,18 @@ export interface StrongDisk extends AsyncDisposable {
 /** How to open the journal and the record store. */
 export interface StrongDiskDeps {
   /**
-   * Whether the record store is already open and has no journal yet, as on a standalone node. The caller closes that
-   * store.
+   * Whether a formerly standalone node is bringing in its record store, which is already open and has no journal yet.
+   * If so, the caller remains responsible for closing that store.
    */
   readonly isAdopted?: boolean
-  /** With `isAdopted`, the latest hybrid time that the formerly standalone store has used. */
+  /**
+   * The latest hybrid time that the record store used while its node was standalone. Applies only if `isAdopted` is
+   * set.
+   */
   readonly adoptedTime?: number | undefined
   /**
-   * With `isAdopted`, whether the formerly standalone store is empty, so that the node gets its records from other
-   * nodes.
+   * Whether the record store of a formerly standalone node is empty, so that the node gets its records from other
+   * nodes. Applies only if `isAdopted` is set.
    */
   readonly isEmpty?: boolean
   /** Whether the node was a member before this start. If so, an empty journal means that its content was lost. */
@@ -79,8 +82,8 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
       onSyncFailed: options.onSyncFailed,
       onDiscardFailed: options.onDiscardFailed,
     })
-    // The new journal declares the formerly standalone store's records as durable, so fsync the store before the
-    // journal commits that.
+    // The new journal states that the records of the formerly standalone store are durable. So fsync the store before
+    // the journal's first commit.
     if (isAdopted) await store.syncNow()
     const loss = storage.compare(store, !isAdopted && records.healing?.wasRepaired === true)
     if (loss !== undefined) options.onStoreLoss?.(loss)
@@ -138,16 +141,16 @@ async function openRecords(
     ...(hasOtherCopies === true && { repairs: true }),
   }
   const sequenceMax = storage.storeSequence
-  // Roll the store back to the sequence number in the journal only after a power loss. Skip the rollback if the journal
-  // is corrupt, because the store may then have the only local copy of some entries' writes.
+  // After a power loss, roll the store back to the sequence number that the journal has logged for it. Do not roll back
+  // if the journal is corrupt, because the store may then have the only local copy of some entries' writes.
   if (!storage.hadPowerLoss || storage.isDamaged || sequenceMax === Number.MAX_SAFE_INTEGER) return open(options)
   try {
     return await open({ ...options, sequenceMax })
   } catch (error) {
     if (!hasCode(error, 'CASKADE_TOO_OLD')) throw error
   }
-  // The rollback failed, because the store's SSTables contain writes beyond the sequence number in the journal. Either
-  // a repair put them there, or the journal has lost fsynced records.
+  // The store could not be rolled back to the sequence number that the journal has logged, because later writes are
+  // already in its SSTables. Either a repair of the store put them there, or the journal has lost fsynced records.
   const records = await open(options)
   if (records.healing?.wasRepaired !== true) {
     storage.isDamaged = true

@@ -15,8 +15,9 @@ export interface PeerCredential {
   readonly secret: string
   readonly isTls: boolean
   /**
-   * Restricts the credential to a rolling upgrade. It is then valid only between members of the same cluster, and only
-   * while both the cluster's protocol version and the caller's highest supported version are at most this number.
+   * Limits the credential to the duration of a rolling upgrade. It is valid only between members of the same cluster.
+   * It stops being valid once the cluster's protocol version exceeds this number, and is never valid for a caller that
+   * supports a higher version.
    */
   readonly upToProtocol?: number
 }
@@ -39,7 +40,10 @@ const firstTlsByte = 0x16
 const derive = (secret: string, purpose: string, bytes: number) =>
   Buffer.from(hkdfSync('sha256', secret, '', `caskade peer tls ${purpose}`, bytes))
 const keyOf = (secret: string) => derive(secret, 'key', 32)
-/** Derives the PSK identity, from which the callee knows which of its secrets the caller uses. */
+/**
+ * Derives the TLS pre-shared key identity from a secret. The accepting node uses the identity to find out which of its
+ * secrets the connecting node has.
+ */
 const identityOf = (secret: string) => derive(secret, 'identity', 8).toString('hex')
 
 let context: SecureContext | undefined

@@ -15,7 +15,7 @@ class TestNode {
   readonly id: string
   readonly received: string[] = []
   readonly lost: string[] = []
-  /** The `wasSent` flag of each disconnect in `lost`: whether frames may have arrived. */
+  /** For each disconnect in the list `lost`, whether frames may have arrived at the peer (the `wasSent` flag). */
   readonly left: boolean[] = []
   readonly absent = new Set<string>()
   readonly events: [string, object][] = []
@@ -125,8 +125,9 @@ test.each([
 })
 
 /**
- * Starts a man-in-the-middle proxy that has no secret, and forwards connections to a node. `change` can alter the
- * returned verdict and proof. After those, the proxy sends the node a forged frame.
+ * Starts a man-in-the-middle proxy that has no secret, and forwards connections to `node`. `change` can alter the
+ * node's handshake answer (its accept-or-reject byte and HMAC). After that answer, the proxy sends the node a forged
+ * frame.
  */
 async function relayTo(node: TestNode, change: (end: Buffer) => void = () => {}) {
   const closed: Socket[] = []
@@ -165,7 +166,10 @@ test('a verdict that was changed on its way does not count', async () => {
   expect(a.events).toEqual([])
 })
 
-/** Connects as a node that supports this range of protocols. Returns the verdict and the socket. */
+/**
+ * Connects as a node that supports this range of protocol versions. Returns the other node's handshake answer
+ * (`verdict`) and the socket.
+ */
 async function callWithVersions(to: TestNode, lowest: number, highest: number) {
   const socket = connect(to.address).on('error', () => {})
   const read = async (count: number) => {

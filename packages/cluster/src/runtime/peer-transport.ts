@@ -46,8 +46,8 @@ export interface PeerTransportSink {
    */
   visited?(nodeInfo: NodeInfo): NodeInfo | undefined
   /**
-   * A node of another cluster that cannot exchange node info (protocol 5) has called from `host`. `isProven` is whether
-   * it proved that it knows the secret.
+   * A node of another cluster has connected from `host`, and runs protocol 5, which cannot exchange node info.
+   * `isProven` is whether that node proved that it knows the shared secret.
    */
   calledWithoutCard?(hello: Hello, host: string, isProven: boolean): void
   /** The process at the address of node `id` claims to belong to another cluster, or to none. */
@@ -70,10 +70,16 @@ export const noopSink: PeerTransportSink = {
 }
 
 export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'> {
-  /** The runtime that the transport exposes to its users. Its own socket timeouts always use real time. */
+  /**
+   * The source of time and timers that `PeerTransport.runtime` returns. The transport's own socket timeouts always use
+   * real time.
+   */
   readonly runtime?: Runtime | undefined
   readonly secret: PeerSecret
-  /** The protocol of the stored topology, which is the lowest that peers may use (see `PeerTransport.protocol`). */
+  /**
+   * The protocol version in this node's stored topology. Peers that do not support that version are rejected (see
+   * `PeerTransport.protocol`).
+   */
   readonly protocol?: number | undefined
   readonly listen: Address
   /** Returns the current address of another node. */
@@ -83,8 +89,9 @@ export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'
   /** Whether an operator has declared a node lost, in which case its connections are rejected. */
   readonly isGivenUp?: (id: NodeId) => boolean
   /**
-   * Returns the node info to present to other nodes, which defaults to the state `joining`. While the state is
-   * `stranger` (this node runs at the address of another cluster's member), no node can join this one.
+   * Returns this node's self-description for other nodes. If absent, the node describes itself as `joining`. No node
+   * can join this one while it describes itself as `stranger`, which means that it runs at the address of another
+   * cluster's member.
    */
   readonly card?: () => NodeInfo
   /** Number of unsent bytes for one node at which `isFull` becomes true. */
@@ -96,7 +103,10 @@ export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'
 const handshakeTimeoutMs = 3000
 /** Maximum number of incoming connections that are not authenticated yet. A further one closes the oldest. */
 const unauthenticatedMax = 64
-/** Time without receiving a byte after which a peer may replace its connection with a new one. */
+/**
+ * If a peer's existing connection has delivered no byte for this long, a new connection from that peer is accepted as
+ * its replacement.
+ */
 const quietMs = 1000
 const retryMinMs = 50
 const retryMaxMs = 1000
@@ -314,7 +324,8 @@ export class PeerTransport {
       this.#onConnected(socket, { ...hello, purpose })
       return
     } catch (error) {
-      // The handshake answer `connected` is not a failure: the peer is dialling this node, or is already connected.
+      // The peer rejects a handshake with `connected` if it is dialling this node itself, or already has a connection
+      // to it. That does not count as a failed dial.
       isPeerDialing = error instanceof HandshakeError && error.verdict === 'connected'
       if (!isPeerDialing) this.#onDialFailed(peer, error as NodeJS.ErrnoException)
       const other = error instanceof HandshakeError && error.verdict === undefined ? error.hello : undefined
@@ -328,8 +339,9 @@ export class PeerTransport {
     if (peer.link !== undefined || peer.waiting.length === 0) return
     if (isPeerDialing) this.#dialSoon(peer)
     else {
-      // No queued frame has left this node. But if the queue was full, the layer above has held further frames back and
-      // will send them later, so report that frames may still arrive (`wasSent`).
+      // None of the queued frames has left this node. But if the queue was full, the sender has held further frames
+      // back because of `isFull`, and will send them later. In that case, report that frames may still arrive
+      // (`wasSent`).
       const wasSent = peer.waitingBytes >= this.#options.peerBytesMax
       this.#dropQueued(peer)
       if (!isBulk) this.#options.sink.disconnected(id, wasSent)
@@ -344,7 +356,10 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  /** Returns the credentials that are currently valid: for this `caller`, or else for an outgoing connection. */
+  /**
+   * Returns the credentials that are currently valid for an incoming connection from `caller`, or for an outgoing
+   * connection if `caller` is not given.
+   */
   #credentials(caller?: Hello): PeerCredential[] {
     const wasMember = this.#options.clusterId !== undefined && this.#options.protocol !== undefined
     const isAmongMembers = wasMember && (caller === undefined || caller.clusterId === this.clusterId)
@@ -394,8 +409,8 @@ export class PeerTransport {
   }
 
   /**
-   * Exchanges node info with the node at this address. `misses`, if given, is the unreachable member that this node
-   * expected at the address (see `MemberNodeInfo`).
+   * Exchanges node info with the node at this address. If `misses` is given, that node is told that this node is
+   * looking for the unreachable member with that number (see `MemberNodeInfo`).
    */
   async exchangeNodeInfo(address: Address, misses?: MemberNumber, { ofAnyCluster = false } = {}): Promise<PeerInfo> {
     const cluster = ofAnyCluster && { clusterId: undefined }
@@ -470,8 +485,8 @@ export class PeerTransport {
   }
 
   /**
-   * Opens a connection and runs a handshake within `handshakeTimeoutMs`. `opening` resolves to `socket` itself, or to a
-   * TLS socket on top of it.
+   * Waits for a connection to open, and runs `handshake` on it. Both must finish within `handshakeTimeoutMs`. The
+   * promise `opening` supplies the open connection: either `socket` itself, or a TLS socket on top of it.
    */
   async #withTimeout<T>(
     socket: Socket,
@@ -512,7 +527,7 @@ export class PeerTransport {
         if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return
         peer.link = undefined
-        // Reconnect, because a refused connection quickly reveals that the peer's process has exited.
+        // Dial the peer again. If the peer's process has exited, the refused connection reveals that quickly.
         if (!isBulk && this.#options.addressOf(id) !== undefined) this.#dialSoon(peer)
       },
     })

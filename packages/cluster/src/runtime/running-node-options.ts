@@ -24,8 +24,9 @@ export interface RunningNodeOptions {
    */
   readonly openRecords: StrongDiskDeps['openRecords']
   /**
-   * Directory of the store that `openRecords` opens. A member whose own state is corrupt moves its files to
-   * `lost/member` in this directory, and rejoins. If absent, such a member fails to start.
+   * Directory of the store that `openRecords` opens. A member whose state store (identity, votes and multi-master data)
+   * is corrupt moves its files to `lost/member` in this directory, and rejoins. Without this option, such a member
+   * fails to start.
    */
   readonly recordsDirectory?: string
   /**
@@ -57,16 +58,19 @@ export interface RunningNodeOptions {
    * cluster, or `undefined` if it may. If absent, it always may.
    */
   readonly staysAlone?: (catalog: Catalog | undefined) => string | undefined
-  /** Aborts the waiting in `open`, which then rejects with the signal's reason. It also ends `catchUp`. */
+  /**
+   * Aborts `RunningNode.open` while it waits for other nodes, so that it rejects with the signal's reason. The signal
+   * also makes `catchUp` return early.
+   */
   readonly signal?: AbortSignal | undefined
   /**
-   * Persistent flag that the node sets if it finds itself at the address of another cluster's member, after which it
-   * serves no clients. If absent, the node keeps serving in that case.
+   * Persistent flag that the node sets if another cluster expects one of its members at this node's address. While the
+   * flag is set, the node serves no clients. Without this option, the node keeps serving in that case.
    */
   readonly stranger?: StrangerMark | undefined
   /**
-   * Whether an empty node opens without a cluster, and waits until `foundTogether` bootstraps one from its `founder`
-   * handle and those of other nodes in this process.
+   * Whether an empty node opens without a cluster, so that `foundTogether` can bootstrap one from several nodes in this
+   * process. Pass each node's `founder` property to that function.
    *
    * @default false
    */
@@ -92,8 +96,9 @@ export interface RunningNodeOptions {
    */
   readonly clock?: () => number
   /**
-   * The clock that is corrected against the other members' clocks. If it is given, `clock` and the store from
-   * `openRecords` must read their time from it. If absent, the node creates a private one from `clock`.
+   * A wall clock that the node corrects by comparing it with the other members' clocks. If this option is given, the
+   * `clock` option and the store from `openRecords` must read their time from it. Otherwise the node creates its own,
+   * based on `clock`.
    */
   readonly clusterClock?: ClusterClock
   /**
@@ -135,19 +140,22 @@ export interface RunningNodeOptions {
   readonly isDurable: boolean
   /**
    * The longest value that clients may write while the node is standalone, in bytes. The node does not enforce this
-   * limit. If the limit permits records that are too long to replicate (about 12 MiB), the node searches its store for
-   * such records once more when the first peer joins. If absent, that second search is skipped.
+   * limit, but uses it to decide whether clients can write records that are too long to replicate (about 12 MiB). If
+   * they can, the node repeats its search for such records when the first peer joins. If the option is absent, the
+   * search is not repeated.
    */
   readonly valueBytesMax?: number
   /**
-   * Rate limit for copying partitions between nodes, in bytes per second. Re-replicating a dead member's partitions may
-   * reach four times this rate, and a snapshot that a quorum waits for is not throttled. If absent, copying has a base
-   * rate of 16 MiB per second, and only `moveLatencyMs` limits it.
+   * Rate limit for copying partitions between nodes, in bytes per second. Re-replication of a dead member's partitions
+   * may use four times this rate. A snapshot that a quorum is waiting for is not throttled. Without this option there
+   * is no fixed limit: copying has a base rate of 16 MiB per second, and may go faster as long as it stays within
+   * `moveLatencyMs`.
    */
   readonly passBytesPerSecond?: number
   /**
-   * Latency that copying partitions may add to the mean heartbeat round trip, in milliseconds. Copying slows down when
-   * it adds more. Under heavy load, only a fraction of this latency is allowed.
+   * Limits how much the copying of partitions may delay other traffic: the allowed increase of the mean heartbeat
+   * round-trip time, in milliseconds. Copying slows down if the increase is larger. Under heavy load, only a fraction
+   * of this increase is allowed.
    *
    * @default 20
    */
@@ -167,8 +175,8 @@ export interface RunningNodeOptions {
    */
   readonly run: RunCommand
   /**
-   * Receives forwarded commands just before they run, so that their keys can be prefetched. It affects only
-   * performance.
+   * Is called with the commands that other nodes have forwarded, just before they run, and may prefetch their keys. It
+   * affects only performance.
    */
   readonly prefetch?: PrefetchCommands
   /**
@@ -177,15 +185,15 @@ export interface RunningNodeOptions {
    */
   readonly runInPlace?: RunInPlace
   /**
-   * Executes commands that are too large for the leader's event loop on a worker thread. If absent, a command whose
-   * writes, request or reply exceed 12 MiB has the outcome `too long`.
+   * Executes commands on a worker thread if they are too large to run on the leader's event loop. Without this option,
+   * a command whose writes, request or reply exceed 12 MiB fails with the outcome `too long`.
    */
   readonly largeRunner?: LargeRunner
   /** Compiles the key pattern of a filtered range scan into a key matcher. */
   readonly compilePattern?: CompilePattern
   /**
-   * Handles a request that another node has sent with `ask`, and returns the response. If absent, the response is
-   * empty.
+   * Handles an application request that another node has sent with `RunningNode.ask`, and returns the response. Without
+   * this option, such requests get an empty response.
    */
   readonly tell?: (request: Uint8Array) => Uint8Array
   /** Callbacks for the node's log events and fatal errors. */
@@ -196,7 +204,10 @@ export interface RunningNodeOptions {
 export interface RunningNodeSink {
   /** Receives a log event, such as `peer-not-reached`, with its details. */
   event(name: string, details: Readonly<Record<string, string | number>>): void
-  /** Receives the engine events of the store that holds the node's own state and the multi-master buckets. */
+  /**
+   * Receives the storage engine's events for the state store, which holds the node's metadata and the multi-master
+   * buckets.
+   */
   stateEvent?(event: StoreEvent): void
   /** Reports what `open` is currently waiting for. Any addresses in `reason` come after its first colon. */
   waits?(reason: string): void

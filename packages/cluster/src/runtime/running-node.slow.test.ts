@@ -171,8 +171,8 @@ test('two nodes join a third, and any of them runs commands on all keys', async 
   expect(replies.map(Number).sort((a, b) => a - b)).toEqual(
     Array.from({ length: 300 }, (_, i) => 1 + Math.floor(i / 10)),
   )
-  // Wait until leadership is balanced. Until then the nodes are busy with moves, and each new leader first waits for a
-  // lease.
+  // Wait until leadership is balanced. Until then the nodes are busy moving partitions, and each new leader has to wait
+  // for a lease before it serves.
   const isSettled = ({ node }: Client) =>
     node.overview!.members.every(({ leads }) => leads >= 5) &&
     node.topology!.rows.every((configs) => configs.at(-1)!.settled)
@@ -272,7 +272,8 @@ test('a node whose place another process has taken ends, and does not start agai
   expect(await second.increment('key')).toBe('1')
   await first.node.close()
   cpSync(data, copy, { recursive: true })
-  // Give the copy a higher boot number, as if it had been restarted while the original was unreachable.
+  // Increment the count of process starts (the boot number) in the copied data directory, as if a node had run on the
+  // copy while the original was unreachable.
   await changeState(copy, incrementBoot)
   const newer = await Client.start(copy, [])
   expect(await newer.increment('key')).toBe('2')

@@ -49,7 +49,7 @@ import type { RunningNodeOptions } from './running-node-options.js'
 import { StallTracker } from './stall-tracker.js'
 
 const earlyFramesMax = 16
-/** Polling interval of the waits in `open`, `catchUp` and `handOver`. */
+/** Interval at which `open`, `catchUp` and `handOver` check whether they can finish. */
 const pollMs = 20
 
 const never = Number.POSITIVE_INFINITY
@@ -108,7 +108,7 @@ export class RunningNode extends NodeRequests {
   #onRecord: RecordListener | undefined
   #clientAddresses: ClientAddresses | undefined
   #isStandalone = false
-  /** Whether the node was already a member before this start. */
+  /** Whether the node was already a cluster member when this process started. */
   #hasRestarted = false
   /** Whether the node started with `--join` and is not a member yet. */
   #isBootstrapping = false
@@ -360,9 +360,9 @@ export class RunningNode extends NodeRequests {
     }
     await this.#openDisk()
     await this.#startMember(step.do === 'found' ? foundedTopology(step.founding) : undefined)
-    // Wait until the strong partitions are running (`strong`), for two reasons. As soon as this node reports itself as
-    // a member, the other bootstrapping nodes start the cluster too, so its membership must be on disk first. And until
-    // then, clients' messages and requests would reach no other node.
+    // Keep reporting this node as not yet a member until its strong partitions (`strong`) are running, for two reasons.
+    // First, its membership must be on disk before the report, because the other bootstrapping nodes start the cluster
+    // as soon as they see a member. Second, clients' messages and requests cannot reach other nodes any earlier.
     while (this.strong === undefined) {
       if (this.joinRefusal !== undefined) throw new RangeError(this.joinRefusal)
       signal?.throwIfAborted()
@@ -381,7 +381,10 @@ export class RunningNode extends NodeRequests {
     return { id: this.#id, host, zone, address: this.address }
   }
 
-  /** The handle to pass to `foundTogether`, for a node that was opened with `isFounder`. */
+  /**
+   * The object through which `foundTogether` makes this node an initial member of a new cluster. The node must have
+   * been opened with `isFounder`.
+   */
   get founder(): Founder {
     return {
       self: this.#self,
@@ -464,12 +467,12 @@ export class RunningNode extends NodeRequests {
     const transport = this.#transport
     const { storage, store } = this.#stores.disk!
     const labels = this.#self
-    // The first joining node may run the previous release, so a new cluster starts with a protocol that the joining
-    // node supports.
+    // The first node that joins this standalone node may run the previous release. So the new cluster starts with a
+    // protocol version that the joining node supports.
     const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // A minimum protocol is needed by some features that the store may already use (collections, change history,
-    // eviction), and by a non-default replication factor. A joining node that does not support that protocol is
-    // rejected.
+    // The new cluster needs a minimum protocol version if the store already uses certain features (collections, change
+    // history, eviction), or if the replication factor is not the default. A joining node that does not support that
+    // version is rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
@@ -600,7 +603,8 @@ export class RunningNode extends NodeRequests {
    * afterwards.
    */
   async beginCluster(): Promise<void> {
-    // Load the modules first, because clients are blocked during the transition.
+    // Load the cluster modules in advance, because clients are blocked while the node switches from standalone to
+    // cluster mode.
     await import('../node/coordinated-node.js')
     if (this.#isStandalone && !this.isClosed && this.aloneReason === undefined) this.#leaveStandalone()
     await this.#leavingStandalone
@@ -634,18 +638,20 @@ export class RunningNode extends NodeRequests {
   }
 
   async #beginJournals(): Promise<void> {
-    // Clients cannot write from here on. Search the store again for records that are too long to replicate, because
-    // clients may have written some since the last search.
+    // From here on, clients cannot write to the store directly. They may have written records that are too long to
+    // replicate since the last search for such records, so search once more.
     const isJoined = this.#seeds.size === 0 && this.#earlyFrames.length > 0
     if (isJoined && (this.#options.valueBytesMax ?? 0) + keyBytesMax > clusterRecordBytesMax) {
       const refusal = await this.#longRecordCheck.check()
       if (refusal !== undefined) throw new RangeError(refusal)
     }
-    // Remove the journal of any earlier failed attempt. It was never used, because the node had no identity yet.
+    // Remove any journal that an earlier, failed switch to cluster mode has left behind. That journal was never used,
+    // because the node had not stored a member identity yet.
     await rm(join(this.#options.directory, 'journal'), { recursive: true, force: true })
     await this.#openDisk(true)
     await this.#startMember()
-    // Move the record store to the end of the list, so that it closes before the journal, which its last flush needs.
+    // `opened` is closed in reverse order. Move the record store to its end, so that the store closes before the
+    // journal. The store's last flush still needs the journal.
     const { opened } = this.#stores
     opened.push(...opened.splice(opened.indexOf(this.records), 1))
   }
@@ -718,7 +724,7 @@ export class RunningNode extends NodeRequests {
     this.submittedAt = undefined
     const reason = this.aloneReason
     if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
-    // Start a cluster, because a standalone node receives frames only from a node that wants to join.
+    // A standalone node receives frames only from a node that wants to join it, so a frame makes it start a cluster.
     if (this.#isStandalone) void this.beginCluster()
     if (this.core !== undefined) this.core.receive(from, frame, this.now)
     else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, Buffer.from(frame)])

@@ -24,8 +24,9 @@ export function receiveInto(socket: Socket, shared: Buffer, onBytes: (bytes: Buf
   const bufferField = named('kBuffer')
   const callbackField = named('kBufferCb')
   const handle = inner._handle
-  // The `data` listener is the fallback if Node lacks the private fields used below. It also receives any bytes that
-  // the stream has already buffered, which Node emits before the next read from the socket.
+  // The `data` listener is the fallback in case this Node version lacks the private fields used below. Otherwise it
+  // receives only the bytes that the stream has already buffered. Node emits those before it reads from the socket
+  // again, so the order is kept.
   socket.on('data', (chunk: Buffer) => onBytes(chunk, chunk.length))
   if (bufferField === undefined || callbackField === undefined || typeof handle?.useUserBuffer !== 'function') return
   inner[bufferField] = shared
@@ -53,7 +54,8 @@ interface Queue {
  */
 export function queuedBytes(socket: Socket): number {
   const handle = (socket as unknown as { _handle?: Queue & { _parent?: Queue } })._handle
-  // Add the queue of the underlying TCP handle, to which a TLS socket passes its records a few at a time.
+  // A TLS socket passes its encrypted records to the underlying TCP handle a few at a time, so add the bytes that are
+  // queued in that handle.
   return (handle?.writeQueueSize ?? 0) + (handle?._parent?.writeQueueSize ?? 0)
 }
 

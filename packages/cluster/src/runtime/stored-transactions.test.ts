@@ -25,7 +25,7 @@ test.each([
     const list = new WriteListBuilder()
     list.put(bytes(key), 0, key.length, bytes('new'), 0, 3, expiresAt, valueTag.text)
     list.delete(bytes(deleted), 0, deleted.length)
-    // Also write a B-tree page of a collection. Transaction locks never name such pages.
+    // Include a write to a collection's B-tree page. Transactions never lock such pages.
     list.put(bytes(`page of ${key}`), 0, 9, bytes('new'), 0, 3, 0, valueTag.page)
     return list.copy()
   }
@@ -33,7 +33,8 @@ test.each([
   const lock = (...keys: string[]) => writeLock({ home, limitMs: 1, keys: keys.map(bytes) })
   for (const key of ['a', 'b', 'c', 'd', 'e']) store.putSync(bytes(key), bytes('old'))
   const [happened, unknown] = [attemptId(1, 1), attemptId(1, 2)]
-  // Partition 0 has not applied the writes. Partition 1 has, and other commands have since overwritten them.
+  // Partition 0 has not applied its part of the transaction's writes. Partition 1 has applied its part, and other
+  // commands have since overwritten those keys.
   const partitionWrites = [
     { partition: 0, writes: writes('a', 'b') },
     { partition: 1, writes: writes('c', 'd') },

@@ -15,11 +15,15 @@ export function endStoredTransactions(store: Store): void {
   const hidden: Uint8Array[] = []
   /** The locked keys, by the id of the transaction attempt (one try at a transaction) that holds them. */
   const locked = new Map<string, string[]>()
-  /** For each transaction attempt that has locked a whole partition (`everyKey`), that partition. */
+  /**
+   * The partitions that are locked entirely (`everyKey`), by the id of the transaction attempt (one try at a
+   * transaction) that holds the lock.
+   */
   const lockedPartitions = new Map<string, number>()
   const outcomes: { readonly id: string; readonly partitionWrites: Uint8Array; readonly version: number }[] = []
   for (const { key, value, tag, version } of store.scan({ prefix: hiddenKeys })) {
-    // The record's kind byte follows the closing brace of the hash tag.
+    // An internal key contains a hash tag in braces. The byte after the closing brace (0x7d) says what kind of record
+    // it is.
     const at = key.indexOf(0x7d) + 1
     if (kindOf(tag) !== 'note' || key[at] === hiddenKind.token) continue
     hidden.push(key)
@@ -42,9 +46,9 @@ export function endStoredTransactions(store: Store): void {
 }
 
 /**
- * Whether a partition has yet to apply a transaction's writes, which is the case if any written key is still locked.
- * One locked key is enough, because some written keys are never locked: a lock names a collection's root record but not
- * its B-tree pages.
+ * Whether a partition has yet to apply a transaction's writes. That is the case if at least one written key is still
+ * locked. Requiring a lock on every written key would be wrong, because the B-tree pages of a collection are never
+ * locked, only its root record.
  */
 function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
   for (const cursor = new WriteCursor().begin(writes); cursor.next(); )

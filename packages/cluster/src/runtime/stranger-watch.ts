@@ -10,11 +10,11 @@ import { noopSink, PeerTransport } from './peer-transport.js'
 export interface StrangerMark {
   readonly isSet: boolean
   /**
-   * Sets the flag that this node occupies the address of another cluster's member, after which it serves no clients.
+   * Records that this node runs at the address of another cluster's member. From then on, this node serves no clients.
    * `caller` describes which node connected, and which member it expected.
    */
   set(caller: string): void
-  /** Clears the flag, once the node has found its cluster. */
+  /** Resets `isSet`, so that the node may serve clients again. Called once the node has found its cluster. */
   clear(): void
 }
 
@@ -30,15 +30,15 @@ const rememberedMax = 256
 const listenAgainMs = 1000
 
 /**
- * Detects from incoming connections that this node runs at an address where another cluster expects one of its members,
- * and then sets the `StrangerMark`.
+ * Detects from incoming connections that this node runs at an address where another cluster expects one of its members.
+ * It then sets the persistent flag (`StrangerMark`) that keeps this node from serving clients.
  */
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
   readonly #own: () => ClusterAffiliation | undefined
   /**
-   * Incoming connections seen from protocol 5 nodes, keyed by node id, process id and whether the connection was
-   * authenticated.
+   * Remembers the incoming connections from nodes that run protocol 5. Each entry consists of the caller's node id, its
+   * process id, and whether the connection was authenticated.
    */
   readonly #calls = new Set<string>()
 
@@ -58,11 +58,13 @@ export class StrangerWatch {
   }
 
   /**
-   * Handles a connection from a protocol 5 member of another cluster, which may show that this node occupies the
-   * address of one of that cluster's members. Such a caller disconnects before authenticating if it reaches an
-   * unexpected node. The connection therefore counts as evidence only if no secret is configured, or if the same
-   * process has authenticated on another connection. It does so at startup, when it checks which node is at each
-   * member's address.
+   * Handles an incoming connection from a member of another cluster that runs protocol 5. The connection may show that
+   * this node has the address of one of that cluster's members.
+   *
+   * A protocol 5 caller that reaches an unexpected node disconnects before it authenticates. The connection is
+   * therefore trusted only if no secret is configured, or if the same process has authenticated on another connection.
+   * Each such process makes an authenticated connection at startup, when it checks which node is at each member's
+   * address.
    */
   onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
     const own = this.#own()
@@ -78,8 +80,8 @@ export class StrangerWatch {
 
   #mark(caller: string): void {
     const { stranger, listen } = this.#options
-    // Never flag a node that listens on a randomly assigned port as occupying another cluster's address. The port may
-    // have been a member's, but no operator gave this node that address.
+    // Do not set the flag if the operating system chose this node's port (port 0). Even if another cluster's member
+    // once had that port, the match is accidental: no operator gave this node the member's address.
     if (listen.port !== 0 && stranger?.isSet === false) stranger.set(caller)
   }
 }

@@ -38,7 +38,7 @@ suite('the engine in memory', async () => new MemoryStore({}))
 suite('LSM', () => inTemporaryDirectory({}))
 suite('LSM, each write on disk', () => inTemporaryDirectory({ durability: 'sync' }))
 
-/** Opens a store on storage that can lose power. Writes become durable by `sync`. */
+/** Opens a store on simulated storage that can lose power. The store uses the durability setting `sync`. */
 const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' })
 
 describe('a full disk', () => {
@@ -185,7 +185,10 @@ describe('damage', () => {
   const keysOf = (store: EngineReplicaStore, partition: number) =>
     store.scan(partition, undefined, 1000).map(({ key }) => text(key))
 
-  /** Discards a partition's corrupt ranges, three records per call, which is fewer than an SSTable block holds. */
+  /**
+   * Deletes a partition's corrupt key ranges. Each call scans only three records, so that one SSTable block takes
+   * several calls.
+   */
   function discardAll(store: EngineReplicaStore, partition: number): void {
     let after: Uint8Array | undefined
     do after = store.discardDamaged(partition, after, 3).last

@@ -37,7 +37,10 @@ export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
 })
 
 export interface EngineReplicaStoreOptions {
-  /** Called when `durableTicket` has risen after `sync` had already returned, and when a `load` has completed. */
+  /**
+   * Called when background work has finished: when a `sync` that did not complete immediately has raised
+   * `durableTicket`, and when a `load` has completed.
+   */
   onDurable: () => void
   /** Called after a failed sync. No further write becomes durable, and the engine refuses all writes. */
   onSyncFailed: (error: unknown) => void
@@ -74,7 +77,10 @@ export class EngineReplicaStore implements ReplicaStore {
   /** LSN of the latest write that must be fsynced. See `mustReachDisk`. */
   #diskLsn = 0
   #markedClosed = false
-  /** The `mustReachDisk` metadata that this process has written, or removed (`undefined`), for `rewriteMeta`. */
+  /**
+   * The latest value of each fsynced metadata entry (see `mustReachDisk`) that this process has written, or `undefined`
+   * for one that it has removed. `rewriteMeta` writes them again.
+   */
   readonly #criticalMeta = new Map<string, Uint8Array | undefined>()
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
@@ -142,7 +148,8 @@ export class EngineReplicaStore implements ReplicaStore {
     try {
       this.#store.putFrom(this.#key, 0, this.#compose(partition, key), record, 0, record.length, 0, 0, 0)
     } catch (error) {
-      // Refresh the free space: another store or program may have filled the disk since the engine last checked.
+      // Make the engine measure the free disk space again, so that `refusesValues` is up to date. Another store or
+      // program may have filled the disk since the last measurement.
       if (storeErrorCode(error) === 'CASKADE_DISK_FULL') this.#fullError?.(true)
       throw error
     }
@@ -210,7 +217,8 @@ export class EngineReplicaStore implements ReplicaStore {
       return this.#store.prepareScan()
     } catch (error) {
       if (storeErrorCode(error) === undefined) throw error
-      // Sorting has hit corruption in the log. The scan will fail too, and its caller handles the error.
+      // The engine found corruption in its log while sorting recent writes for the scan. Report the sorting as done:
+      // the scan will fail too, and its caller handles the error.
       return true
     }
   }
@@ -222,8 +230,8 @@ export class EngineReplicaStore implements ReplicaStore {
     const page = { prefix, limit, ...(after && { gt: this.#ownedKey(partition, after) }) }
     const keys = Array.from(this.#store.scan({ ...page, onDamage: (range) => damaged.push(range) }), ({ key }) => key)
     const last = keys.length < limit ? undefined : keys.at(-1)!
-    // One corrupt block of a small table may span the entire partition, so each corrupt range is clipped to the keys
-    // scanned in this call. Later calls handle the rest.
+    // In a small SSTable, the key range of one corrupt block may span the entire partition. So limit each corrupt range
+    // to the keys that this call has scanned, and leave the rest to later calls.
     const ranges = damaged
       .filter(({ gte }) => last === undefined || Buffer.compare(gte!, last) <= 0)
       .map(({ gte, lt }) => {
@@ -231,7 +239,8 @@ export class EngineReplicaStore implements ReplicaStore {
         return { prefix, gte: gte!, ...(endsLater ? { lte: last } : lt && { lt }) }
       })
     for (const range of ranges) {
-      // In a corrupt range, a scan may return an older version of a key. `get` never does, so each key is reread.
+      // In a corrupt key range, a scan may return an outdated version of a key, whereas `get` never does. So take only
+      // the keys from the scan, and read their records with `get`.
       const survivors = Array.from(this.#store.scan({ ...range, onDamage: () => {} }), ({ key }) =>
         key.subarray(prefixBytes),
       ).map((key) => ({ key, record: this.#readable(partition, key) }))
@@ -267,8 +276,8 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   /**
-   * Rewrites the metadata that must reach the disk. Call it before corruption is discarded from the engine's log:
-   * records and hints may be lost with the corrupt part, but the node's votes must not be.
+   * Writes the fsynced metadata (see `mustReachDisk`) again. Call it before the corrupt part of the engine's
+   * write-ahead log is discarded. Records and hints may be lost with that part, but the node's Paxos votes must not be.
    */
   rewriteMeta(): void {
     for (const [name, bytes] of this.#criticalMeta)

@@ -33,8 +33,9 @@ export interface ReplicaStore {
   /** Writes a record like `put`, but may use the reserved disk space. Only for deletions (see `isDeletion`). */
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void
   /**
-   * Whether the disk is nearly full, so that this node may neither coordinate the write of a new value nor keep one as
-   * a hint. The remaining space is for values replicated from other nodes, so that the replicas can still converge.
+   * Whether the disk is nearly full. The node then must not coordinate the write of a new value, or store one as a
+   * hint. The remaining space is kept for values that other nodes replicate to it, so that the replicas can still
+   * converge.
    */
   readonly refusesValues: boolean
   /** Removes the record without a trace: no tombstone or version vector remains. Uses no LSN if the key is absent. */
@@ -45,9 +46,10 @@ export interface ReplicaStore {
    */
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[]
   /**
-   * Scans like `scan`, but without copying: the bytes are valid only during the call to `visitor`, which must not use
-   * the store, and returns false to stop. The scan also stops when `skips`, its budget for skipping deleted records, is
-   * used up. Returns a copy of the key at which the scan stopped, or `undefined` at the end.
+   * Like `scan`, but passes each record to `visitor` without copying it. The bytes are valid only during that call, and
+   * `visitor` must not use the store. The scan stops when `visitor` returns false, or when the budget for skipping
+   * deleted records (`skips`) is used up. Returns a copy of the key at which it stopped, or `undefined` if it reached
+   * the end.
    */
   visit(
     partition: number,
@@ -57,13 +59,13 @@ export interface ReplicaStore {
     skips: SkipBudget,
   ): Uint8Array | undefined
   /**
-   * Does one bounded step of the sorting that a scan needs, and returns whether the sorting is done. See
-   * `Store.prepareScan`.
+   * Sorts a bounded number of recent writes, so that the next scan does not block on sorting them. Returns whether all
+   * are sorted. See `Store.prepareScan`.
    */
   prepareScan?(): boolean
   /**
-   * Reads up to `limit` records that follow the key `after`, removes the unreadable records between them, and keeps all
-   * others. After an error or a crash, some key ranges may be removed while others are still corrupt.
+   * Scans up to `limit` records after the key `after`, and deletes the unreadable records in the scanned key range.
+   * Readable records are kept. After an error or a crash, some corrupt key ranges may be deleted while others remain.
    */
   discardDamaged(partition: number, after: Uint8Array | undefined, limit: number): DiscardedPage
   /** Removes all records of the partition whose keys begin with `prefix`. Uses one LSN. */
@@ -103,11 +105,11 @@ export interface RecordLoad {
 export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
 
 /**
- * Limits the time spent skipping deleted records while one page of results is built. All `visit` calls for that page
- * share it, across partitions.
+ * A budget that limits the time spent skipping deleted records for one page of scan results. All `visit` calls for the
+ * page use the same budget, even in different partitions.
  */
 export interface SkipBudget {
-  /** Number of further calls of `Scan.prepareStep` allowed. Each call skips a bounded number of deleted records. */
+  /** The remaining budget, in calls of `Scan.prepareStep`. Each call skips a bounded number of deleted records. */
   stepsLeft: number
 }
 
@@ -120,7 +122,8 @@ export interface KeyedRecord {
 
 export interface DiscardedPage {
   /**
-   * Number of corrupt key ranges that were discarded. A range that spans several `discardDamaged` calls counts in each.
+   * Number of corrupt key ranges that this call of `discardDamaged` has deleted. A range that takes several calls to
+   * delete is counted by each of them.
    */
   ranges: number
   /** The key after which the next `discardDamaged` call continues, or `undefined` at the end of the partition. */

@@ -23,7 +23,9 @@ export const frameBytesMaxOf = (protocol: number): number =>
 export const recordBytesMax = 15 << 20
 
 export interface FrameHeader {
-  /** The cluster's 64-bit id as two 32-bit halves, which avoids allocating a string for each frame. */
+  /**
+   * The cluster's 64-bit id, as two 32-bit halves. Keeping it as numbers avoids allocating a hex string for each frame.
+   */
   clusterLow: number
   clusterHigh: number
   member: MemberNumber

@@ -17,7 +17,7 @@ export const messageType = {
   // 120-121 relay. Each module lists its types in its own *-format.ts.
 } as const
 
-/** The first type of each module that registers its own messages. */
+/** The first message type number of the range that is reserved for each module. */
 export const messageTypeBase = {
   membership: 32,
   coordination: 48,
@@ -35,7 +35,7 @@ const durableTypes: ReadonlySet<number> = new Set([
 ])
 
 /**
- * Whether messages of this type report the sender's stored state. Such a message is sent only when all of the sender's
- * earlier writes are durable.
+ * Whether a message of this type is held back until all of the sender's earlier writes are durable. That applies to the
+ * types that report the sender's stored state.
  */
 export const waitsForSync = (type: number): boolean => durableTypes.has(type)

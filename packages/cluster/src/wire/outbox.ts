@@ -14,7 +14,10 @@ import {
   writeFrameHeader,
 } from './frame-format.js'
 
-/** Messages that can wait are rejected while a peer's queue is more than 1 / `waitingShare` full. */
+/**
+ * A message that its sender can retry later (`canWait`) is rejected while the peer's queue is more than 1 /
+ * `waitingShare` full.
+ */
 const waitingShare = 8
 
 /** Shared buffers for outgoing frames, because a separate allocation would cost more than sending the frame. */
@@ -25,14 +28,16 @@ export class PeerQueue {
   readonly id: NodeId
   /** The next frame, which is sent at the end of the event loop turn. */
   readonly ready = new ByteWriter()
-  /** Messages that must not be sent before certain writes are durable. */
+  /** Messages that are held back until the store writes that they depend on are durable. */
   readonly unsynced = new ByteWriter()
   /**
-   * Ascending pairs of LSN and offset in `unsynced`. The messages before an offset may be sent once its LSN is durable.
+   * Says when the messages in `unsynced` may be sent, as a flat list of ascending (LSN, offset) pairs. Once a pair's
+   * LSN is durable, the messages before its offset may be sent.
    */
   readonly marks: number[] = []
   /**
-   * Size of the one oversized message in `ready`, which does not count towards the queue's limit. 0 if there is none.
+   * `ready` may hold one oversized message that does not count towards the queue's limit. This is that message's size,
+   * or 0 if there is none.
    */
   longBytes = 0
   isBusy = false
@@ -73,8 +78,8 @@ export class Outbox {
 
   /**
    * Begins a message with a body of at most `bytesMax` bytes, and returns the writer for the body. The caller must then
-   * call `end`. Returns `undefined` if the queue is full. A message with `canWait` is rejected much earlier, which
-   * leaves most of the queue to other messages.
+   * call `end`. Returns `undefined` if the queue is full. A caller that can retry later sets `canWait`, and its message
+   * is then rejected once the queue is an eighth full. That leaves most of the queue to other messages.
    */
   begin(queue: PeerQueue, type: number, bytesMax: number, afterSync: boolean, canWait = false): ByteWriter | undefined {
     const waiting = queue.ready.length + queue.unsynced.length
@@ -114,8 +119,8 @@ export class Outbox {
   }
 
   /**
-   * Makes the messages added with `afterSync` since the last call wait until `lsn` is durable, because they may depend
-   * on any write up to that LSN. Call it at the end of an event loop turn with the store's newest LSN.
+   * Holds back the messages that were added with `afterSync` since the previous call, until `lsn` is durable. They may
+   * depend on any write up to that LSN. Call it at the end of an event loop turn, with the store's newest LSN.
    */
   mark(lsn: number): void {
     for (let i = 0; i < this.#busy.length; i++) {

@@ -6,13 +6,16 @@ import type { ByteWriter } from './byte-writer.js'
 // Encodes the messages of multi-master requests. Decoded byte fields are views into the frame. See
 // docs/cluster/multi-master-formats.md.
 
-/** The state machines that send requests to other nodes. */
+/**
+ * Codes for the `requester` field of a request. Each names the component that sent the request, and that gets the
+ * reply.
+ */
 export const requesterKind = { reads: 0, minter: 1, forwarder: 2, hints: 3, ping: 4, repair: 5 } as const
 
 /** Maximum size of a message, excluding its key, context, value and record. */
 export const fixedBytesMax = 96
 
-/** Identifies a request at the node that sent it. The reply echoes both numbers. */
+/** Identifies a request at the node that sent it. The reply echoes `requester` and `id`. */
 export interface RequestRef {
   readonly requester: number
   readonly id: number
@@ -86,7 +89,10 @@ const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as c
 /** Maximum encoded size of the expiry and length of one sibling value in a `RestoredRecord`. */
 const copiedFixedBytesMax = 12
 
-/** Returns an upper bound on a write's encoded size beyond `fixedBytesMax`. */
+/**
+ * Returns an upper bound on the encoded size of a write's variable-length fields: its context, value and siblings.
+ * `fixedBytesMax` covers the other fields.
+ */
 export const variableBytesOf = ({ context, value, restoredRecord }: ClientWrite): number =>
   (context?.length ?? 0) +
   value.length +

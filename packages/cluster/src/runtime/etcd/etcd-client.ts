@@ -68,8 +68,8 @@ export class EtcdClient {
   }
 
   /**
-   * Returns the `EtcdKey` of a cluster. Each etcd response is delivered through `input`, which must call its argument
-   * with the current time, like any other event of the node's state machine.
+   * Returns the `EtcdKey` that stores the topology of this cluster. For each etcd response, `input` is called with a
+   * callback. It must run that callback with the current time, as one more event of the node's state machine.
    */
   keyOf(clusterId: string, input: (call: (now: Now) => void) => void): EtcdKey {
     const response = async (request: Promise<KeyContent>, reply: (response: KeyResponse, now: Now) => void) => {
@@ -84,8 +84,8 @@ export class EtcdClient {
   }
 
   /**
-   * Reads the cluster's key. Fails only after a new connection to every endpoint has failed, because on an existing
-   * connection the auth token may merely have expired.
+   * Reads the etcd key with the cluster's topology. It fails only after trying a new connection to every endpoint. A
+   * failure on the existing connection is not conclusive, because its auth token may merely have expired.
    */
   async read(clusterId: string): Promise<KeyContent> {
     const { prefix, endpoints } = this.#options
