@@ -16,8 +16,9 @@ interface Item {
 }
 
 /**
- * Driver for Caskade's HTTP API, with HTTP/1.1 pipelining. The API lists keys by prefix rather than from a start key,
- * so a scan of n records requests the longest prefix of the start key that about n records share.
+ * Driver for Caskade's HTTP API, with HTTP/1.1 pipelining. The API can list keys by prefix, but not from a start key.
+ * To scan n records, the driver therefore lists a prefix of the start key, choosing the longest prefix that about n
+ * records share.
  */
 export class HttpDriver implements Driver {
   readonly reply = new Reply()

@@ -1,6 +1,6 @@
 /**
- * Entry kinds in addition to the operation types of `workload.ts`: authentication, and the write half of a
- * read-modify-write.
+ * Request kinds that are not among the operation types of `workload.ts`. `authEntry` is an authentication request, and
+ * `modifyEntry` is the write of a read-modify-write operation.
  */
 export const authEntry = 100
 export const modifyEntry = 101

@@ -36,7 +36,8 @@ test('zipfian: the hottest record is the hash of rank 0, and its neighbours are 
   const out = new Uint32Array(2)
   const hottest = fnvHash64Below(0, records, out)
   expect(counts.indexOf(Math.max(...counts))).toBe(hottest)
-  // The hottest record gets all draws of rank 0, and each other rank hashes to it with probability 1 / records.
+  // `share` is the probability of the most popular zipfian rank, which always maps to the hottest record. That record
+  // also gets 1 / records of the other draws, through hash collisions.
   const share = 1 / 26.46902820178302
   within(counts[hottest]!, draws * (share + (1 - share) / records), 6)
   expect(Math.min(...counts)).toBeGreaterThan(0)

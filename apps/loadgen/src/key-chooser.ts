@@ -66,8 +66,8 @@ export function keyChooser(plan: ChooserPlan, random: Random): KeyChooser {
 }
 
 /**
- * Number of items in YCSB's scrambled zipfian, and their zeta. Fixed, so the skew is the same for any number of
- * records.
+ * Number of ranks from which YCSB's scrambled zipfian draws, and the normalisation constant (zeta) for that number.
+ * Both are fixed, so that the skew is the same for any number of records.
  */
 const scrambledItems = 10_000_000_000
 const scrambledZeta = 26.46902820178302

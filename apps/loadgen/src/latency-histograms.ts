@@ -90,8 +90,8 @@ export class LatencyHistograms {
   }
 
   /**
-   * Returns the distribution of `all` operations and of each type that ran, up to the last `tick` and excluding the
-   * warm-up.
+   * Returns a latency distribution for each operation type that ran, and one named `all` for all types together. They
+   * cover the operations up to the last `tick` call, excluding the warm-up.
    */
   distributions(): Map<string, LatencyDistribution> {
     const all = histogram()

@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib'
 
 /*
- * docs/operations/loadgen.md#loadgen-state-format
+ * The format of the load generator's state file (docs/operations/loadgen.md#loadgen-state-format):
  *
  *   magic "CSKLOADG" | version u32 | value bytes u32 | record count u32 | tracked records u32 | prefix bytes u32 |
  *   prefix (latin1) | acknowledged u32 per tracked record | issued u32 per tracked record | crc32 of all before u32
  *
- * Little-endian.
+ * Integers are little-endian. `LoadgenState` describes the fields.
  */
 const magic = Buffer.from('CSKLOADG')
 const version = 1

@@ -18,9 +18,11 @@ export interface ConnectionPosition {
 }
 
 /**
- * Generates a connection's operations for the run phase. The operations depend only on the seed and the connection, not
- * on the server's speed. Each connection therefore inserts its own record numbers (loaded records + n * connections +
- * index), and never reads another connection's inserts. "Latest" means the connection's own newest record.
+ * Generates one connection's operations for the run phase. They depend only on the seed and the connection, not on the
+ * server's speed.
+ *
+ * To keep it that way, a connection never reads another connection's inserts, and the `latest` distribution favours the
+ * connection's own newest record. Its nth insert gets the record number `loaded records + n * connections + index`.
  */
 export class RunStream implements OperationStream {
   kind = 0

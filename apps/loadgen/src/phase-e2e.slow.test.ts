@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { runForTest } from './testing/test-run.js'
 import { httpTestServer, respTestServer, type TestServer } from './testing/test-servers.js'
 
-/** Resolves when the server gets read number `count`, which is always after the load phase. */
+/** Resolves when the server has received `count` reads. The load phase only writes, so it has ended by then. */
 function readsReach(server: TestServer, count: number): Promise<void> {
   let reads = 0
   return new Promise((resolve) => {

@@ -27,8 +27,8 @@ export interface PhaseOptions {
   rate?: number
   warmUpMs: number
   /**
-   * Length of the phase after the warm-up, or `Infinity` to run until each connection has sent its share of the
-   * operations.
+   * Length of the phase after the warm-up. If `Infinity`, the phase runs until each connection has sent the number of
+   * operations that `quotaFor` gives it.
    */
   durationMs: number
   timeoutMs: number

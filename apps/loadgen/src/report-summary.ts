@@ -131,8 +131,8 @@ function summarizeLatency(latency: LatencyDistribution, measuredMs: number): Lat
 }
 
 /**
- * Returns points at equal steps of log(1 / (1 - p)), up to the highest percentile that the number of values can
- * resolve.
+ * Returns the points of a latency-by-percentile plot. The percentiles p are evenly spaced in log(1 / (1 - p)). The plot
+ * ends at the highest percentile that the number of operations can resolve, such as 99.9 for 1,000 operations.
  */
 function percentileCurve(latency: LatencyDistribution): [number, number][] {
   const points: [number, number][] = []

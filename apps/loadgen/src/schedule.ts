@@ -3,7 +3,9 @@ export interface PhaseTimes {
   startMs: number
   /** End of the warm-up. Operations scheduled earlier are sent, but not reported. */
   measureFromMs: number
-  /** Time from which no operation starts, or `Infinity` if the operation quota ends the phase. */
+  /**
+   * Time from which no more operations start. `Infinity` if the phase instead ends after a fixed number of operations.
+   */
   stopMs: number
 }
 

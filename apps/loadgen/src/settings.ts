@@ -45,8 +45,8 @@ export interface Settings {
    */
   targets: Target[]
   /**
-   * Storage backends to compare (`--store`). `loadgenMain` starts a temporary node with each in turn, instead of using
-   * `targets`. `runLoadgen` ignores this setting.
+   * Storage backends to compare (`--store`). If any are given, `loadgenMain` ignores `targets`, and runs the load
+   * against a temporary node of each backend in turn. `runLoadgen` ignores this setting.
    * @default []
    */
   stores: StoreKind[]

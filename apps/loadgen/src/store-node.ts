@@ -38,7 +38,7 @@ export class StoreNode implements AsyncDisposable {
     const options = ['--data-dir', this.#directory, '--resp-port', `${respPort}`, '--http-port', `${httpPort}`]
     this.#child = spawn(command, [...leadingArgs, 'server', '--store', store, ...options, '--log-level', 'warn'], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      // The node rejects `CASKADE_*` variables that are not its settings.
+      // Unset `CASKADE_BIN`, because the node rejects any `CASKADE_*` variable that is not one of its settings.
       env: { ...process.env, CASKADE_BIN: undefined },
     })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])

@@ -51,7 +51,8 @@ test('writes that are in flight at the same time may be applied in any order', (
   const [second, third] = [verifier.issue(0), verifier.issue(0)]
   verifier.acknowledge(0, third)
   verifier.acknowledge(0, second)
-  // The server may have applied 3 and then 2, but 1 is overwritten.
+  // The server may have applied write 3 before write 2, so reading write 2 is valid. Write 1 has certainly been
+  // overwritten.
   expect(check(verifier, 0, verifier.floor(0), valueWith(0, second))).toBeUndefined()
   expect(check(verifier, 0, verifier.floor(0), valueWith(0, 1))).toBe('stale')
   const fourth = written(verifier, 0)

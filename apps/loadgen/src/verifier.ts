@@ -13,18 +13,21 @@ export const violations: readonly Violation[] = ['wrong-key', 'corrupt', 'stale'
 
 interface PendingWrite {
   sequence: number
-  /** The smallest sequence number that reads of the record may return once this write is acknowledged. */
+  /**
+   * Once this write is acknowledged, a read of the record is stale if it returns a write with a lower sequence number
+   * than this.
+   */
   floor: number
 }
 
 /**
- * Tracks the writes of a verified run, and checks the values that reads return. All connections share one verifier, and
- * each write carries its record's next sequence number.
+ * Tracks the writes of a verified run, and checks the values that reads return. All connections share one verifier. The
+ * writes of each record are numbered in sequence, and each value contains its sequence number.
  *
- * A record's floor is the smallest sequence that a read may return. An acknowledged write does not raise the floor to
- * its own sequence, because a concurrent write with a smaller sequence may have been applied later. It raises the floor
- * to the smallest sequence that was in flight when it was sent. A write that was refused or lost its connection may
- * still be applied at any time, so it counts as in flight forever.
+ * A record's floor is the smallest sequence that a read may return. When a write is acknowledged, the floor rises to
+ * the smallest sequence that was in flight when that write was sent. It cannot simply rise to the write's own sequence,
+ * because the server may have applied a concurrent write with a smaller sequence later. A write that was refused or
+ * lost its connection may still be applied at any time, so it counts as in flight forever.
  *
  * Memory: 8 bytes per record, an object per write in flight, and a map entry per record with a write of unknown
  * outcome.
@@ -107,8 +110,9 @@ export class Verifier {
   }
 
   /**
-   * Returns, by record number, the smallest sequence number that a read may return and the highest one sent, for the
-   * state file. The arrays are valid until the next write.
+   * Returns the two arrays that are saved for the next run (`--state`), both indexed by record number. `acknowledged`
+   * holds the oldest write sequence number that a read may return, and `issued` the newest one sent to the server. The
+   * arrays are valid until the next write.
    */
   sequences(): { acknowledged: Uint32Array; issued: Uint32Array } {
     return {

@@ -50,7 +50,8 @@ describe.each(protocols)('over %s', (protocol, startServer) => {
   })
 
   /**
-   * One kind of wrong value for each violation. The server returns it for some reads, and the correct value otherwise.
+   * For each type of violation, a function that produces a wrong value of that type. The test server returns the wrong
+   * value for some reads, and the correct value for the rest.
    */
   const lies: [violation: string, lie: (store: Map<string, Buffer>) => ReadFault][] = [
     ['corrupt', () => (_key, truth) => (truth === undefined ? undefined : Buffer.from(truth).fill('x', 60, 61))],
@@ -72,7 +73,8 @@ describe.each(protocols)('over %s', (protocol, startServer) => {
     let requests = 0
     const lie = lieAbout(server.store)
     server.lie = (key, truth) => (requests++ % 7 === 0 ? lie(key, truth) : truth)
-    // A stale answer needs a record that was overwritten after the load phase.
+    // Use workload `a`, which updates records, because a reply can be stale only if its record was overwritten after
+    // the load phase.
     const run = await runForTest(server.port, [
       '--protocol',
       protocol,

@@ -33,7 +33,8 @@ export function numberText(value: number, digits: number): string {
   if (digits >= 14 && value >= 0.001 && value < 1e13) {
     // A multiple of 1/256 below 10^6 has at most 14 significant digits, so it needs no rounding.
     if (value < 1e6 && Number.isInteger(256 * value)) return String(value)
-    // A number that is not a multiple of 2^-24 has too many digits for a rounding tie, so `toPrecision` agrees with C.
+    // `toPrecision` differs from C only if the value lies exactly halfway between two roundings. In this range, only a
+    // multiple of 2^-24 has few enough digits for that.
     if (!Number.isInteger(2 ** 24 * value)) return value.toPrecision(digits).replace(/\.?0*$/, '')
   }
   // In a rounding tie, C rounds to the even digit, whereas JavaScript rounds up.

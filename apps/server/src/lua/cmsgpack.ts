@@ -2,8 +2,8 @@ import { type Library, type Lua, luaType, type ValueSource } from './lua.js'
 import { StringBuilder } from './string-builder.js'
 
 /**
- * MessagePack type markers. If a name includes a size, each following marker is the same type with twice the size:
- * `uint8 + 1` is uint16.
+ * MessagePack type markers. Where a type comes in several widths, only the narrowest is listed. Adding 1 to the marker
+ * doubles the width: `uint8 + 1` is uint16.
  */
 const marker = {
   ...{ shortMap: 0x80, shortArray: 0x90, shortString: 0xa0, nil: 0xc0, false: 0xc2, true: 0xc3, float32: 0xca },
@@ -12,7 +12,10 @@ const marker = {
 /** Maximum nesting depth. Deeper tables are packed as nil. */
 const depthMax = 16
 
-/** Writes an integer in the smallest width that fits, starting from `size` bytes, whose marker is `code`. */
+/**
+ * Writes a type marker and an integer. `code` is the marker for a width of `size` bytes. If the value does not fit, the
+ * width is doubled until it does.
+ */
 function packInteger(out: StringBuilder, value: number, code: number, size: number): void {
   if (value >= 256 ** size || value < -(256 ** size) / 2) packInteger(out, value, code + 1, 2 * size)
   else {

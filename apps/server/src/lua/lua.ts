@@ -70,9 +70,12 @@ export const workPerCheck = 20_000
 const uncheckedWork = 10 * workPerCheck
 const pageBytes = 65_536
 const scratchBytes = 65_536
-/** Maximum length of text that is copied with a loop. For longer text, `Buffer.write` is faster. */
+/** `writeText` copies text up to this length with a loop. For longer text, `Buffer.write` is faster. */
 const shortTextMax = 64
-/** Maximum stack height up to which `beginList` collects a list's first elements on the stack. */
+/**
+ * `beginList` collects a list's first elements on the Lua stack before it creates their table. It stops collecting when
+ * the stack holds this many values.
+ */
 const gatheredTopMax = 128
 /**
  * The WebAssembly import that is repurposed as the interrupt check in the interpreter's loops. Its only other user is
@@ -139,7 +142,7 @@ export class Lua {
   memory: Buffer
   /** A view of `memory`, which is replaced whenever `memory` is. */
   view: DataView
-  /** Length of the string from the latest `stringStart` call. */
+  /** Length in bytes of the string whose address `stringStart` returned last. */
   stringLength = 0
   /**
    * Whether a script has changed state that later scripts could observe, so that the interpreter must not be reused.
@@ -163,8 +166,8 @@ export class Lua {
         throw new Error(`the Lua interpreter has called ${name}`)
       }
     const exports = instantiate(modules.interpreter, imports)
-    // Copy the exports to a prototype, whose properties V8 compiles to constants. The exports object itself is a hash
-    // table.
+    // Make a copy of the exports the prototype of `c`, because V8 compiles a prototype's properties to constants. V8
+    // stores the original exports object as a hash table, which is slower to access.
     this.c = Object.create({ ...(exports as Exports) })
     this.memory = Buffer.from(this.c.memory.buffer)
     this.view = new DataView(this.c.memory.buffer)
@@ -174,7 +177,7 @@ export class Lua {
     this.state = this.c.luaL_newstate()
   }
 
-  /** Returns the imports that the Emscripten-compiled interpreter needs. */
+  /** Returns the JavaScript functions that the interpreter's WebAssembly module, built with Emscripten, imports. */
   #imports() {
     const called: CFunction[] = []
     return {
@@ -217,8 +220,8 @@ export class Lua {
   }
 
   /**
-   * Sets the function that is called periodically during long work, once `uncheckedWork` has been done. `check` aborts
-   * the work by throwing.
+   * Sets the function that can interrupt a long-running script by throwing. `check` is first called after
+   * `uncheckedWork` more loop iterations of the interpreter, and periodically from then on.
    */
   setInterruptCheck(check: () => void): void {
     this.#check = check
@@ -404,8 +407,8 @@ export class Lua {
   }
 
   /**
-   * Pushes `bytes[start, end)` as a string. A caller that often passes the same `bytes` is faster with its own
-   * `copier`.
+   * Pushes `bytes[start, end)` as a string. A caller that often copies from the same `bytes` buffer should pass its own
+   * `copier`, which is faster than the shared default.
    */
   pushBytes(bytes: Buffer, start: number, end: number, copier: SliceCopier = this.#copier): void {
     const at = this.#allocate(end - start)
@@ -477,12 +480,15 @@ export class Lua {
   }
 
   /**
-   * Pushes a table for a list of `count` values, fills in the first values from `source`, and returns how many it has
-   * read. The table gets the capacity that it would reach by growing one element at a time, as in Redis, because Lua's
-   * `#` operator depends on the capacity if the table ever contains nil.
+   * Pushes a table for a list of `count` values, and fills in the first values from `source`. Returns how many values
+   * it has read.
+   *
+   * The table gets the same capacity as in Redis, where it grows one element at a time. This matters because, once a
+   * table contains nil, the result of Lua's `#` operator depends on the capacity.
    */
   beginList(count: number, source: ValueSource): number {
-    // Push a placeholder for the table. Each nesting level thus uses a stack slot, which limits the depth.
+    // Reserve a stack slot for the table with a placeholder. Each nested list takes another slot, so Lua's stack limit
+    // also bounds the nesting depth.
     this.push(undefined)
     const gatheredMax = Math.min(count, gatheredTopMax - this.top)
     let gathered = 0

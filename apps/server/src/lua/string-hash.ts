@@ -4,7 +4,10 @@
  * all bytes.
  */
 
-/** The bytecode of `length >> 5` in `luaS_newlstr`, with the surrounding instructions that identify it. */
+/**
+ * The WebAssembly bytecode of `length >> 5` in Lua's `luaS_newlstr`. The neighbouring instructions are included so that
+ * a search of the binary finds the right place.
+ */
 const stepCode = Buffer.from('200221042002200241057622054b', 'hex')
 const shiftAt = 9
 const shift = 12

@@ -65,8 +65,8 @@ export const listpack: Unpack = function* (bytes) {
   for (let start = cursor.at, first = cursor.byte(); first !== end; start = cursor.at, first = cursor.byte(), count++) {
     const element = listpackElement(cursor, first)
     const backBytes = backLengthBytes(cursor.at - start)
-    // Each listpack entry ends with its own length. For an entry of 2¹⁴ - 1 or 2²¹ - 1 bytes, Redis writes that length
-    // with a leading zero byte, which Valkey 9.1 omits.
+    // Each listpack entry ends with its own length, in `backBytes` bytes. Valkey 9.1 uses one byte fewer for an entry
+    // of exactly 2¹⁴ - 1 or 2²¹ - 1 bytes, because it omits the leading zero byte that Redis writes.
     const isShorter = backLengthBytes(cursor.at - start - 1) < backBytes && backBytes > 2 && bytes[cursor.at] !== 0
     cursor.take(backBytes - Number(isShorter))
     yield element

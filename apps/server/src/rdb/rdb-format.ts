@@ -54,8 +54,8 @@ export const valkeyVersionMin = 80
 export const streamEntryFlag = { deleted: 1, sameFields: 2 } as const
 
 /**
- * Cap for imported stream counters. Redis's counters have 63 bits and Caskade's have 53, so the cap leaves room for
- * increments. XNACK FATAL sets a delivery count to Redis's maximum.
+ * Imported stream counters are lowered to this value. Redis's counters have 63 bits but Caskade's only 53, and this cap
+ * leaves room for increments. Such large values do occur: Redis's `XNACK FATAL` sets a delivery count to the maximum.
  */
 export const counterMax: number = 2 ** 52
 export const counterText = (count: number): string => `${Math.min(count, counterMax)}`

@@ -24,7 +24,7 @@ export interface StartupDeps {
   readonly stranger: StrangerMark
   /** The clock from which `config.clock` derives its time. */
   readonly clusterClock: ClusterClock
-  /** Reports why the start is waiting. See `RunningNodeSink.waits`. */
+  /** Reports what the node is currently waiting for during its startup. See `RunningNodeSink.waits`. */
   waits(reason: string): void
 }
 
@@ -36,8 +36,8 @@ export async function openRecords(
   deps: StartupDeps,
 ): Promise<OpenRecords> {
   let member: RunningNode | undefined
-  // If store files disappear, a member exits, because its peers rely on what it has stored. A standalone node keeps
-  // serving reads.
+  // If the store's files disappear, a cluster member exits, because its peers rely on the data that it has stored. A
+  // standalone node keeps running and serves reads.
   const onFilesLost = ({ name, details }: StoreEvent) => {
     if (name !== 'files-lost') return
     config.runtime.soon(() => {
@@ -109,8 +109,8 @@ export async function openRecords(
 }
 
 /**
- * Whether this store event is a false `clock-behind` warning. A starting cluster member deliberately keeps its store's
- * clock behind until it has learned the cluster's time, and that triggers the warning.
+ * Whether the event is a `clock-behind` warning that is expected and should not be logged. Until a starting member has
+ * learned the cluster's time, it gives its store only a lower bound of the true time, which triggers that warning.
  */
 const isWaitForTime = ({ name, details }: StoreEvent, { isKnown, machineMs }: ClusterClock): boolean =>
   name === 'clock-behind' && !isKnown && Number(details.timeMs) <= machineMs + clockOffsetMaxMs
@@ -151,9 +151,9 @@ function ownsPeerPort({ peerHost, peerPort, respPort }: NodeConfig): boolean {
 }
 
 /**
- * Waits until the peer port, which was in use at startup, is free, and then listens on it. The previous holder may be a
- * cluster member that is shutting down, whose peers will keep connecting to this address. This node then learns that a
- * cluster expects a different member here, and refuses clients.
+ * Keeps trying to listen on the peer port, which another process was using at startup. That process may be a cluster
+ * member that is shutting down, and its peers will keep connecting to this address. If they do, this node learns that a
+ * cluster expects a different member here, and then refuses clients.
  */
 function withPeerPortWatch(
   opened: OpenRecords,

@@ -93,7 +93,8 @@ export class RandomWrites {
 
   #collectionCommand(): Argument[] {
     const args = this.#collections.next()
-    // Make XSETID use the newest id, because only Redis 7.0 allows an id below that of a deleted entry.
+    // Make XSETID use the newest stream id. Redis 7.0 accepts an id below that of a deleted entry, but the other
+    // servers do not.
     if (args[0] === 'XSETID') args[2] = `${this.#collections.newest}`
     // Keep ENTRIESADDED below `counterMax`, because an import lowers a larger value with a warning.
     // rdb-files.process.test.ts covers that case.

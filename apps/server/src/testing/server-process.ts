@@ -18,7 +18,7 @@ export interface ServerOptions {
   /** The Redis port. Defaults to a free port. */
   respPort?: number
   httpPort?: number
-  /** The host at which to reach the server, if `args` make it listen on another address than 127.0.0.1. */
+  /** The server's host address. Set it if `args` make the server listen on an address other than 127.0.0.1. */
   host?: string
   /** A command prefix that executes Node.js within its own process, such as `nsenter`. */
   wrapper?: readonly string[]

@@ -16,7 +16,10 @@ import type { Runtime } from '@caskade/engine/internal'
  * dropped once it has ended.
  */
 export interface ProcessHost {
-  /** The process's cluster clock. Absent if the simulation runs without health checks. */
+  /**
+   * The process's wall clock, as corrected to agree with the other members. Absent if the simulation runs without
+   * health checks.
+   */
   readonly clock?: ClusterClock | undefined
   readonly warmupBytesLeft?: () => number
   now(): Now
@@ -67,8 +70,9 @@ export class SimulatedMember extends NodeRequests {
   }
 
   /**
-   * Scans a key range or the write history with artificially small pages of results, so that faults can occur between
-   * the steps of a background task, and history reads end at many different positions.
+   * Scans a key range or the change history like `NodeRequests.list`, but returns artificially few results per call.
+   * Background tasks then need many calls, between which faults can occur, and history reads end at many different
+   * positions.
    */
   override readonly list: NodeRequests['list'] = (range, timeoutMs) => {
     const chance = this.runtime.random()
@@ -105,8 +109,8 @@ function runtimeOf(host: ProcessHost, random: () => number): Runtime {
  */
 function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
   const { records } = store
-  // Always set `keysOnly`, even to false. The simulator's model store then does not count the scanned records as work
-  // of the replication protocol.
+  // Always pass `keysOnly`, even if it is false. The simulator's store counts the records that the replication protocol
+  // scans, and leaves a scan out of that count if this option is present.
   const borrowRange = (range: ScanOptions) => records.borrowRange({ keysOnly: false, ...range })
   const methods = {
     isFormatRaised: true,
@@ -117,8 +121,8 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
     },
     getEntry: (key: Uint8Array) => records.getEntry(key),
-    // The simulator's model store has no write-ahead log, so report an ever-growing byte count, as if the store were
-    // constantly written to.
+    // The simulator's store has no write-ahead log whose bytes could be counted. Report the current time instead, so
+    // that the store appears to be written to constantly.
     get logged() {
       return { bytesWritten: runtime.nowMs() }
     },

@@ -4,11 +4,11 @@ import { vi } from 'vitest'
 import { RespConnection } from '../resp/resp-connection.js'
 
 /**
- * Replaces the monotonic clock of the Redis server that `client` is connected to with one that advances only through
- * `work`. Leases and timers keep using real time.
+ * Gives the server that `client` is connected to a simulated monotonic clock for Redis commands. That clock advances
+ * only when the test calls the returned `work` function. Leases and timers keep using real time.
  *
- * In a cluster, a connection splits its next pipeline after a slow reply. A test that needs a pipeline to be submitted
- * in one piece must call this function before its first command.
+ * In a cluster, a slow reply makes a connection submit its next pipeline in several parts. A test that needs a pipeline
+ * to be submitted in one piece must therefore call this function before its first command.
  */
 export async function simulateRespClock(client: RespClient): Promise<Pick<SimulatedRuntime, 'work'>> {
   const stats = vi.spyOn(RespConnection.prototype, 'stats')

@@ -46,8 +46,8 @@ export interface SimulatedServerOptions {
   readonly pageBytes: number
   readonly cacheBytes: number
   /**
-   * Maximum number of a collection's B-tree pages that a command may use at the partition leader. A command that needs
-   * more is offloaded to the node that received it (`LargeRunner`).
+   * Maximum number of B-tree pages of a Redis collection that a command may use while it runs on the partition leader.
+   * A command that needs more runs on the node that received it instead (`LargeRunner`).
    */
   readonly leaderPages: number
   readonly random: () => number
@@ -82,8 +82,8 @@ export class SimulatedServer {
     const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
     const historyStore = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, historyStore, router.env.tasks, (error) => this.#check(error))
-    // Keep the subtasks of cluster-wide range jobs (scatter-gather operations) short, so that faults can occur between
-    // them.
+    // Cluster-wide operations on a key range run as a series of subtasks. Keep the subtasks short, so that faults can
+    // occur between them.
     router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
@@ -132,8 +132,9 @@ export class SimulatedServer {
   }
 
   /**
-   * Returns the runner for commands that are too large to run at the partition leader. It stages their writes in tiny
-   * batches, and delays some commands for longer than a lock may last without a keepalive.
+   * Returns the runner for commands that are too large to run at the partition leader. To exercise rare paths, it
+   * transfers their writes in tiny batches, and delays some commands so long that their locks would expire without a
+   * keepalive.
    */
   #largeRunner({ host, store, random, pageBytes }: SimulatedServerOptions): LargeRunner {
     const { newId } = this.#node.collections
@@ -178,8 +179,8 @@ export class SimulatedServer {
   }
 
   /**
-   * Runs `call` in this simulated process, and passes the result or error to `ended`. If the process ends first,
-   * `ended` gets neither.
+   * Runs `call` in this simulated process, and passes its result or error to `ended`. If the process dies first,
+   * `ended` is called with neither a result nor an error.
    */
   use<T>(call: (router: Router) => Promise<T>, ended: (result?: T, error?: RequestError) => void = () => {}): void {
     const end = (result?: T, error?: RequestError) => this.#pendingCalls.delete(end) && ended(result, error)

@@ -41,7 +41,8 @@ test('beside an unmapped table, the keys of a mapped one are searched once and n
     prefetchAt(store, warmKeys, i)
     expect([load(store, key), store.getSync(key)]).toEqual([undefined, key])
   }
-  // The margins allow for sampled residency checks and Bloom filter false positives.
+  // The limits are slightly above the ideal, because a sample of the reads checks the page cache with `mincore`, and
+  // Bloom filter false positives cause extra block searches.
   expect(mincore.mock.calls.length).toBeLessThan(0.06 * warmKeys.length)
   expect(searches.mock.calls.length).toBeLessThan(1.15 * warmKeys.length)
   expect(await store.getMany(warmKeys)).toEqual(warmKeys)

@@ -43,8 +43,9 @@ export class LazyScan<T> implements Iterator<T, undefined> {
   #ended = false
 
   /**
-   * `open` starts the underlying scan, whose `release` must tolerate repeated calls. `prepareOpen` does a small part of
-   * the work of `open`, and returns true if none was left. `releaseSequence` releases the scan's snapshot sequence.
+   * `open` starts the underlying scan, whose `release` must tolerate repeated calls. `prepareOpen` does a bounded
+   * amount of the work that `open` needs in advance, and returns true if there was nothing left to do.
+   * `releaseSequence` releases the snapshot sequence that the scan holds until it is opened.
    */
   constructor(open: () => OpenScan<T>, prepareOpen: () => boolean, releaseSequence: () => void) {
     this.#open = open
@@ -77,7 +78,8 @@ export class LazyScan<T> implements Iterator<T, undefined> {
   }
 
   /**
-   * Does a small part of the next step's work, and returns true once that step will be fast. See `Scan.prepareStep`.
+   * Does a bounded amount of the work that the next `next` call needs, and returns true once that call will be fast.
+   * See `Scan.prepareStep`.
    */
   prepareStep(): boolean {
     if (this.#ended) return true

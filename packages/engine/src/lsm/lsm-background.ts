@@ -33,13 +33,16 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   changesBytes: number
   /** Size at which a compaction starts a new output table. */
   tableBytes: number
-  /** What to do when a compaction finds a corrupt table. See `OpenOptions.damagedTables`. */
+  /**
+   * What to do when a compaction finds a corrupt table: `'stop'` makes the store read-only, and `'set-aside'` excludes
+   * the table from compactions. See `OpenOptions.damagedTables`.
+   */
   damagedTables: 'stop' | 'set-aside'
   /** Whether the disk is so full that puts are rejected. Small compactions that free space then take priority. */
   isSpaceShort: () => boolean
-  /** Measures free disk space and updates `isSpaceShort`. */
+  /** Measures the free disk space again, so that `isSpaceShort` returns a current result. */
   checkSpace: () => void
-  /** Whether the open must wait until the replayed memtables are flushed. */
+  /** Whether opening the store must wait until the memtables replayed from the log are flushed. */
   owesFlushes: boolean
   /** Awaited before a flush, so that the application can fsync its own journal first. See `OpenOptions.beforeFlush`. */
   beforeFlush?: (() => Promise<void>) | undefined
@@ -72,9 +75,7 @@ export class LsmBackground extends BackgroundWork {
   readonly #options: LsmBackgroundOptions
   #running: RunningCompaction | undefined
   #installing: PendingInstall | undefined
-  /**
-   * Number of compactions, requested as part of a manual compaction, that are waiting for the compaction job runner.
-   */
+  /** Number of manual compaction jobs that are waiting for the running compaction to finish. */
   #manualStepsWaiting = 0
   /**
    * Tables in which a compaction has found corruption. They are excluded from compactions until they are repaired, or
@@ -84,8 +85,8 @@ export class LsmBackground extends BackgroundWork {
   /** Sequence of the newest range tombstone in the tables when a table was last quarantined. */
   #quarantinedAtSequence = 0
   /**
-   * Writes up to this sequence may be flushed, because the application's `beforeFlush` hook was called after them and
-   * has completed.
+   * The highest sequence number that may be flushed. A write may be flushed only once the application's `beforeFlush`
+   * hook has been called after that write and has resolved.
    */
   #flushableSequence: number
   #beforeFlushCall: Promise<void> | undefined
@@ -96,13 +97,13 @@ export class LsmBackground extends BackgroundWork {
   /** Whether flushing is suspended until `flushReadable`, because a flush has found a corrupt segment. */
   #isFlushBlocked = false
   /**
-   * Memtables with a file number up to this value are flushed even if they are corrupt, omitting the records whose
-   * checksums fail.
+   * The file number of the newest memtable that `flushReadable` was asked to flush. Flushes of memtables up to that
+   * number skip records with a bad checksum instead of failing.
    */
   #salvagedThrough = 0
   /**
-   * Called when a flush or compaction finds corruption. Returns whether a handler takes care of it. See
-   * `StoreHealing.onDamage`.
+   * Called when a flush or compaction finds corruption. Returns true if the application will repair the corruption, so
+   * that the store should keep accepting writes. See `StoreHealing.onDamage`.
    */
   reportDamage: (error: Error, isInLog?: boolean) => boolean = () => false
   readonly counters = {
@@ -173,24 +174,24 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Whether regular compactions must let a waiting job of a manual compaction go first. Regular and manual jobs
-   * alternate, unless level 0 has far too many tables.
+   * Whether no regular compaction may start, because a manual compaction's job is waiting. This makes regular and
+   * manual jobs alternate. If level 0 has far too many tables, regular compactions keep priority.
    */
   get #yieldsToManual(): boolean {
     return this.#manualStepsWaiting > 0 && this.#levels[0]!.length < 4 * this.#policy.level0Tables
   }
 
   /**
-   * Whether the writes up to `sequence` may be flushed, which requires a completed call of the application's
-   * `beforeFlush` hook, if any, after them.
+   * Whether the writes up to `sequence` may be flushed. If the application has a `beforeFlush` hook, the hook must
+   * first have been called after those writes and have resolved.
    */
   mayFlush(sequence: number): boolean {
     return sequence <= this.#flushableSequence
   }
 
   /**
-   * Resolves once the writes up to `sequence` may be flushed. That requires a completed call of the application's
-   * `beforeFlush` hook after those writes, so it calls the hook if needed.
+   * Resolves once the writes up to `sequence` may be flushed. If the application's `beforeFlush` hook has not been
+   * called since those writes, this method calls the hook and waits for it.
    */
   async whenFlushable(sequence: number): Promise<void> {
     while (!this.mayFlush(sequence)) {
@@ -215,7 +216,8 @@ export class LsmBackground extends BackgroundWork {
   async callBeforeFlush(): Promise<void> {
     const { beforeFlush } = this.#options
     if (beforeFlush === undefined) return
-    // This may be called in the middle of an atomic batch, so wait until the batch has ended.
+    // The caller may be in the middle of a synchronous atomic batch. Await once, so that the batch ends before the hook
+    // is called.
     await null
     if (this.failure !== undefined) throw this.failure
     const { sequence } = this.#log
@@ -231,9 +233,10 @@ export class LsmBackground extends BackgroundWork {
    * The compaction policy, adjusted for free disk space.
    *
    * While space is short, level 0 is compacted one table at a time, which needs the least space. If even that fills the
-   * disk, the next compaction takes all of level 0, because its newer tables may delete the older tables' records and
-   * leave a small output. Each disk-full failure switches between these two strategies, since neither always succeeds.
-   * The sorted runs are also merged into the last level sooner, which frees the space of overwritten records.
+   * disk, the next compaction takes all of level 0: its newer tables may delete the older tables' records, leaving a
+   * small output. Neither strategy always succeeds, so each disk-full failure switches to the other one.
+   *
+   * While space is short, the upper levels are also merged into the last level sooner, to free overwritten records.
    */
   get #policy(): PolicyOptions {
     const policy = {
@@ -468,8 +471,8 @@ export class LsmBackground extends BackgroundWork {
           this.reportDamage(error, true)
         )
           this.#isFlushBlocked = memtable.number > this.#salvagedThrough
-        // `onJobError` may retry the flush. A flush with `retainsSegment` also fsyncs the log segment, and a failed
-        // fsync must not be retried, so its error is thrown instead.
+        // Pass the error to `onJobError`, which may retry the flush, unless the job has `retainsSegment`. Such a job
+        // also fsyncs the log segment, and a failed fsync must never be retried, so its error is thrown instead.
         else if (error !== undefined && !job.retainsSegment) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
@@ -498,8 +501,8 @@ export class LsmBackground extends BackgroundWork {
   }
 
   /**
-   * Releases the memtable's mapped pages during its flush, a few per event loop turn. Unmapping them all in one call
-   * would block writers.
+   * While a memtable is being flushed, releases the memory-mapped pages of its log segment, a few per event loop turn.
+   * Unmapping all of them in one call would block writers.
    */
   #releasePages(memtable: Memtable): void {
     setImmediate(() => {
@@ -517,7 +520,8 @@ export class LsmBackground extends BackgroundWork {
     // when its first write is too large for it.
     if (largestSequence === 0) return {}
     const retained = [...this.#versionSet.retainedSegments]
-    // A segment from an earlier process is open read-only and does not report its allocated size, so use a lower bound.
+    // Determine the segment's size on disk. A segment written by an earlier process is open read-only and does not
+    // report `allocated`, so the other two values serve as a lower bound.
     const bytes = Math.max(file.allocated, end, firstAllocation(file.capacity))
     const segment = { number, salt, end, bytes, smallestSequence, largestSequence }
     const dropKept = new Set(chooseSegmentsToDrop([...retained, segment], changesBytes))
@@ -618,8 +622,9 @@ export class LsmBackground extends BackgroundWork {
       if (isDiskFull(error)) {
         this.#diskFullCount++
         this.#diskFullInputBytes = Math.max(this.#diskFullInputBytes, bytes)
-        // A short-lived process would exit before the retry timer fires. So while the store is opening, retry
-        // immediately: once for each of the two ways in which `#policy` compacts level 0 on a full disk.
+        // While the store is opening, retry immediately, because a short-lived process would exit before the retry
+        // timer fires. Two retries let `#policy` try both of its strategies for a full disk: compacting one level 0
+        // table, or all of them.
         if (this.awaitsOwed && this.#diskFullCount <= 2 && bytes > this.#outputBytesMax) {
           this.#options.checkSpace()
           return end(error)
@@ -688,13 +693,13 @@ export class LsmBackground extends BackgroundWork {
   }
 
   #quarantine({ inputs }: CompactionChoice, error: CaskadeError): void {
-    // If the error names the corrupt input table, quarantine only that one. Quarantined tables cannot be compacted, so
-    // including the intact inputs could leave level 0 with no level to compact into.
+    // If the error names the corrupt table, quarantine only that table rather than all inputs. A quarantined table is
+    // excluded from compactions, so quarantining the intact inputs too could block every compaction of level 0.
     const file = error instanceof CorruptionError ? error.file : undefined
     const damagedInputs = inputs.filter((number) => tablePath(this.#options.directory, number) === file)
     for (const number of damagedInputs.length > 0 ? damagedInputs : inputs) this.#quarantined.add(number)
-    // Make reads verify the quarantined tables' blocks again. Lookups whose result goes only to a client would
-    // otherwise keep trusting mapped blocks that were verified before the corruption.
+    // Make reads verify the quarantined tables' blocks again. Ordinary client reads verify a memory-mapped block only
+    // once, so they would miss corruption that occurred after that check.
     for (const { meta, reader } of this.#versionSet.version.tables())
       if (this.#quarantined.has(meta.number)) reader.distrust()
     this.#quarantinedAtSequence = this.#versionSet.version.rangeTombstones.largestSequence

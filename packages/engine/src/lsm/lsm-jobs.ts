@@ -15,9 +15,9 @@ export interface FlushJob extends Job<WrittenTable[]> {
   type: 'flush'
   segment: string
   segmentNumber: number
-  /** Offset at which the segment's records end. */
+  /** Offset in the log segment at which its last record ends. */
   end: number
-  /** The memtable's hash index, in shared memory. Its cells point to the newest record of each key. */
+  /** The slots of the memtable's hash table, in shared memory. They point to the newest record of each key. */
   cells: Uint32Array
   rangeTombstones: readonly RangeFragment[]
   /** Ascending sequences of the open snapshots. Records visible to these snapshots are kept. */
@@ -40,7 +40,10 @@ export interface CompactJob extends Job<WrittenTable[]> {
   /** Names and numbers reserved for the output tables. There are more than the job normally needs. */
   outputs: OutputFile[]
   tableBytes: number
-  /** Ascending keys at which the output is split. A split key and the keys below it never share an output table. */
+  /**
+   * Ascending keys at which the output is split into separate tables. A new table starts at the first record at or
+   * after each of these keys.
+   */
   splitKeys?: readonly Uint8Array[]
   /** Whether no older records lie below the inputs, so that tombstones and expired records can be dropped. */
   isBottommost: boolean
@@ -54,8 +57,8 @@ export interface CompactJob extends Job<WrittenTable[]> {
   now: number
   tables: TableOptions
   /**
-   * Whether to build new compression dictionaries instead of reusing those of the inputs, which may contain fragments
-   * of deleted values.
+   * Whether to build new compression dictionaries instead of reusing those of the input tables. A reused dictionary may
+   * still contain fragments of deleted values.
    */
   rebuildsDictionaries?: boolean
   /** Whether to return each output table's in-memory block index. See `WrittenTable.index`. */
@@ -76,8 +79,8 @@ export interface VerifyJob extends Job<VerifyReport> {
 }
 
 /**
- * Prefaults a table's pages into the memory mapping that the store reads from. The result is whether reads may treat
- * all the table's blocks as verified.
+ * Prefaults a table's pages in the memory mapping through which the store reads the table. The job's result is true if
+ * reads may then treat all the table's blocks as verified.
  */
 export interface WarmupJob extends Job<boolean>, OutputFile {
   type: 'warmup'
@@ -110,7 +113,8 @@ export interface SalvageJob extends Job<SalvageResult> {
   type: 'salvage'
   input: InputTable
   /**
-   * The table's in-memory metadata. Absent if the table is not open, in which case `SalvageResult.lost` stays empty.
+   * The index and other metadata of the corrupt table, if it is open. Without them, the job does not report the key
+   * ranges of the corrupt blocks in `SalvageResult.lost`.
    */
   outline?: TableOutline
   output: OutputFile
@@ -118,8 +122,8 @@ export interface SalvageJob extends Job<SalvageResult> {
 }
 
 /**
- * The metadata that an open table keeps in memory, verified when the table was opened. Given this metadata, copying the
- * readable records out of a corrupt file needs only its data blocks.
+ * A table's metadata as kept in memory, verified when the table was opened. A salvage job that receives this metadata
+ * does not need the file's own copy, which may be corrupt, and uses only the data blocks.
  */
 export interface TableOutline extends Pick<TableSummary, 'smallestKey' | 'largestKey'> {
   /** The encoded index section. */
@@ -163,8 +167,8 @@ export interface WrittenTable extends TableSummary, TableExpiry {
   /** Whether the table's blocks were read back and verified. */
   checked: boolean
   /**
-   * The in-memory block index, which saves the store's thread from building it. Present only if the job had
-   * `buildsIndexes` and has read the table back.
+   * The table's in-memory block index, built by the job so that the store's own thread need not build it. Present only
+   * if the job had `buildsIndexes` and has read the finished table back for verification.
    */
   index?: BuiltIndex
   /** Whether the WebAssembly kernel wrote the table. */

@@ -49,7 +49,8 @@ test('keys in memory can be read while the disk works on others, and no read blo
 
 test('a block in the page cache needs no wait', async () => {
   const store = await coldStore({ mappedBytes: 0 })
-  // No promise is returned even where `RWF_NOWAIT` is unavailable, because the first block is then read synchronously.
+  // `load` must return no promise for a cached block. That holds even on systems without non-blocking reads
+  // (`RWF_NOWAIT`), because the first block is read synchronously there.
   expect(load(store, 5)).toBeUndefined()
   using disk = new SlowDisk()
   expect([store.getSync(keyOf(5)), disk.blockingReads]).toEqual([contentOf(5), 0])

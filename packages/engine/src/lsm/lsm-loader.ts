@@ -12,11 +12,12 @@ import type { VersionSet } from './version-set.js'
 const sampledBlocks = 32
 
 /**
- * The `RecordLoader` of an LSM store. Before a synchronous read, the server calls `load`, which returns a promise if a
- * block that the key needs must come from disk.
+ * The `RecordLoader` of an LSM store, which keeps synchronous reads from blocking on the disk. Before such a read, the
+ * server calls `load`, which returns a promise if a block that the key needs must come from disk.
  *
- * Normally only cold tables are checked, meaning those that are unmapped or not yet read. `ResidencyPolicy` decides
- * when warm tables are checked too. Storage errors are ignored, and left for the read to report.
+ * Normally `load` examines only cold tables, meaning those that are not memory-mapped or not yet read.
+ * `ResidencyPolicy` decides when it also checks that the blocks of other tables are still in the page cache. Storage
+ * errors are ignored, and left for the read to report.
  */
 export class LsmLoader implements RecordLoader {
   readonly #log: MemtableLog
@@ -48,17 +49,18 @@ export class LsmLoader implements RecordLoader {
   }
 
   /**
-   * Checks a sample of blocks for eviction from the page cache. Call this once per second. `load` alone would miss
-   * evictions, because it skips a store whose tables are all mapped and already read, and because a prefetch faults its
-   * blocks in before `load` runs.
+   * Checks whether a sample of table blocks has been evicted from the page cache. Call this once per second.
+   *
+   * `load` alone would miss evictions, for two reasons. It does nothing if all tables are mapped and already read.
+   * Also, a prefetch faults evicted blocks back in before `load` can notice them.
    */
   sampleEvictions(): void {
     if (!this.#isUsed || !this.#versionSet.isLarge) return
     const { version } = this.#versionSet
     const count = version.tablesByLevel.reduce((sum, { length }) => sum + length, 0)
     for (let i = 0; i < sampledBlocks; i++) {
-      // Multiples of an irrational number are evenly distributed. The integer part of `position` selects the table, and
-      // its fraction the block.
+      // Pick a block, using multiples of √2 modulo 1 because they are evenly distributed. The integer part of
+      // `position` selects the table, and its fractional part selects the block in that table.
       const position = ((++this.#samples * Math.SQRT2) % 1) * count
       const { blocks, index } = version.tableAt(Math.floor(position))!.reader.contents
       if (index.blocks > 0 && blocks.isEvicted(Math.floor((position % 1) * index.blocks)))
@@ -84,8 +86,8 @@ export class LsmLoader implements RecordLoader {
   }
 
   /**
-   * Searches like a point read, up to the first block that must come from disk. Returns a promise for loading that
-   * block, or `undefined` if there is none.
+   * Looks the key up like a point read, but stops at the first block that is not in memory. Returns a promise that
+   * resolves once that block is loaded, or `undefined` if the lookup needs no disk read.
    */
   #load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     const hash = hashKey(source, start, end)

@@ -14,9 +14,10 @@ import type { VersionSet } from './version-set.js'
 const entriesMax = 1000
 const entryBytesMax = 128 << 10
 /**
- * The fast path of an index query may visit `scannedMax` index entries, plus `scannedPerEntry` for each match, and then
- * gives up. If more deleted entries must be skipped, a regular scan is better, because it yields to the event loop and
- * caches the ranges that have no live keys.
+ * Limit on the index entries, including deleted ones, that the synchronous fast path of an index query may visit:
+ * `scannedMax`, plus `scannedPerEntry` for each match. Beyond that, the query falls back to a regular scan. A scan
+ * copes better with many deleted entries, because it yields to the event loop and caches the ranges that have no live
+ * keys.
  */
 const scannedMax = 128
 const scannedPerEntry = 6

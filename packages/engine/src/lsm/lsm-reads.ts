@@ -37,14 +37,16 @@ import type { VersionSet } from './version-set.js'
 /** Maximum number of blocks that one `getLater` call loads concurrently. */
 const fetchesMax = 256
 /**
- * Amount that each read from the tables adds to `#prefetchCredit`, the budget for prefetching keys from tables. Each
- * prefetched key costs 1, so prefetching continues while at least a third of those keys are then actually read.
+ * Each point read from the tables adds this amount to `#prefetchCredit`, and each key prefetched from the tables
+ * subtracts 1. Prefetching needs a positive credit, so it continues while at least a third of the prefetched keys are
+ * then really read.
  */
 const creditPerRead = 3
 const creditMax = 256
 /**
- * Amount by which `#hitScore` falls when a table lookup does not find its key. Finding the key adds 1, so the score
- * rises while over three quarters of lookups succeed. With a high score, lookups skip the oldest table's Bloom filter.
+ * `#hitScore` tracks whether table lookups usually find their key. A hit adds 1 and a miss subtracts this penalty, so
+ * the score rises while over three quarters of the lookups hit. While the score is high, lookups skip the oldest
+ * table's Bloom filter.
  */
 const missPenalty = 3
 const hitScoreMax = 32
@@ -76,9 +78,9 @@ export class LsmReads {
   readonly #prefetched = new PrefetchedKeys()
   readonly #tablePrefetch = new TablePrefetch()
   /**
-   * Budget for prefetching keys from tables, which happens only while the budget is positive. Each read from the tables
-   * raises it and each prefetched key lowers it. So prefetching stops if the caller serves the keys from its own cache
-   * instead of reading them.
+   * Keys are prefetched from the tables only while this credit is positive. Each prefetched key lowers it, and each
+   * real read from the tables raises it. Prefetching thus stops if the caller does not read the prefetched keys, for
+   * example because it has its own cache.
    */
   #prefetchCredit = creditMax
   #hitScore = 0
@@ -102,9 +104,9 @@ export class LsmReads {
   }
 
   /**
-   * Registers a snapshot at `sequence`, and returns a function that releases it. That function calls `onRelease`, to
-   * schedule compactions, only if some table has records newer than the snapshot. Otherwise the snapshot cannot have
-   * prevented a compaction.
+   * Registers a snapshot at `sequence`, and returns a function that releases it. Releasing it also calls `onRelease`,
+   * which schedules any compaction that the snapshot had blocked. That call is skipped if no table has records newer
+   * than the snapshot, because the snapshot then blocked nothing.
    */
   #pinSequence(sequence: number): () => void {
     const remove = this.#sequences.add(sequence)
@@ -146,8 +148,8 @@ export class LsmReads {
   }
 
   /**
-   * Whether lookups skip the Bloom filter of the oldest candidate table. While most keys exist, that filter only adds a
-   * CPU cache miss.
+   * Whether point lookups skip the Bloom filter of the oldest table that may hold the key. While most lookups find
+   * their key, that filter rarely avoids a block read, and only costs a CPU cache miss.
    */
   get #skipsOldestFilter(): boolean {
     return 2 * this.#hitScore > hitScoreMax && !this.residency.isEvicting
@@ -171,8 +173,8 @@ export class LsmReads {
   }
 
   /**
-   * Returns a copy of the key's value. The read trusts checksums that were verified earlier, except in an atomic batch,
-   * which could write a corrupt value back under a new checksum.
+   * Returns a copy of the key's value. Normally a checksum that was verified earlier is not verified again. Inside an
+   * atomic batch it is, because the batch could otherwise store a corrupt value again with a new, valid checksum.
    */
   #value(key: Uint8Array, sequenceMax: number): Uint8Array | undefined {
     const before = reads.arePlain
@@ -200,8 +202,8 @@ export class LsmReads {
     options: ReadOptions | undefined,
   ): Promise<(Uint8Array | undefined)[]> | undefined {
     const { version } = this.#versionSet
-    // Read a single key asynchronously only if some table is not memory-mapped. For a mapped table, loading one block
-    // in advance takes as long as the page fault that it would avoid.
+    // A single key is read asynchronously only if some table is not memory-mapped. With mapped tables there is nothing
+    // to gain, because loading one block in advance takes as long as the page fault that it would avoid.
     const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
     if (!isDue || this.#log.inAtomic) return undefined
     for (const key of keys) checkKey(key)
@@ -297,8 +299,9 @@ export class LsmReads {
   }
 
   /**
-   * Retries a lookup that has hit a corrupt block, using a scan. The scan can skip that block if the key was never in
-   * it (a Bloom filter false positive) or has since been deleted.
+   * Repeats a point lookup that has hit a corrupt block, this time as a one-key scan. Unlike the lookup, the scan can
+   * skip the corrupt block if the key is not in it (a Bloom filter false positive) or a range tombstone has since
+   * deleted the key.
    */
   #findByScan(key: Uint8Array, sequenceMax: number): boolean {
     const scan = this.#openScan({ lower: key, upper: successor(key) }, { limit: 1 }, sequenceMax, (record) =>
@@ -407,8 +410,8 @@ export class LsmReads {
 
   prepareScan(): boolean {
     for (let steps = 0; steps < 4; steps++) if (this.#log.sortSome(Infinity)) return true
-    // Make later writes do some of the memtable sorting too, or a bulk load could add records faster than `prepareScan`
-    // sorts them.
+    // The memtables are not fully sorted yet. Make the following writes help with the sorting, because a bulk load
+    // could otherwise add records faster than repeated `prepareScan` calls sort them.
     this.#log.sortDuring()
     return false
   }

@@ -142,8 +142,8 @@ export const lsmDefaults = {
 /** Maximum number of bytes written between two checks of the write throttle. Frequent checks keep each pause short. */
 const throttleBytesMax = 256 << 10
 /**
- * `clear` does not reclaim space if all data is in an active memtable below this size. Replacing the memtable takes too
- * long to be worthwhile for so little space.
+ * If all the store's data is in the active memtable and is smaller than this, `clear` does not free its disk space.
+ * Replacing the memtable would take too long for so little gain.
  */
 const smallClearBytes = 1 << 20
 const noBytes = new Uint8Array(0)
@@ -214,8 +214,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       manifest.close()
       throw error
     }
-    // With a `beforeFlush` hook, open the store as a server does, without waiting for any flush. The hook may itself
-    // wait for the store to open, which would deadlock.
+    // A store with a `beforeFlush` hook is opened like a server's, meaning that `open` waits for no flush. Waiting
+    // could deadlock, because a flush awaits the hook, and the hook may itself wait for the store to open.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
     this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
       ...options,
@@ -393,8 +393,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Finishes the remaining overdue work before `open` returns: that of the history and indexes, reclaiming garbage, and
-   * deleting obsolete files. Flushes and regular compactions are awaited elsewhere.
+   * Finishes overdue background work before `open` returns: maintenance of the change history and the secondary
+   * indexes, garbage compaction, and deletion of obsolete files. Overdue flushes and regular compactions are awaited by
+   * `LsmBackground`.
    */
   async #finishOwed(): Promise<void> {
     const { counters } = this.background
@@ -493,8 +494,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (expiresAt !== 0) checkExpiresAt(expiresAt)
     if (tag !== 0) checkTag(tag)
     if (stamp !== 0) checkStamp(stamp)
-    // Admit change history and secondary index records even on a nearly full disk. Deletions must succeed there, and a
-    // deletion is written together with its history record.
+    // Accept internal records of the change history and the secondary indexes even on a nearly full disk. A deletion
+    // must succeed on such a disk, and it writes a history record too.
     if (tag !== 0 && tagIs.derived(tag) && isDerivedKey(keySource, keyStart, keyEnd)) this.admitWrite()
     else this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
@@ -571,10 +572,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitMaintenance('clear')
     const { active, sealed } = this.log
     const isInActive = sealed.length === 0 && this.#versionSet.version.tables().next().done === true
-    // First write a range tombstone for all keys. Open snapshots, `changes` and recovery from a crash during `clear`
-    // need that record.
+    // First write a range tombstone for all keys, even if the files are dropped next. Open snapshots and the `changes`
+    // feed need that tombstone, and so does recovery after a crash during `clear`.
     this.deleteRangeSync({})
-    // If all data is in a small active memtable, leave the deleted records for its next flush to drop.
+    // Free the disk space now, unless all data is in the active memtable and is small. In that case, the memtable's
+    // next flush drops the deleted records.
     if (!isInActive || active.end >= smallClearBytes) await this.#reclaimCleared()
     this.restoreReserve()
     await this.durable()
@@ -595,8 +597,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         done = true
       } catch (error) {
         if (!isPassing(error)) throw error
-        // A successful flush or manifest edit would have made the deletion durable. If it cannot be retried, fsync the
-        // log instead.
+        // The failed flush or manifest edit was also meant to make the `clear` durable. If that operation cannot be
+        // retried, fsync the log instead, which holds the range tombstone.
         if (!this.canRetry(error)) return this.sync()
       }
     }
@@ -637,8 +639,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Returns the extra disk space that compacting level 0 needs, or 0 if that is not due. This is the size of level 0,
-   * whose tables stay on disk until the compaction's last subcompaction has finished.
+   * Returns the temporary disk space needed to compact level 0, or 0 if no such compaction is due. It equals the size
+   * of level 0, because all its tables stay on disk until the last subcompaction has finished.
    */
   protected override debtBytes(): number {
     const { tables, bytes } = this.#versionSet.version.levels[0]!
@@ -646,8 +648,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Fsyncs a checkpoint's files, but first waits for the application's `beforeFlush` hook to cover all writes so far.
-   * As with a flush, opening with `sequenceMax` cannot discard those writes once they are in a checkpoint.
+   * Fsyncs a checkpoint's files, but first waits until the application's `beforeFlush` hook has run after all writes so
+   * far. A checkpoint needs the hook for the same reason as a flush: afterwards, opening the store with `sequenceMax`
+   * cannot discard those writes.
    */
   protected override async syncFiles(memtables: readonly Memtable[]): Promise<void> {
     await this.background.whenFlushable(this.log.sequence)
@@ -720,9 +723,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       }
       endReset = this.catalog.beginReset()
       await this.#flushBeforeIngest(signal)
-      // Call the application's `beforeFlush` hook at least once, because the application's journal may record the
-      // ingest itself. Repeat the call until no write arrives during it, since the hook must cover all writes. No write
-      // may happen between the end of this loop and installing the tables.
+      // The application's `beforeFlush` hook lets it fsync its own journal. Call the hook at least once, because that
+      // journal may record the ingest itself. A call covers only earlier writes, so repeat it until no write arrives
+      // during the call. No write may happen between the end of this loop and installing the tables.
       do {
         await this.background.callBeforeFlush()
         signal.throwIfAborted()
@@ -741,8 +744,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   /**
-   * Flushes and fsyncs as many of the writes before an ingest as possible. This leaves less to do for
-   * `#installIngested`, which blocks writers.
+   * Flushes and fsyncs the writes that precede an ingest, as far as possible while new writes continue. This leaves
+   * less to do for `#installIngested`, which blocks writers.
    */
   async #flushBeforeIngest(signal: AbortSignal): Promise<void> {
     for (let rounds = 0; rounds < 3 && !this.log.active.isEmpty; rounds++) {

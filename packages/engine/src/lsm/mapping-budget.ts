@@ -34,9 +34,9 @@ export class MappingBudget {
   }
 
   /**
-   * Returns this store's share of a limit that applies to a group of stores. Each other store's need is subtracted from
-   * the limit, but at most `limitBytes` divided by the number of stores. `need` selects whether a store needs the size
-   * of all its tables, or only of its unmapped ones.
+   * Returns how much of `limitBytes` this store may use, when all stores in its group share that limit. Each other
+   * store is granted what it needs, up to an equal share of the limit, and this store gets the rest. `need` selects
+   * whether a store needs the size of all its tables, or only of its unmapped ones.
    */
   shareOf(limitBytes: number, need: 'tableBytes' | 'unmappedBytes' = 'tableBytes'): number {
     let share = limitBytes
@@ -69,8 +69,8 @@ export class MappingBudget {
   }
 
   /**
-   * Returns the size of the largest table that the budget still allows to be mapped. For `keepsHeadroom`, see
-   * `tryReserve`.
+   * Returns the size of the largest table that can still be memory-mapped within the budget. With `keepsHeadroom`, an
+   * eighth of this store's share of the budget is left free.
    */
   availableBytes(keepsHeadroom: boolean): number {
     let free = this.#bytesMax
@@ -79,8 +79,9 @@ export class MappingBudget {
   }
 
   /**
-   * Reserves budget for memory-mapping a table, and returns whether the table fits. The reservation stays if the table
-   * later moves to another level. With `keepsHeadroom`, an eighth of this store's share of the budget must remain free.
+   * Reserves part of the memory-mapping budget for a table, and returns false if the table does not fit. With
+   * `keepsHeadroom`, the table fits only if an eighth of this store's share of the budget remains free. A reservation
+   * stays valid if the table moves to another level.
    */
   tryReserve(number: number, fileBytes: number, keepsHeadroom: boolean): boolean {
     if (fileBytes > this.availableBytes(keepsHeadroom)) return false

@@ -15,14 +15,20 @@ import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { PrefetchedKeys } from './table-prefetch.js'
 
-/** If two scans are at most this many writes apart, later writes sort the memtables in advance for the next scan. */
+/**
+ * Memtables are sorted only when scans need it. If two scans are at most this many writes apart, another scan is
+ * expected, and the following writes do some of that sorting in advance.
+ */
 const scanGapMax = 1 << 17
 /**
- * While writers sort the memtables in advance of scans, they do some sorting once per this many writes. Each time they
- * sort twice that many records, so that sorting catches up with the writes.
+ * While memtables are being sorted in advance of scans, one in this many writes sorts `recordsPerSort` records. That is
+ * twice as many records as were written meanwhile, so the sorting catches up.
  */
 const writesPerSort = recordsPerSort / 2
-/** While the memtable has unsorted secondary index entries, one in this many puts attempts to sort some of them. */
+/**
+ * While the active memtable has unsorted secondary index entries, an attempt to sort some of them is made once per this
+ * many puts.
+ */
 const putsPerAttempt = 64
 
 /**
@@ -37,8 +43,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   readonly #snapshots: SnapshotSequences
   #rangeTombstones: RangeTombstones
   /**
-   * Corruption callback. If it is set, every read verifies the checksums of memtable records. That includes lookups
-   * whose result goes only to a client, which normally skip verification.
+   * Callback for corruption that a read finds in a memtable. While it is set, every read verifies the checksums of
+   * memtable records, including ordinary client reads, which normally skip that check.
    */
   #onDamage: ((error: Error) => void) | undefined
   /** Key ranges known to hold only deleted or expired keys, in both the memtables and the tables. */
@@ -49,11 +55,11 @@ export class MemtableLog extends SegmentLog<Memtable> {
   /** The store's sequence at the time of the last scan. */
   #lastScanSequence = -Infinity
   /**
-   * The sequence at which a put next sorts part of the memtables in advance of scans, or `Infinity` if no sorting is
-   * planned.
+   * When the store's sequence number reaches this value, the next write sorts some memtable records in advance of
+   * scans. `Infinity` if no such sorting is planned.
    */
   #nextSortSequence = Infinity
-  /** The sequence after which puts stop sorting the memtables in advance of scans. */
+  /** Writes help to sort the memtables in advance of scans until the store's sequence number passes this value. */
   #sortUntilSequence = 0
   #entrySortRequests = 0
 
@@ -123,8 +129,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Sorts a few hundred of the records up to `sequenceMax`, and returns whether sorting is complete. A nonzero `space`
-   * names a key space (a Redis database or a kind of internal record), and memtables with no records in it are skipped.
+   * Sorts a few hundred more memtable records for a scan, and returns true once all records up to `sequenceMax` are
+   * sorted. A nonzero `space` identifies the scanned Redis database or kind of internal record, so that memtables
+   * without such records are skipped.
    */
   sortSome(sequenceMax: number, space = 0): boolean {
     const isSorted = (memtable: Memtable) => !memtable.mayHaveSpace(space) || memtable.sortSome(sequenceMax, space)
@@ -132,9 +139,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Records that a scan has started. While scans are frequent, writes sort the memtables in small steps, so that the
-   * next scan has little to sort. If the last two scans were n writes apart, only the next 2n writes do such sorting,
-   * so little work is wasted when the scans stop.
+   * Notes that a scan has started. While scans are frequent, writes sort the memtables bit by bit, so that the next
+   * scan has little to sort. If the last two scans were n writes apart, this sorting lasts only for the next 2n writes,
+   * which wastes little work once the scans stop.
    */
   recordScan(): void {
     const { sequence } = this
@@ -144,7 +151,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Makes the next `writes` writes sort the memtables in advance of scans, at twice the rate at which they add records.
+   * Makes writes sort the memtables in advance of scans, until `writes` more writes have happened. On average, two
+   * records are sorted for each record written.
    */
   sortDuring(writes: number = scanGapMax): void {
     this.#sortUntilSequence = Math.max(this.#sortUntilSequence, this.sequence + writes)
@@ -162,8 +170,9 @@ export class MemtableLog extends SegmentLog<Memtable> {
   }
 
   /**
-   * Sorts new secondary index entries, but only once per `putsPerAttempt` calls. Entries cannot be sorted while their
-   * batch is uncommitted or one of them is corrupt, so without this limit every put would retry in vain.
+   * Tries to sort new secondary index entries, but only on one call in `putsPerAttempt`. Sorting makes no progress
+   * while the entries belong to an uncommitted batch, or if one is corrupt. Without this limit, every put would then
+   * repeat the useless attempt.
    */
   #sortIndexEntries(): void {
     this.#entrySortRequests = (this.#entrySortRequests + 1) % putsPerAttempt

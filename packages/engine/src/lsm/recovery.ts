@@ -33,8 +33,8 @@ export interface RecoveryOptions {
   /** Writes after this sequence are discarded. See `OpenOptions.sequenceMax`. */
   sequenceMax: number | undefined
   /**
-   * Inputs that decide how many sequence numbers to skip after the open, which keeps record versions unique across
-   * restarts. If `undefined`, the sequence continues without a gap.
+   * The inputs for choosing how many sequence numbers the store skips when it opens. Skipping keeps record versions,
+   * which can be sequence numbers, unique across restarts. If `undefined`, no numbers are skipped.
    */
   jumpInputs: Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined
   onEvent: (event: StoreEvent) => void
@@ -44,15 +44,15 @@ export interface RecoveryOptions {
  * Recovers a directory to its last consistent state, for `LsmStore.open`. docs/engine/durability.md lists what a crash
  * at each point leaves behind.
  *
- * 1. Read the manifest that CURRENT names, to get the live tables and segments. Each must exist.
+ * 1. Read the manifest that CURRENT names, to get the live tables and log segments. Each must exist.
  * 2. Replay the log.
  * 3. Install a new manifest with the recovered state, then delete the files that it does not list.
- * 4. Seal the last segment. If its tail was lost, all later segments must have been deleted by then.
+ * 4. Write the last segment's end marker. If its tail was lost, all later segments must be deleted before this.
  */
 export function recover(storage: Storage, directory: string, options: RecoveryOptions): RecoveredStore {
   const { readOnly, onEvent, sequenceMax = Infinity } = options
-  // Discarding the writes after `sequenceMax` requires fsyncing the log. The cut is recorded only as a segment's end
-  // offset in the manifest, and the manifest may list that offset only for an fsynced segment.
+  // With `sequenceMax`, always fsync the log. Later writes are discarded only by recording an earlier end offset for
+  // their segment in the manifest, and the manifest may record an end offset only for an fsynced segment.
   const durable = options.durable || sequenceMax < Infinity
   const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
   const flushedSequence = Math.max(
@@ -114,8 +114,9 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
 }
 
 /**
- * Forgets the flushed log segments that were retained for the `changes` feed but whose files are missing. No data is
- * lost, because their records are also in tables, but `changes` cannot start before the end of such a segment.
+ * Flushed log segments can be retained for the `changes` feed. This removes from the manifest state any such segment
+ * whose file is missing. No data is lost, because its records are also in tables, but the feed can then start only
+ * after that segment.
  */
 function dropMissingRetained(
   storage: Storage,
@@ -132,8 +133,8 @@ function dropMissingRetained(
 }
 
 /**
- * Writes the end marker (seal) of a replayed log segment, without which the next open would assume that the segment's
- * tail was lost. A segment whose end is recorded in the manifest needs no seal.
+ * Writes the end marker (seal) of a replayed log segment. Without the marker, the next open would assume that the
+ * segment's last records were lost. No marker is needed if the manifest records the segment's end offset.
  */
 function sealOnDisk(storage: Storage, memtable: Memtable): void {
   if (memtable.isSealed || memtable.syncedEnd === memtable.end) return

@@ -1,14 +1,15 @@
 const loadsPerSample = 32
 /**
- * After a block is found to have been evicted from the page cache, every `LsmLoader.load` call checks whether its block
- * is cached. That ends once this many consecutive calls have found no evicted block.
+ * After an eviction from the page cache has been observed, every `LsmLoader.load` call checks whether its table block
+ * is still cached. Once this many calls in a row have found no eviction, checking goes back to a sample of the calls.
  */
 const checkedLoads = 1 << 18
 
 /**
- * Decides when `LsmLoader` asks the operating system whether a mapped block that was read before is still in the page
- * cache. Reads of unmapped tables can evict such blocks. Each check is a system call, so every read is checked only
- * while evictions are being observed. At other times, only a sample of the reads is checked.
+ * Decides when `LsmLoader` asks the operating system whether a memory-mapped table block is still in the page cache.
+ * Even a block that was read before may have been evicted, for example by reads of unmapped tables. Asking costs a
+ * system call, so it is done for every read only while evictions are being observed, and otherwise for a sample of the
+ * reads.
  */
 export class ResidencyPolicy {
   #untilSample = 0
@@ -18,7 +19,10 @@ export class ResidencyPolicy {
     return this.#checksLeft > 0
   }
 
-  /** Returns whether this load should check page cache residency. Call it once per load. */
+  /**
+   * Returns whether the current `LsmLoader.load` call should check that its block is still in the page cache. Call it
+   * once per `load` call.
+   */
   shouldCheck(): boolean {
     if (this.#checksLeft > 0) this.#checksLeft--
     else if (this.#untilSample-- > 0) return false

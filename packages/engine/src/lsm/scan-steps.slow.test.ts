@@ -13,7 +13,7 @@ const textOf = ({ key }: { key: Uint8Array }) => Buffer.from(key).toString()
 
 let store: Store
 let nowMs: number
-/** Counts of the records that were sorted, merged or stepped over by a cursor. */
+/** Measures a scan's work: the numbers of memtable records sorted, merged, and stepped over by a cursor (`passed`). */
 let work: { sorted: number; merged: number; passed: number }
 
 /** Calls `before` ahead of each call of a method. A Vitest mock would retain the arguments of a million calls. */
@@ -35,7 +35,8 @@ beforeEach(async () => {
   nowMs = 1_800_000_000_000
   store = await openStore(directory, { clock: () => nowMs, segmentGrowth: 64 })
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true, force: true })))
-  // Advance to the second log segment, which has room for all the test's writes.
+  // Fill the first log segment, so that the store starts a second, larger one. That segment has room for all the test's
+  // writes.
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.putSync(Buffer.from('a'), Buffer.alloc(900_000))
   store.deleteSync(Buffer.from('a'))
@@ -46,7 +47,10 @@ beforeEach(async () => {
     observe(RunCursor.prototype, move, () => work.passed++)
 })
 
-/** Runs a scan in steps. Returns its keys, and the most work that any single call did. */
+/**
+ * Iterates a scan, calling `prepareStep` until it returns true before each `next`. Returns the keys, and the most
+ * records that any single call sorted, merged or stepped over.
+ */
 function inSteps(scan: Scan, between = () => {}) {
   const peak = { sorted: 0, merged: 0, passed: 0 }
   const counted = <T>(call: () => T): T => {

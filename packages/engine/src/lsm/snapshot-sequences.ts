@@ -3,7 +3,7 @@
  * records that are visible at these sequences. Adding the newest sequence costs O(1), and removing a sequence O(n).
  */
 export class SnapshotSequences {
-  /** The sequences in ascending order, with one entry per reader. */
+  /** The registered sequence numbers in ascending order, with one entry per open snapshot, scan or pending read. */
   readonly #all: number[] = []
   #distinct: readonly number[] | undefined = []
 

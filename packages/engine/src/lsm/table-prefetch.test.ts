@@ -46,8 +46,8 @@ test.each(Object.keys(changes))('reads after a prefetch and %s give what other r
   const each = (read: (start: number, end: number) => Uint8Array | undefined) =>
     Array.from({ length: count }, (_, i) => read(bounds[2 * i]!, bounds[2 * i + 1]!)?.join())
   const got = () => each((start, end) => store.getSync(source.subarray(start, end)))
-  // Read every key first: tables are prefetched only while reads keep using them (`#prefetchCredit`), and only from
-  // blocks that are already verified.
+  // Read every key once first, so that the prefetch is not skipped. It uses only blocks that are already verified, and
+  // runs only if recent reads have used the tables (`#prefetchCredit`).
   got()
   const take = vi.spyOn(TablePrefetch.prototype, 'take')
   onTestFinished(() => take.mockRestore())

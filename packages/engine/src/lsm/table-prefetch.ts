@@ -9,13 +9,13 @@ import type { Version } from './version/version.js'
 
 const keysMax = 64
 /**
- * Size of the hash table that maps a key to its prefetched lookup. If two keys collide, the first key's result is lost,
- * and its read searches the tables again.
+ * Size of the hash table in which a read finds its key's prefetched record. If two prefetched keys share a slot, the
+ * first key's record is lost, and the read of that key searches the tables as usual.
  */
 const slotCount = 1024
 const filterLinesMax = 16 * keysMax
 
-/** The keys of a prefetch batch that have not been found in any memtable so far. */
+/** The keys of one `prefetch` call that have not been found in any memtable so far, and so remain to be looked up. */
 export class PrefetchedKeys {
   count = 0
   readonly hashes = new Uint32Array(keysMax)
@@ -63,8 +63,8 @@ export class TablePrefetch {
   readonly #offsets = new Int32Array(filterLinesMax)
   #count = 0
   /**
-   * The set of tables that the last prefetch searched. It needs no reference count, because the prefetched records are
-   * used only while it is still the current `Version`.
+   * The `Version` (set of tables) that the last prefetch searched. It need not be retained to keep its tables open,
+   * because prefetched records are used only while it is still the store's current version.
    */
   #version: Version | undefined
   /** Accumulates the prefetched bytes, so that the compiler cannot eliminate the reads. */
@@ -96,8 +96,8 @@ export class TablePrefetch {
   }
 
   /**
-   * Chooses, for each key, the newest table whose Bloom filter may contain it. The filters of each key's `skipped`
-   * oldest candidate tables are not consulted, and count as a match.
+   * Chooses, for each key, the newest table whose Bloom filter may contain the key. `skipped` is 0 or 1. If it is 1,
+   * the oldest candidate table is assumed to match, without consulting its filter.
    */
   #chooseTables(skipped: number): void {
     const lookups = this.#lookups
@@ -183,9 +183,9 @@ export class TablePrefetch {
   }
 
   /**
-   * Returns the key's record if the last prefetch has found it, which saves calling `version.find`. The record's
-   * checksum is not verified again. Each record is returned only once, and stays valid as long as a result of
-   * `Version.find` does.
+   * Returns the key's record if the last prefetch has found it, so that the caller need not call `Version.find`. The
+   * record's checksum is not verified again. Each prefetched record is returned only once, and is valid for as long as
+   * a record from `Version.find` would be.
    */
   take(
     version: Version,

@@ -27,7 +27,10 @@ export interface VersionEdit {
 export interface PreparedEdit {
   readonly edit: VersionEdit
   readonly dropped: readonly number[]
-  /** The dropped tables whose mapping budget has been released. `undo` reserves that budget again. */
+  /**
+   * The tables that this edit drops, whose share of the memory-mapping budget has already been freed. If the edit is
+   * abandoned, `undo` reserves that share again.
+   */
   readonly released: readonly { number: number; undo: () => void }[]
   readonly opened: { meta: TableMeta; reader: TableReader | undefined }[]
 }
@@ -64,8 +67,8 @@ export class VersionSet {
   readonly #closing: LiveTable[] = []
   #isCloseScheduled = false
   /**
-   * Function that resumes file deletions, which are paused until the dropped tables in `#closing` are closed. If a
-   * table's file were deleted first, closing it would free its cached pages on this thread, which is slow.
+   * Resumes the deletion of obsolete files, which is paused until the tables in `#closing` are closed. The order
+   * matters: closing a table whose file is already deleted frees its cached pages on this thread, which is slow.
    */
   #unpin: (() => void) | undefined
   #version: Version
@@ -107,8 +110,8 @@ export class VersionSet {
   }
 
   /**
-   * Whether the store has tables, and the tables of all stores that share its mapping budget exceed half of that
-   * budget. The operating system may then evict their pages.
+   * Whether the operating system may evict table pages from the page cache. That is assumed if this store has tables,
+   * and all stores that share its memory-mapping budget together have tables of more than half that budget.
    */
   get isLarge(): boolean {
     return this.bytes > 0 && this.#mapping.isHalfUsed
@@ -159,8 +162,8 @@ export class VersionSet {
   prepare(edit: VersionEdit): PreparedEdit {
     const moved = new Set(edit.addTables?.map(({ number }) => number))
     const dropped = (edit.dropTables ?? []).filter((number) => !moved.has(number))
-    // Release the mapping budget of the dropped tables before the new tables are opened, or the new tables might not be
-    // mapped.
+    // Free the dropped tables' share of the memory-mapping budget before the new tables are opened. Otherwise the
+    // budget might have no room to map the new tables.
     const released = dropped.map((number) => ({ number, undo: this.#mapping.release(number) }))
     const prepared: PreparedEdit = { edit, dropped, released, opened: [] }
     this.#prepared.add(prepared)
@@ -188,7 +191,10 @@ export class VersionSet {
     }
   }
 
-  /** Assigns the sequence and levels to an ingest's opened tables. Both are known only immediately before `install`. */
+  /**
+   * Assigns a sequence number and a level to each table of an ingest. The tables are already open, because neither
+   * value is known until immediately before `install`.
+   */
   assignIngested({ opened }: PreparedEdit, sequence: number, levelOf: (table: TableMeta) => number): void {
     const sequences = { smallestSequence: sequence, largestSequence: sequence, sequenceShift: sequence }
     for (const table of opened) {
@@ -288,8 +294,8 @@ export class VersionSet {
   }
 
   /**
-   * Reopens a table to memory-map or unmap it. On failure, the table keeps its old reader. The mapping budget still
-   * counts the table as changed, so that the reopening is not retried endlessly.
+   * Reopens a table in order to memory-map or unmap it. If that fails, the table keeps its old reader, but the mapping
+   * budget is updated as if it had succeeded. This keeps the same table from being retried endlessly.
    */
   #reopen(meta: TableMeta): void {
     const before = this.#tables.get(meta.number)!
@@ -307,8 +313,8 @@ export class VersionSet {
   }
 
   /**
-   * Releases up to `bytesMax` of dropped tables, which closes those that no read is using. The remaining tables are
-   * released in later event loop turns.
+   * Releases this object's references to dropped tables, up to a total size of `bytesMax`. That closes each table that
+   * no read is using. The remaining dropped tables are released in later event loop turns.
    */
   closeSome(bytesMax = closedBytesPerStep): void {
     for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0; ) {

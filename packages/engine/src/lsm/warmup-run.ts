@@ -29,8 +29,8 @@ function load(
   unverified: TableContents | undefined,
   stopping: Int32Array | undefined,
 ): boolean {
-  // Loading the mapping may evict small pages to replace them with huge pages. Allow that only in the part of the file
-  // that precedes the Bloom filter, because reads access the filter without checking that it is resident.
+  // The page loader may evict cached pages in order to reload them as huge pages. Allow that only in the part of the
+  // file before the Bloom filter, because reads access the filter without first checking that it is in memory.
   const loader = pages && storage.pageLoader?.(path, pages, unverified?.sections.filterOffset ?? 0)
   let loadedTo = 0
   const loadTo = (end: number): void => {

@@ -50,8 +50,8 @@ function pagesTakenByKernel(): number {
 }
 
 /**
- * Runs `check`, and retries a failure only if Linux reclaimed or migrated pages meanwhile. Such a failure proves
- * nothing, because the warm-up does not reload evicted pages. `check` must pass once.
+ * Runs `check` until it passes, but retries only if Linux reclaimed or migrated pages during the failed run. Such a
+ * failure does not indicate a bug, because the warm-up does not reload pages that are evicted later.
  */
 async function withoutReclaim(check: () => Promise<void>): Promise<void> {
   for (let attemptsLeft = 6; ; attemptsLeft--) {

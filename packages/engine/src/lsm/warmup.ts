@@ -36,11 +36,14 @@ export class Warmup {
   readonly #runner: JobRunner
   readonly #options: WarmupOptions
   readonly #queue: QueuedTable[] = []
-  /** The readers of all tables that were ever queued, and the levels that were already searched for new tables. */
+  /**
+   * The table readers that have already been queued for warm-up, and the `Level` objects whose tables have already been
+   * examined. Both are skipped when looking for new tables.
+   */
   readonly #seen = new WeakSet<LiveTable['reader'] | Level>()
   #isRunning = false
   #isStopped = false
-  /** Start time of the initial warm-up after the open, or `undefined` when that is not running. */
+  /** When the warm-up of the tables present at startup began. `undefined` if that initial warm-up is not running. */
   #startedAtMs: number | undefined
 
   constructor(versionSet: VersionSet, directory: string, runner: JobRunner, options: WarmupOptions) {
@@ -91,8 +94,8 @@ export class Warmup {
     while (!this.#isRunning && !this.#isStopped && this.#queue.length > 0) {
       const table = this.#queue.shift()!
       const live = this.#versionSet.table(table.job.number)
-      // Skip a table that was dropped or unmapped while it was queued. An unmapped table has a new reader, so its
-      // `blocks` object differs.
+      // Skip a table that was dropped or unmapped while it waited in the queue. Unmapping reopens the table with a new
+      // reader, so comparing the `blocks` objects detects both cases.
       if (live?.reader.contents.blocks === table.blocks) this.#run(table, live)
       else this.#end(table, false)
     }

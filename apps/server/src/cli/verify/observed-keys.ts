@@ -11,8 +11,8 @@ interface ObservedKey {
 }
 
 /**
- * A counter's recorded operations are checked for linearizability, and then condensed, whenever their number is a
- * multiple of this.
+ * Each time a counter key has accumulated this many more operations, its history is checked for linearizability. The
+ * history is then shortened by combining the finished increments into one (`summaryOfCounter`).
  */
 const operationsPerCheck = 32
 const readsPerPipeline = 500
@@ -66,7 +66,10 @@ export class ObservedKeys {
     return this.#keys.get(key)!
   }
 
-  /** Records a command's outcome, and returns whether it has a result. */
+  /**
+   * Adds a command and its response to the key's history. Returns false if the command was refused, its outcome is
+   * unknown, or the reply was invalid.
+   */
   #record(sent: KeyOperation, response: CommandResponse, answeredAt: number): boolean {
     const { client, key, command, invokedAt } = sent
     const observed = this.#observed(key)
@@ -125,9 +128,9 @@ export class ObservedKeys {
 }
 
 /**
- * Shortens a counter's operation history for the linearizability check. All increments that have taken effect are
- * replaced by one increment to the current value. Increments by 1 that got no response and may still take effect are
- * kept. Returns `undefined` if the key is not a counter, or if its current value is unknown.
+ * Shortens a counter's operation history for the linearizability check. The increments that have taken effect are
+ * replaced by a single increment to the current value. Unanswered increments, which each add 1, are kept if they may
+ * still take effect. Returns `undefined` if the key is not a counter, or if its current value is unknown.
  */
 function summaryOfCounter(operations: readonly KeyOperation[]): KeyOperation[] | undefined {
   const last = operations.at(-1)!

@@ -17,8 +17,8 @@ const commandsIn = (notes: readonly PartitionNote[]): string =>
   listed(notes.map(({ kind, name }) => `${name} in ${kind === 'script' ? 'a script' : 'MULTI'}`))
 
 /**
- * Turns recorded usage patterns that need a single partition into warnings with advice. Key prefixes are put in double
- * quotes, so that the log of a node with encrypted files redacts them.
+ * Returns warnings, with advice, about recorded usage that a cluster with several partitions rejects or makes far
+ * slower. Key prefixes are put in double quotes, because a node with encrypted files redacts quoted text in its log.
  */
 export function partitionWarnings({ isFixed, notes }: NodeNotes): PartitionWarning[] {
   const warnings: PartitionWarning[] = []

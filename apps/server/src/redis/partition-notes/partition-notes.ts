@@ -28,8 +28,9 @@ export interface PartitionNotesOptions {
 }
 
 /**
- * Records the usage patterns on this node that need a single partition, for the log and `caskade doctor`. A note
- * expires a week after it was last seen, so a fixed application stops being reported.
+ * Records usage on this node that a cluster with several partitions rejects or makes far slower, such as a script whose
+ * keys span partitions. The log and `caskade doctor` report these notes. A note expires a week after its usage was last
+ * seen, so the reports stop once the application has been corrected.
  */
 export class PartitionNotes {
   readonly partitionCount: number

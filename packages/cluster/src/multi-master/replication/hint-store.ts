@@ -26,7 +26,7 @@ export interface Hint {
  * `hintBytesMax`. A scan at startup rebuilds the counts.
  */
 export class HintStore {
-  /** Total size of the hints' names and records. */
+  /** Total size of the stored hints in bytes, counting both their storage keys (`Hint.name`) and their records. */
   bytes = 0
   /** Number of stored hints for each destination member. */
   readonly targets = new Map<MemberNumber, number>()

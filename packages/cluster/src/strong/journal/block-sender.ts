@@ -34,12 +34,15 @@ interface SentBlock {
 interface UnackedBlock extends SentBlock {
   readonly bytes: number
   /**
-   * The earlier batches of entries that this batch announces as committed. Their entries for the partitions in
-   * `uncommitted` are excepted.
+   * The earlier batches of log entries that this batch tells the follower are committed. Entries of the partitions in
+   * `uncommitted` are not covered by that announcement.
    */
   readonly announced: readonly SentBlock[]
   readonly uncommitted: readonly number[]
-  /** `EntryRing` serial number of the oldest entry that this batch or a later one still refers to. */
+  /**
+   * The `EntryRing` serial number of the oldest log entry that must be kept for this batch of entries or for a later
+   * batch.
+   */
   readonly oldest: number
   isOverdue: boolean
 }
@@ -58,8 +61,8 @@ class FollowerQueue {
   entries: number[] = []
   bytes = 0
   /**
-   * Sequence numbers of the last batch of entries sent to the follower, and of the last batch announced to it as
-   * committed.
+   * `last` is the number of the last batch of entries sent to the follower. `lastAnnounced` is the number of the last
+   * batch that the follower has been told is committed.
    */
   last = 0
   lastAnnounced = 0
@@ -83,9 +86,9 @@ const none: readonly never[] = []
  * one batch (a block) with the new entries of all partitions, and replies once. No partition is processed individually.
  * `StrongNode` calls `add` for each write, and `commit` and `send` at the end of each turn.
  *
- * Blocks are never retransmitted. They update the same `Progress` as `LeaderRole`, so after a rejection or timeout it
- * is enough to mark the partition dirty: `LeaderRole` resends from there. Entries held only as bytes (packed) therefore
- * have no timer other than their block's timeout.
+ * Blocks are never retransmitted. After a rejection or timeout, the affected partitions are marked dirty, and
+ * `LeaderRole`, the per-partition slow path, resends their entries. That works because both classes update the same
+ * follower `Progress`. Entries held only as bytes (packed) therefore need no timer other than their block's timeout.
  */
 export class BlockSender {
   /** Whether the cluster protocol allows batched replication with `Block` messages. */
@@ -98,8 +101,8 @@ export class BlockSender {
   readonly #ring: EntryRing
   readonly #queues: FollowerQueue[] = []
   /**
-   * For each partition whose uncommitted entries are held only as bytes (packed), the queues of its followers.
-   * Partitions with the same followers share one list.
+   * The followers' queues, indexed by partition. Used only for partitions on the replication fast path, which hold
+   * their uncommitted entries only as bytes (packed). Partitions with the same followers share one list.
    */
   readonly #queuesByPartition: (readonly FollowerQueue[])[] = []
   readonly #groups: (readonly FollowerQueue[])[] = []
@@ -147,9 +150,11 @@ export class BlockSender {
   }
 
   /**
-   * Tries to put the partition on the replication fast path, where its uncommitted entries exist only as bytes rather
-   * than objects (see `Replica.unpack`). Returns whether it did. No entry or read may be pending, and the followers'
-   * acknowledgements of batches must be enough to commit the next entries, without an fsync at the leader.
+   * Tries to put the partition on the replication fast path, and returns whether it did. On that path, uncommitted
+   * entries exist only as bytes rather than as objects (see `Replica.unpack`).
+   *
+   * The partition qualifies only if no entry or read is pending, and if its next entries can commit on the followers'
+   * batch acknowledgements alone, without an fsync at the leader.
    */
   #pack(replica: Replica): boolean {
     const { self, storage, table } = this.#deps
@@ -159,8 +164,8 @@ export class BlockSender {
     if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
       return false
     if (progress.length !== partitionConfig.owners.length - 1 || !partitionConfig.owners.includes(self)) return false
-    // Stay off the fast path while a new learner has no `Progress` yet. `LeaderRole.replicate` creates it, and that
-    // method is not called while the fast path works.
+    // Do not switch to batched replication while a new learner has no `Progress` yet. The learner would not get one,
+    // because `LeaderRole.replicate` creates it, and that method is not called as long as batched replication succeeds.
     if (this.#leaderRole.followersOf(replica, replica.leaderState!).length !== progress.length) return false
     for (const { member, window } of progress)
       if (!partitionConfig.owners.includes(member) || !window.isCaughtUp(partition, commit + 1, termStartIndex))
@@ -184,9 +189,9 @@ export class BlockSender {
   }
 
   /**
-   * Adds an entry to each follower's next batch, for a partition that keeps its uncommitted entries as objects rather
-   * than only as bytes. Returns false if `LeaderRole` must also process the partition, to replicate or commit the
-   * entry.
+   * Adds an entry to each follower's next batch, for a partition that is not on the fast path and so holds its
+   * uncommitted entries as objects. Returns false if the batches are not enough to replicate and commit the entry, so
+   * that `LeaderRole` must process the partition too.
    */
   #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
     const { progress, termStartIndex, partitionConfig } = replica.leaderState!
@@ -279,8 +284,9 @@ export class BlockSender {
   }
 
   /**
-   * Advances the follower's match index to the acknowledged entry. Returns false, and ignores the acknowledgement, if
-   * batch number `block` predates the follower's current `Progress`.
+   * Advances the follower's match index to the entry that it has acknowledged. `block` is the number of the batch that
+   * carried the entry. If that batch was sent before the follower's current `Progress` was created, the acknowledgement
+   * is ignored and the result is false.
    */
   #recordMatch({ member, window }: FollowerQueue, block: number, serial: number, isApplied: boolean): boolean {
     const partition = this.#ring.partition(serial)
@@ -294,10 +300,11 @@ export class BlockSender {
   }
 
   /**
-   * Updates the follower's applied indexes from its acknowledgement of a batch. That batch told the follower that the
-   * earlier batches in `announced` are committed, and `applied` is how many of their entries the follower has applied.
-   * If it has not applied them all, their partitions are marked dirty instead, so that `LeaderRole` handles them one by
-   * one.
+   * Updates the follower's applied indexes when it acknowledges a batch of entries. `announced` lists the earlier
+   * batches that this batch declared committed, and `applied` is how many of their entries the follower has applied.
+   *
+   * If the follower has not applied them all, their partitions are marked dirty instead, so that `LeaderRole` processes
+   * each partition individually.
    */
   #recordApplied(queue: FollowerQueue, { announced, uncommitted }: UnackedBlock, applied: number): void {
     let count = 0
@@ -335,7 +342,8 @@ export class BlockSender {
   }
 
   readonly #hasMajority = (serial: number): boolean => {
-    // The entry may be listed twice, if two followers acknowledged it in the same turn.
+    // Skip an entry that is already committed. `commit` checks an entry twice if two followers acknowledged it in the
+    // same event loop turn.
     if (this.#ring.isCommitted(serial) || !this.#isOnMajority(serial)) return false
     this.#ring.markCommitted(serial)
     return true
@@ -358,15 +366,17 @@ export class BlockSender {
   }
 
   /**
-   * Sends each follower its batch of entries for this event loop turn. Call it after `commit` and before the dirty
-   * partitions are processed, because their messages must follow the batches.
+   * Sends each follower its batch of entries for this event loop turn. Call it after `commit`, but before the
+   * partitions marked dirty are processed individually, because the per-partition messages must be sent after the
+   * batches.
    */
   send(): void {
     const { now, config } = this.#deps
     // A batch of entries has timed out if it was sent at or before `overdueMs`.
     const overdueMs = now.monotonicMs - config.retryMs
-    // The `EntryRing` must keep the entries that were added after `commit` ran. There can be such entries with a single
-    // replica, because the replies sent during `commit` may trigger further commands.
+    // Count the newest entries that the `EntryRing` must keep, starting with those that wait for the next `commit`
+    // call. Such entries exist if a partition has no followers, and a reply sent during the last `commit` triggered
+    // another command.
     let needed = this.#ackedSerials.length > 0 ? this.#ring.countFrom(this.#ackedSerials[0]!) : 0
     for (const queue of this.#queues) {
       this.#markOverdue(queue, overdueMs)
@@ -390,8 +400,9 @@ export class BlockSender {
   }
 
   /**
-   * Builds the follower's next `Block` message. Besides new entries, it announces which earlier batches are committed.
-   * A timed-out batch is announced too, with its uncommitted partitions listed as exceptions (strong.md, rule 37).
+   * Builds the follower's next `Block` message, which carries the new entries and announces which earlier batches are
+   * committed. A batch that has timed out is announced even if only partly committed. The message then lists the
+   * partitions whose entries are still uncommitted (strong.md, rule 37).
    */
   #nextBlock(queue: FollowerQueue, overdueMs: number): Block {
     const { entries, bytes, unannounced, lastAnnounced: committedAfter } = queue

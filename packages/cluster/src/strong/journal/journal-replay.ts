@@ -26,14 +26,21 @@ const emptyState: PartitionState = {
 export class JournalReplay {
   version = 1
   /**
-   * The store's last logged sequence number and fsynced sequence number. `undefined` if the log does not record them.
+   * The key-value store's current sequence number and its fsynced sequence number, as last recorded in the journal.
+   * `undefined` if the journal does not record them.
    */
   storeSequence: number | undefined
   syncedSequence: number | undefined
-  /** Upper bound, logged in advance, on the hybrid times of this node's entries. */
+  /**
+   * Upper bound on the hybrid timestamps of this node's log entries. The node logs this bound before it uses such
+   * timestamps.
+   */
   reservedTime = 0
   timeFloorMs = 0
-  /** Whether there was a power loss that the saved partition states do not reflect yet. */
+  /**
+   * Whether the log records a power loss from which recovery has not finished, so that the logged partition states do
+   * not account for it yet.
+   */
   hadPowerLoss = false
   readonly #storage: Pick<JournalStorage, 'read'>
   readonly #partitions = new Map<number, ReplayedPartition>()
@@ -57,8 +64,8 @@ export class JournalReplay {
     const { applied, last } = state
     replayed.state = state
     replayed.commit = state.commit
-    // If the log was trimmed, the first replayed entry may come after the `applied` entry of this state record. The
-    // state record is then outdated, and a later one in the log replaces it.
+    // A partition's replayed journal may begin after the entry that this state record calls `applied`, if the start of
+    // the log was trimmed. Such a state record is outdated, and a later one in the log replaces it.
     const isInJournal =
       applied.number < journal.base ? last >= journal.base : journal.termAt(applied.number) === applied.term
     if (isInJournal) journal.truncateAfter(last)
@@ -66,8 +73,9 @@ export class JournalReplay {
   }
 
   /**
-   * Replays the entry that follows `before`. A trimmed log may begin with any entry. If `commit` is `undefined`, the
-   * previous commit index stays.
+   * Replays one log entry, whose predecessor is `before`. If the predecessor has not been replayed, as at the start of
+   * a trimmed log, the partition's journal restarts at this entry. If `commit` is `undefined`, the commit index is
+   * unchanged.
    */
   entry(partition: number, before: EntryId, term: number, commit: number | undefined, offset: number): void {
     const replayed = this.#replayedPartition(partition)

@@ -26,23 +26,24 @@ export interface LargeRules extends WriteRules {
 const writeBytes = 100
 
 /**
- * At first, a command is executed as if the keys that have not been fetched did not exist. If that execution asks for
- * fewer such keys than this, their absence has probably made it stop early. Later executions then read those keys
- * without locks, to discover more of the keys that the command needs.
+ * Threshold for switching to lock-free reads of a command's undeclared keys. At first, a key that has not been fetched
+ * appears absent to the command. If an execution asks for fewer unfetched keys than this, it has probably stopped early
+ * because they seemed absent. Later executions then read unfetched keys without locks, to discover more of the keys
+ * that the command needs.
  */
 const fewKeys = 64
 
 /** How one execution of a command handles the keys that the command has not declared (transactions.md, rule 18). */
 interface KeyPlan {
   /**
-   * Number of undeclared keys that one execution of the command locks and fetches as soon as it uses them. Further keys
-   * are only noted, and are fetched before the next execution. If all keys were only noted, a script that picks random
-   * key names would never finish.
+   * Number of undeclared keys that one execution of the command locks and fetches as soon as it uses them. Any further
+   * keys are put on a list, and are fetched before the command is executed again. Some keys must be fetched
+   * immediately, or a script that picks random key names would never finish.
    */
   readonly awaited: number
   /**
-   * How the command sees its undeclared keys once `awaited` of them have been locked and fetched. If true, further keys
-   * are read without locks. If false, they appear absent, which needs no round trip.
+   * Whether an execution of the command reads undeclared keys without locks, once it has locked the first `awaited` of
+   * them. If false, those further keys appear absent, which needs no round trip.
    */
   readonly readsGuesses: boolean
 }
@@ -60,8 +61,8 @@ export function runLarge(
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
   for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
     fetched.fetchKeys(keys)
-    // Each execution of the command starts with an empty cache of range scan results (`ListedKeys`). Old results could
-    // contain a key that expired before its record was fetched.
+    // Give each execution of the command a new, empty cache of range scan results (`ListedKeys`). The results of an
+    // earlier execution could list a key that expired before its record was fetched.
     const store = new LargeStore(job, fetched, new ListedKeys(fetch), plan, rules.bytesMax)
     try {
       const reply = run(store)
@@ -100,8 +101,8 @@ class LargeStore implements PartitionStore {
   readonly listed: ListedKeys
   readonly written: WriteSet = new Map()
   /**
-   * The callback that the command has registered with `afterCommit`. It is stored only so that `hasEffect` can detect
-   * it. This class never calls it: that is left to the code that runs the command.
+   * The callback that the command has registered with `afterCommit`. This class never calls it, but only stores it so
+   * that `hasEffect` can tell that one was registered. Calling it is left to the code that runs the command.
    */
   effect: (() => void) | undefined
   readonly #version: number
@@ -114,7 +115,7 @@ class LargeStore implements PartitionStore {
   #sortedCount = 0
   readonly #guesses: Map<string, BorrowedRecord | undefined> | undefined
   #immediateLocksLeft: number
-  /** Estimated memory of the writes, plus the records that were read without locks. */
+  /** Estimated memory, in bytes, of the command's buffered writes and of the values that it has read without locks. */
   #writtenBytes = 0
 
   constructor(job: LargeJob, fetched: FetchedRecords, listed: ListedKeys, plan: KeyPlan, bytesMax: number) {
@@ -150,8 +151,8 @@ class LargeStore implements PartitionStore {
 
   #guess(name: string, key: Uint8Array): void {
     const record = this.#fetched.guess(key)
-    // If the record is the root of a collection, lock it instead of reading it without a lock. Only a lock keeps the
-    // collection's B-tree pages consistent with that root record.
+    // A collection (hash, list and so on) is stored as a root record plus B-tree pages. If this record is such a root,
+    // lock the key after all, because only a lock keeps the pages consistent with the root.
     if (record !== undefined && collectionOfHead(key, record) !== undefined) return void this.#fetched.fetchKeys([key])
     this.missing.add(name)
     this.#guesses!.set(name, record)

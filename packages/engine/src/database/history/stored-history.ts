@@ -29,14 +29,15 @@ export interface CatalogHooks {
   /** Whether the store writes its own history: it is standalone, writable and open, and assigns commit timestamps. */
   isActive(): boolean
   /**
-   * Throws if the store has joined a cluster, and so no longer serves its own history. Set `isReading` if a read is
-   * already in progress. The error is then the retryable `CASKADE_UNAVAILABLE`, and the call also throws if the store
-   * is closed.
+   * Throws if the store has joined a cluster, and so no longer serves its own history.
+   *
+   * Pass `isReading` for a history read that is already in progress. Joining a cluster then gives the retryable error
+   * `CASKADE_UNAVAILABLE`, and a closed store throws too.
    */
   admit(isReading?: boolean): void
   /**
-   * Persists the metadata that history cursors depend on, such as the id of the current period between restarts. Call
-   * it before issuing a cursor.
+   * Persists the metadata that history cursors refer to, such as the id of the current timeline (the part of the
+   * history since the last restart). Call it before giving a cursor to a client.
    */
   beginReading(): void
   recordClockLead(): void
@@ -48,8 +49,9 @@ export interface CatalogHooks {
   /** Resolves when the store's metadata (catalog) is on disk. */
   whenDurable(): Promise<void>
   /**
-   * Records in shared memory how far a history reader is about to get, for use after a crash. `commit` is the timestamp
-   * of the latest commit that it may receive, and `closed` is the highest timestamp that its cursor may have.
+   * Records in shared memory, for crash recovery, how much of the history a reader is about to receive. `commit` is the
+   * timestamp of the newest commit that the reader may get, and `closed` is the highest timestamp that its cursor may
+   * have.
    */
   recordRead(commit: number, closed: number): void
 }
@@ -62,10 +64,11 @@ const changesPerPageMax = 2000
 
 /**
  * The history (change log) of a standalone store, as returned by `historyOf`. `ManifestCatalog` owns it and reports
- * each commit to it. It supplies pages of changes to a `HistoryFeed`, and runs the `Trimmer`.
+ * each commit to it. It reads batches of changes for a `HistoryFeed`, and runs the `Trimmer`, which deletes old
+ * changes.
  *
- * A page is returned only after the store's writes and metadata have reached their durability level. It never extends
- * past the closed timestamp, below which no commit can still appear. See docs/engine/history.md.
+ * A batch is returned only after the store's writes and metadata have reached their durability level. It never extends
+ * past the closed timestamp, below which no new commit can appear. See docs/engine/history.md.
  */
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost
@@ -79,7 +82,7 @@ export class StoredHistory implements StoreHistory {
   #recent = new RecentCommits(0)
   /** Timestamp of the newest known history record. */
   #lastCommit = 0
-  /** Timestamps that readers must not reach yet. See `hold`. */
+  /** The timestamps passed to `hold` that are not released yet. History reads stop just before the smallest one. */
   readonly #holds = new Set<number>()
   /** Wakes the poll for new changes that is waiting in `#pause`. */
   #wake: (() => void) | undefined
@@ -172,8 +175,8 @@ export class StoredHistory implements StoreHistory {
   // Lifecycle and commit notifications, which `ManifestCatalog` sends
 
   /**
-   * Initialises this object when the store starts giving its commits hybrid timestamps. All new commits will be later
-   * than `latest`. `lastCommit` is the timestamp of the newest existing history record.
+   * Initialises this object when the store starts assigning hybrid timestamps to its commits. All new commits will have
+   * timestamps above `latest`. `lastCommit` is the timestamp of the newest existing history record.
    */
   begin(latest: number, lastCommit: number): void {
     this.#recent = new RecentCommits(latest)
@@ -190,7 +193,7 @@ export class StoredHistory implements StoreHistory {
     if (this.#host.store.clock.latestMs >= this.#trimsAtMs) this.trimSoon()
   }
 
-  /** Keeps readers from reaching this timestamp until the returned function is called. */
+  /** Makes history reads stop just before the timestamp `time`, until the returned function is called. */
   hold(time: number): () => void {
     this.#holds.add(time)
     return () => {
@@ -210,8 +213,8 @@ export class StoredHistory implements StoreHistory {
   }
 
   /**
-   * Trims the history immediately if it is far beyond its limits. A short-lived process would otherwise exit before the
-   * trimmer runs.
+   * Trims the history immediately if it is far beyond its retention limits. A short-lived process would otherwise exit
+   * before the background task that trims the history has run.
    */
   async trimIfOverdue(bytesIn: (range: KeyInterval) => number): Promise<void> {
     const history = this.#env.catalog?.history
@@ -226,8 +229,8 @@ export class StoredHistory implements StoreHistory {
   }
 
   /**
-   * Trims the history to its retention limits, after any trim that is already running. A change of the history settings
-   * waits for this, so that it resolves only when the disk space is free.
+   * Trims the history to its retention limits, after any trim that is already running. `set` awaits this trim, so that
+   * a change of the history settings resolves only once the disk space has been freed.
    */
   readonly #trim = (round: TaskRound): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {
@@ -262,8 +265,8 @@ export class StoredHistory implements StoreHistory {
   async #read(after: HistoryPosition | undefined, pageBytes: number): Promise<SourcePage> {
     const { store, isReadOnly } = this.#host
     const firstTime = after && after.time + Number(comparePositions(after, endOfTime(after.time)) === 0)
-    // The caller may be inside a synchronous atomic batch, whose uncommitted writes must not be read. Always await,
-    // even when there is no scan to prepare, so that the batch ends first.
+    // Await here even if there is no scan to prepare. The caller may be inside a synchronous atomic batch, whose
+    // uncommitted writes must not be read, and the await lets that batch end first.
     await (firstTime === undefined || this.#recent.from(firstTime) ? null : prepareScan(store))
     this.#hooks.admit(true)
     const catalog = this.#env.catalog!
@@ -282,15 +285,16 @@ export class StoredHistory implements StoreHistory {
     const lastCommit = this.#lastCommit
     await Promise.all([this.#hooks.whenDurable(), isReadOnly ? undefined : store.durable()])
     this.#hooks.recordRead(lastCommit, latest)
-    // This call only asked where the history ends. The caller may next wait until `HistoryFeed` has read up to that
-    // point, so wake the feed's polling loop now.
+    // Without `after`, the caller only wants to know where the history ends. It may next wait for `HistoryFeed` to read
+    // up to that position, so wake the feed's polling loop now.
     if (after === undefined) this.wakeReaders()
     return { changes: list.changes, end: end ?? closed, latest, isNewest: end === undefined }
   }
 
   /**
-   * Fetches the history records of the commits at `times` by point lookup, and adds them to `list`. Stops at the
-   * position `closed`. Returns the position reached if `list` filled up first, and otherwise `undefined`.
+   * Adds the history records of the commits with the timestamps `times` to `list`, using point lookups. Commits after
+   * the position `closed` are left out. If `list` fills up early, returns the position reached, and otherwise
+   * `undefined`.
    */
   #fetch(
     times: Iterable<number>,
@@ -323,7 +327,8 @@ export class StoredHistory implements StoreHistory {
       list.add(keyBytes, keyStart, bytes, valueStart, valueEnd)
       if (!isFull()) continue
       const end = endOfHistoryKey(keyBytes, keyStart)
-      // A standalone store has only one commit per timestamp, so the end of a commit is also the end of its timestamp.
+      // If the result ends after a complete commit, report that its entire timestamp has been read. That is safe
+      // because a standalone store has only one commit per timestamp.
       return isBetweenCommits(end) ? endOfTime(end.time) : end
     }
     return undefined

@@ -18,7 +18,10 @@ export const censusLimits: CensusLimits = { tablesMax: 64, sampledBytes: 2 << 20
 
 export interface PlannedTable<Table> {
   readonly table: Table
-  /** Scale factor for the table's key count, which makes up for the tables that are not sampled. */
+  /**
+   * Factor by which this table's key count is multiplied, so that the sampled tables also represent those that are not
+   * sampled.
+   */
   readonly weight: number
   readonly sampledBytes: number
   /** Whether the table may be read in full if its sampled blocks contain too few of the keys being counted. */
@@ -28,8 +31,9 @@ export interface PlannedTable<Table> {
 const putsOf = ({ entries, tombstones }: TableMeta): number => entries - tombstones
 
 /**
- * Chooses the tables to sample for a key count estimate. It uses priority sampling, which favours tables with many
- * records. A table's priority does not depend on other tables, so each compaction changes the choice only slightly.
+ * Chooses the tables to sample for a key count estimate. Each table gets a pseudo-random priority weighted by its
+ * record count, and the highest priorities win (priority sampling). A table's priority does not depend on other tables,
+ * so each compaction changes the choice only slightly.
  */
 export function planCensus<Table extends { readonly meta: TableMeta }>(
   tables: Iterable<Table>,

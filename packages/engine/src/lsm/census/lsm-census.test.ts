@@ -12,7 +12,10 @@ const value = Buffer.from('value')
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 const keyOf = (prefix: string, i: number): Buffer => Buffer.from(prefix + i, 'latin1')
 
-/** Opens a test store. With lower `limits`, the key count estimate samples a small store as it would a large one. */
+/**
+ * Opens a test store. Lower `limits` force the key count estimate to sample this small store as sparsely as it would a
+ * large one.
+ */
 async function start(limits: Partial<CensusLimits> = {}, tableBytes = 1 << 20) {
   const usual = { ...censusLimits }
   Object.assign(censusLimits, limits)

@@ -51,7 +51,8 @@ export class LsmCensus {
   readonly #samplers = new WeakMap<Memtable, MemtableSampler>()
   readonly #plans = new WeakMap<Version, PlannedTable<LiveTable>[]>()
   /**
-   * The cached key samples, finished or in progress, of the tables chosen for sampling, keyed by each table's reader.
+   * Caches the finished or unfinished key sample of each table that is chosen for sampling. The map's keys are the
+   * table readers.
    */
   #samplings = new WeakMap<object, TableSampling>()
 
@@ -125,8 +126,9 @@ export class LsmCensus {
   }
 
   /**
-   * Estimates the fraction of the sampled keys that are still live, and returns it in the result's `keys` field. Writes
-   * after `sequence` are ignored, or a frequently written key would always count as overwritten.
+   * Estimates the fraction of the sampled keys that are still live. The result's `keys` field holds that fraction, not
+   * a count. Writes after `sequence` are ignored, because otherwise a frequently written key would always count as
+   * overwritten.
    */
   *#liveFraction(sample: KeySample, lookups: number, sequence: number): Steps<KeyCount> {
     const { count, longestLived } = sample
@@ -144,8 +146,8 @@ export class LsmCensus {
       yield new Pause(undefined, 4)
     }
     if (live.keys > 0) return { keys: live.keys / checked, expirySum: live.expirySum / checked }
-    // None of the checked keys is live, but unsampled keys may be: after many deletions in a memtable, the sample may
-    // miss all remaining keys. So also check the key that expires last.
+    // None of the checked keys is live, but keys outside the sample may be. After many deletions in a memtable, for
+    // example, the sample may contain none of the remaining keys. So also look up the key with the latest expiry time.
     const fraction = checked === 0 ? 1 : Math.min(1, 1 / count)
     if (longestLived === undefined ? checked === 0 : isLive(longestLived))
       addKeys(live, fraction, longestLived?.expiresAt ?? this.#clock.now())
@@ -156,8 +158,8 @@ export class LsmCensus {
 function* finish(sampling: TableSampling): Steps<TableSamples> {
   while (sampling.result === undefined) {
     const step = sampling.steps.next()
-    // If sampling has thrown on a corrupt table, the generator ends without a value. Use an empty result then, so that
-    // later key count estimates leave that table out.
+    // A generator that has earlier thrown on a corrupt table now ends without a value. Store an empty sample in that
+    // case, so that later key count estimates leave the table out.
     if (step.done) sampling.result = step.value ?? { samples: new Map() }
     else yield step.value
   }

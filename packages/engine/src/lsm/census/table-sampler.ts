@@ -12,17 +12,17 @@ import type { PlannedTable } from './census-plan.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 
 /**
- * If less than this fraction of a table's sampled records are keys that the key count estimate is looking for, the
- * sample is too sparse, and the table may be read in full.
+ * A table's sample is too sparse if the keys being counted make up less than this fraction of the sampled records. The
+ * table may then be read in full instead.
  */
 const rareDensity = 1 / 16
 
 export interface TableSamples {
   readonly samples: KeySamples
   /**
-   * The table's earliest expiry time. Set only if the table's properties prove that some key expires, but sampling
-   * found no expiring key. `samples` then holds keys without an expiry, and the expiring key is assumed to be as likely
-   * to be live as they are.
+   * Set if the table's properties show that some key expires, but sampling found no such key. The value is the table's
+   * earliest expiry time. `samples` then holds non-expiring keys as stand-ins: the unseen key is assumed to be as
+   * likely to be live as they are.
    */
   readonly unseenExpiry?: number
 }
@@ -44,8 +44,8 @@ export function* sampleTable(
   if (count === blocks || sampled.density >= rareDensity) return sampled
   if (mayReadInFull) return yield* sampleBlocks(table, blocks, scope)
   if (scope === 'all' || sampled.hasSeenExpiry || hasTransactionRecords(reader)) return sampled
-  // The table's properties prove that some key has an expiry, but sampling missed it. Assume that this key is as likely
-  // to be live as the table's other keys.
+  // The table's properties show that some key has an expiry, but sampling found no such key. Sample the table's other
+  // keys as stand-ins, and scale their counts down to one key in total.
   const { samples, density } = yield* sampleBlocks(table, count, 'all')
   for (const sample of samples.values()) sample.count /= density * meta.entries
   return { samples, unseenExpiry: meta.soonestExpiry }

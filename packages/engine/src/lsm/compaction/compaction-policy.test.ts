@@ -34,8 +34,8 @@ describe('a large store', () => {
   const numbersOf = (...tables: PolicyTable[]) => tables.map(({ number }) => number)
   const young = Array.from({ length: 4 }, () => table(0, 99))
   /**
-   * A last level of ten tables with ten keys each. Two tables together have the size of one independently compacted key
-   * range (slice).
+   * A last level of ten tables with ten keys each. With these sizes, each slice (independently compacted key range)
+   * consists of two tables.
    */
   const last = Array.from({ length: 10 }, (_, i) => table(10 * i, 10 * i + 9, 25))
   const splitKeysAt = (...keys: number[]) => keys.map((key) => Uint8Array.of(key))
@@ -242,7 +242,8 @@ describe('a choice', () => {
     const young = Array.from({ length: 4 }, () => table(0, 9))
     const between = table(0, 9, 5)
     const choice = choose({ 0: young, 2: [between], 6: [table(0, 9, 90)] })
-    // Either the level 2 table moves down first, or it is compacted together with level 0.
+    // Level 0 must not bypass the level 2 table `between`. That table either moves down first, or is compacted together
+    // with level 0.
     expect(choice!.outputLevel).toBeLessThanOrEqual(3)
     expect(choice!.inputs).toContain(between.number)
   })
@@ -333,7 +334,8 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
         const deepest = inputLevels.findLastIndex((tables) => tables.length > 0)
         expect(choice.outputLevel).toBeGreaterThanOrEqual(deepest)
         const all = inputLevels.flat()
-        // A table that stays between an input and the output level is older than the input, so it must not overlap it.
+        // No input may move down past, or next to, an overlapping table that is not part of the compaction, because
+        // that table holds older records.
         for (const [level, tables] of inputLevels.entries()) {
           for (const input of tables) {
             for (let below = Math.max(level, 1); below <= choice.outputLevel; below++)

@@ -115,8 +115,8 @@ export function chooseCompaction(
 }
 
 /**
- * Chooses a merge of small tables below level 0. It is normal for each sorted run to have one small table in each
- * independently compacted key range (slice), so only more small tables than that trigger a merge of the runs.
+ * Chooses a merge of small tables below level 0. Each sorted run normally has one small table per slice (independently
+ * compacted key range). The runs are therefore merged only if they hold more small tables than that.
  */
 export function chooseSmallBelowLevel0(
   levels: Levels,
@@ -130,8 +130,9 @@ export function chooseSmallBelowLevel0(
 }
 
 /**
- * Chooses a compaction that reduces the compaction debt. Emptying level 1, which receives the next sorted run, comes
- * first. Then comes level 0 or the sorted runs above the last level, whichever is further above its limit.
+ * Chooses a compaction that reduces the compaction debt (the backlog of bytes to compact). Level 1 is emptied first,
+ * because the next compaction of level 0 writes its output there. After that, the choice is between level 0 and the
+ * levels above the last level, whichever exceeds its limit by more.
  */
 function chooseForDebt(
   levels: Levels,
@@ -150,13 +151,14 @@ function chooseForDebt(
   const runs = () => (runsScore > 1 ? chooseFullestSlice(slices, quarantined, share) : undefined)
   if (options.isTableByTable) return level0()
   return (
-    // If level 0 has twice the number of tables that triggers a compaction, compact it first, because writers are about
-    // to be throttled. It must not wait for `chooseTableSplit`, which may have many tables to split in a store from an
-    // earlier release.
+    // Compact level 0 first if it has twice as many tables as trigger a compaction, because writers are about to be
+    // throttled. Waiting for `chooseTableSplit` could take too long: a store written by an earlier release may have
+    // many tables to split.
     (level0Score >= 2 && levels[1]!.length === 0 ? level0() : undefined) ??
     chooseTableSplit(slices, quarantined, sliceBytes) ??
-    // Use twice the store-wide size ratio of sorted runs to last level. Key ranges (slices) are merged into the last
-    // level in rotation, so a slice reaches about twice the average ratio just before its turn.
+    // `share` limits the store-wide size ratio of the sorted runs to the last level. One key range (slice) may reach
+    // twice that ratio: slices are merged into the last level in rotation, so the slice that is next has about twice
+    // the average.
     chooseRunMerge(slices, quarantined, 2 * share) ??
     (level0Score >= runsScore ? (level0() ?? runs()) : (runs() ?? level0()))
   )
@@ -197,7 +199,10 @@ function chooseLevel0(
  */
 function chooseQuarantinedMove(levels: Levels, quarantined: ReadonlySet<number>): CompactionChoice | undefined {
   const stuck = new Set<PolicyTable>()
-  /** Returns a compaction that moves one of `tables` out of `level`, or that clears the way for such a move. */
+  /**
+   * Returns a compaction that moves one of `tables` to the next level. If overlapping tables in that level block the
+   * move of a corrupt table, the compaction moves one of those tables down instead.
+   */
   const pushDown = (tables: readonly PolicyTable[], level: number): CompactionChoice | undefined => {
     if (level === levels.length - 1) return undefined
     for (const table of tables.filter((each) => !stuck.has(each))) {
@@ -243,8 +248,8 @@ function chooseInQuarantinedSlices(
 }
 
 /**
- * Chooses one table to merge into the next level. If the sorted runs above the last level exceed their size limit, the
- * table comes from the deepest run, and otherwise from level 1.
+ * Chooses one table to merge into the next level. Normally the table comes from level 1. If the levels between level 0
+ * and the last level together exceed their size limit, the deepest of those levels is tried first.
  */
 function chooseOneTable(
   levels: Levels,
@@ -262,12 +267,13 @@ function chooseOneTable(
 }
 
 /**
- * Chooses a table that has range tombstones or is more than half tombstones, even if no other compaction is due,
- * because the records that it deletes still take up space in deeper levels.
+ * Chooses a table that has range tombstones, or in which more than half the records are tombstones. Such a table is
+ * compacted even if no other compaction is due, because the records that it deletes still take up space in deeper
+ * levels.
  *
- * A last-level table is chosen only once all its tombstones can be dropped, or it would be rewritten endlessly. Unless
- * the disk is full, a table is skipped if it has few tombstones compared with the records that the compaction would
- * rewrite in the next level.
+ * A last-level table is chosen only once all its tombstones can be dropped, because otherwise it would be rewritten
+ * endlessly. A table is also skipped if its tombstones are few compared with the records to rewrite in the next level,
+ * unless the disk is full.
  */
 function chooseTombstoneDense(
   levels: Levels,
@@ -291,11 +297,11 @@ function chooseTombstoneDense(
 }
 
 /**
- * Chooses a table in which at least half the records have expired, to be rewritten without them. With that threshold,
- * the compaction writes less than it drops.
+ * Chooses a table in which at least half the records have expired, to be rewritten without them. That threshold ensures
+ * that the compaction writes less than it drops.
  *
- * If deeper levels hold older records for the table's keys, the expired records are still needed to hide them. Such a
- * table is left until its key range is merged into the last level.
+ * A table that overlaps tables in deeper levels is not chosen, because its expired records must keep hiding older
+ * versions there. Those records are dropped later, when their key range is merged into the last level.
  */
 function chooseHalfExpired(
   levels: Levels,

@@ -31,7 +31,8 @@ test('a large table knows it to some per cent, whatever the pattern of its recor
   expect(ascending.latestExpiry).toBe(count)
   expect(ascending.halfExpiry! / count).toBeCloseTo(0.5, 1)
   expect(each((i) => count - i).halfExpiry! / count).toBeCloseTo(0.5, 1)
-  // In the first case, every other record expires late. In the second, two in five expire early.
+  // Periodic patterns must not bias the sample. In the first check, every second record expires late. In the second
+  // check, only two records in five expire early, which is less than half.
   expect(each((i) => (i % 2 === 0 ? 1e9 + i : 1 + i)).halfExpiry).toBeGreaterThan(count * 0.9)
   expect(each((i) => (i % 5 < 2 ? 1 : 1e9)).halfExpiry).toBe(1e9)
   expect(each((i) => (i % 5 < 3 ? 1 : 0))).toEqual({ halfExpiry: 1 })

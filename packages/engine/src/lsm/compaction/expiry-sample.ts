@@ -14,7 +14,10 @@ export class ExpirySample {
   #count = 0
   #latest = 0
 
-  /** `hash` is `hashKey` of the key. */
+  /**
+   * Adds a record's expiry time, where 0 means never. `hash` is `hashKey` of the record's key, and decides whether the
+   * record is sampled.
+   */
   add(expiresAt: number, hash: number): void {
     if (expiresAt === 0) return
     this.#count++
@@ -22,7 +25,8 @@ export class ExpirySample {
     if ((hash & this.#hashMask) !== 0) return
     this.#times.push(expiresAt)
     if (this.#times.length < sampleMax) return
-    // Halve the sample. Keeping every second sorted time preserves the distribution.
+    // The sample is full, so halve both its size and the sampling rate. Sorting the expiry times and keeping every
+    // second one preserves their distribution.
     this.#times = this.#sorted().filter((_, i) => i % 2 === 1)
     this.#hashMask = this.#hashMask * 2 + 1
   }

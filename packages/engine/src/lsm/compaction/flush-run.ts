@@ -29,8 +29,8 @@ export interface Flush {
 /** The steps of a flush that can run in the WebAssembly kernel. */
 export interface FlushSteps {
   /**
-   * Quickly verifies the checksums of all frames (writes or batches) in the log segment. If this returns false or is
-   * absent, only the frames with records to flush are verified, one by one.
+   * Quickly verifies the checksums of all frames (writes or batches) in the log segment. If this method is absent or
+   * returns false, the flush instead verifies frames one by one, and only those that contain records to flush.
    */
   areFramesValid?(segment: SegmentBytes, salt: number, end: number): boolean
   write(flush: Flush, output: TableOutput): void
@@ -104,8 +104,9 @@ function readableOffsets(segment: SegmentBytes, { cells }: FlushJob, salt: numbe
 }
 
 /**
- * Adds the older versions of each record in `offsets`. The links to older versions are not verified yet, so each must
- * point backwards to rule out a cycle.
+ * Adds to `offsets` the older versions of the records that it already contains. Each record links to its previous
+ * version, but those links have not been checksummed yet. To rule out a cycle, a link that does not point to a lower
+ * offset counts as corruption.
  */
 function addOlderVersions({ view }: SegmentBytes, file: string, offsets: OffsetSet): void {
   for (let newer of offsets.ascending())

@@ -9,14 +9,14 @@ export interface GrowthOptions {
 }
 
 /**
- * Returns the default `memtableBytesMax` for the available memory. Up to three memtables are in memory while writers
- * run at full speed.
+ * Returns the default `memtableBytesMax` for the available memory. The value allows for the fact that up to three
+ * memtables are in memory at once while writers run at full speed.
  */
 export const memtableBytesMaxFor = (memoryBytes: number): number => Math.min(256 << 20, Math.floor(memoryBytes / 32))
 
 /**
- * Returns the compaction policy for a memtable size. With a small memtable, the store starts keeping sorted runs above
- * its last level earlier: as soon as that level is larger than a full level 0.
+ * Returns the compaction policy for a memtable size. A small memtable lowers `baseBytes` to the size of a full level 0.
+ * That option is the last-level size above which the store keeps sorted runs between level 0 and the last level.
  */
 export const policyFor = (memtableBytes: number): PolicyOptions => ({
   ...defaultPolicy,

@@ -31,7 +31,8 @@ export class ManualCompaction {
   readonly #sequence: number
 
   /**
-   * Tables whose records are all newer than `sequence` are not rewritten, so new writes cannot prolong the compaction.
+   * `ranges` are the key ranges to compact. Tables whose records are all newer than `sequence` are not rewritten, so
+   * that new writes cannot prolong the compaction.
    */
   constructor(ranges: readonly KeyInterval[], sequence: number) {
     this.#remaining = ranges.map(spanOfRange)

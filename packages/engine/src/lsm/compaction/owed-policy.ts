@@ -14,14 +14,15 @@ import {
 import { chooseIntraLevel0, smallLevel0Tables } from './small-table-policy.js'
 
 /**
- * `open` waits for the replayed memtables to be flushed if there are at least this many. Even a writer at full speed
- * has at most three memtables.
+ * `open` waits for the memtables replayed from the log to be flushed if there are at least this many. That number
+ * indicates a backlog, since even a writer at full speed has at most three memtables.
  */
 const owedMemtables = 4
 
 /**
- * Whether `open` must wait for the `replayed` memtables to be flushed. `wasIdle` means that the previous process wrote
- * nothing and still exited without flushing them.
+ * Whether `open` must wait until the memtables replayed from the log are flushed. `replayed` is their number. `wasIdle`
+ * means that the previous process wrote nothing, yet exited without flushing them. In that case even one memtable is
+ * enough.
  */
 export const owesFlushes = (replayed: number, wasIdle: boolean): boolean => replayed >= (wasIdle ? 1 : owedMemtables)
 
@@ -31,7 +32,8 @@ export const owesFlushes = (replayed: number, wasIdle: boolean): boolean => repl
 export const owedBytesMax: number = 256 << 20
 
 /**
- * Whether a table is smaller than half a memtable. A writer at full speed produces tables of about a memtable's size.
+ * Whether a table is smaller than half a memtable (`baseBytes` is normally four memtables). A writer at full speed
+ * produces tables of about a full memtable's size.
  */
 const isSmall = ({ fileBytes }: PolicyTable, { baseBytes }: PolicyOptions): boolean => fileBytes < baseBytes / 8
 
@@ -39,8 +41,8 @@ const countSmall = (level0: readonly PolicyTable[], options: PolicyOptions): num
   level0.filter((table) => isSmall(table, options)).length
 
 /**
- * Whether level 0 has accumulated enough small tables that even a server waits for their compaction when it opens the
- * store. That happens when several processes in a row exit before compacting level 0.
+ * Whether level 0 has so many small tables that `open` must wait for their compaction, even in a server, which normally
+ * does not wait. Such tables accumulate when several processes in a row exit before compacting level 0.
  */
 export const hasManySmallTables = (levels: Levels, options: PolicyOptions): boolean =>
   countSmall(levels[0]!, options) >= smallLevel0Tables(options) + options.level0Tables
@@ -55,11 +57,11 @@ function isFarBehind(levels: Levels, options: PolicyOptions): boolean {
 }
 
 /**
- * Chooses an intra-level-0 merge of small tables, for when level 0 cannot be compacted into a deeper level because
- * level 1 is still occupied or a compaction has hit a full disk.
+ * Chooses a merge of small tables within level 0, if level 0 cannot be compacted into a deeper level. That is the case
+ * while level 1 is not yet empty, or after a compaction has hit a full disk.
  *
- * Returns `undefined` while disk space is short, which the caller signals by setting `level0Tables` to 1. Only
- * compactions into deeper levels free space.
+ * Returns `undefined` while disk space is short, because only compactions into deeper levels free space. The caller
+ * signals that condition by setting `level0Tables` to 1.
  */
 function chooseInBlockedLevel0(levels: Levels, options: PolicyOptions): CompactionChoice | undefined {
   if (options.level0Tables === 1 || (levels[1]!.length === 0 && !options.isTableByTable)) return undefined

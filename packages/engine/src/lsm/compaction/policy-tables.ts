@@ -34,8 +34,8 @@ export interface PolicyOptions {
    */
   level0InputsMax?: number
   /**
-   * Maximum free disk space that one compaction job may use. It limits how much of level 0 goes into a new sorted run.
-   * A larger merge into the last level is instead split into subcompactions.
+   * Maximum temporary disk space that one compaction job may use. When level 0 is compacted into a new sorted run, this
+   * limits the input size. A merge into the last level that needs more space is split into subcompactions instead.
    */
   jobBytesMax?: number
   /**

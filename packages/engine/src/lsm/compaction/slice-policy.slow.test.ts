@@ -6,8 +6,8 @@ import { SeededRandom } from '../../testing/seeded-random.js'
 
 const keys = 20_000
 const keyOf = (number: number) => Buffer.from(String(number).padStart(6, '0'))
-// Disable compression: the records buffered for choosing a dictionary exceed the size of these tables, and would make
-// their sizes uneven.
+// Disable compression, which would make the table sizes uneven. To choose a compression dictionary, the table builder
+// buffers more records than fit into one of these tiny tables.
 const tables = { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'none' } as const
 const options = { tables, tableBytes: 8 << 10, policy: { level0Tables: 4, baseBytes: 64 << 10, growth: 4 } }
 

@@ -1,9 +1,9 @@
 /*
- * Compaction policy for large stores, which keep several sorted runs above the last level, one per level ("lazy
- * leveling": Dayan and Idreos, 2018).
+ * Compaction policy for large stores. In such a store, each level between level 0 and the last level holds one sorted
+ * run ("lazy leveling": Dayan and Idreos, 2018).
  *
- * All new runs are split at the same keys, which divides the store into key ranges, called slices, that are compacted
- * one at a time. That keeps jobs short, and only one slice needs temporary disk space. See
+ * All new runs are split into tables at the same keys. This divides the store into key ranges, called slices, which are
+ * compacted one at a time. That keeps jobs short, and only one slice needs temporary disk space. See
  * docs/engine/lsm.md#large-stores.
  */
 import { compareBytes } from '../../bytes/bytes.js'
@@ -44,8 +44,9 @@ export function slicesOf(levels: Levels): Slice[] {
 const lastBytesOf = ({ levels }: Slice): number => bytesOf(levels.at(-1)!)
 
 /**
- * Returns, for one key range (slice), the size of its sorted runs divided by the size of its last level. The higher
- * this ratio, the lower the write amplification of merging the runs into the last level.
+ * Returns the size of a slice's upper levels divided by the size of its last level. A slice is an independently
+ * compacted key range. The higher this ratio, the lower the write amplification of merging the upper levels into the
+ * last.
  */
 const runShareOf = (slice: Slice): number => runBytesOf(slice.levels) / lastBytesOf(slice)
 
@@ -137,10 +138,11 @@ function deepestCompactableLevel({ levels }: Slice, quarantined: ReadonlySet<num
 }
 
 /**
- * Chooses a merge that empties level 1 in one slice (an independently compacted key range), to make room for the next
- * sorted run. It merges the slice's two newest runs, plus each older run that is no larger than the newer ones
- * together. If the runs total at least `share` times the size of the slice's last level, all levels of the slice are
- * merged instead.
+ * Chooses a merge that empties level 1 in one slice (an independently compacted key range), so that level 0 can be
+ * compacted into level 1 again.
+ *
+ * It merges levels 1 and 2, and adds each following level as long as that level is no larger than the inputs so far. If
+ * the slice's upper levels total at least `share` times the size of its last level, all its levels are merged instead.
  */
 export function chooseRunMerge(
   slices: readonly Slice[],

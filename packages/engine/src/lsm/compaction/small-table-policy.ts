@@ -1,6 +1,7 @@
 /*
- * Merges small tables with each other, so that a few KiB do not cause a rewrite of the last level. Short-lived processes and
- * small ingests leave such tables. docs/engine/lsm.md#small-tables
+ * Compaction policy for small tables, which short-lived processes and small ingests leave behind. Such tables are
+ * merged with each other, so that a few KiB do not cause a rewrite of the last level. See
+ * docs/engine/lsm.md#small-tables.
  */
 import { tieredCount } from '../../log/tiered-policy.js'
 import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'
@@ -20,7 +21,10 @@ const mergeOf = (tables: readonly PolicyTable[], outputLevel: number, isBottommo
   isTrivialMove: false,
 })
 
-/** Returns the leading tables to merge, size-tiered, so that at most `tablesMax` tables remain. */
+/**
+ * Returns the first few of `tables`, chosen by the size-tiered policy. Merging them into one leaves at most `tablesMax`
+ * tables.
+ */
 function tiered(tables: readonly PolicyTable[], tablesMax: number): readonly PolicyTable[] {
   const sizes = tables.map(({ fileBytes }) => fileBytes)
   return tables.slice(0, tieredCount(sizes, tablesMax))
@@ -49,9 +53,9 @@ export function isLevel0TooSmall(levels: Levels, bytesBelow: number, options: Po
 /**
  * Chooses an intra-level-0 compaction, as in RocksDB, which merges the newest tables into one.
  *
- * It chooses none while an unflushed memtable is older than an input table, as can happen after an ingest. Level 0 is
- * ordered by each table's largest sequence, so that memtable's table would count as older than the merged table,
- * although it is newer than some of the merged records.
+ * Nothing is chosen while an unflushed memtable is older than an input table, as can happen after an ingest. Level 0 is
+ * ordered by each table's largest sequence. Once flushed, that memtable would therefore be ordered as older than the
+ * merged table, although it is newer than some of the merged records.
  */
 export function chooseIntraLevel0(
   level0: readonly PolicyTable[],

@@ -3,7 +3,8 @@ import type { TableMeta } from '../../manifest/manifest-state.js'
 import { spanOf } from './table-span.js'
 
 /**
- * One key range of a compaction, with the tables that it reads and the tables that are obsolete once it has finished.
+ * The part of a compaction that covers one key range. `inputs` are the tables that it reads, and `obsolete` the tables
+ * that can be dropped once it has finished.
  */
 export interface Subcompaction {
   inputs: TableMeta[]

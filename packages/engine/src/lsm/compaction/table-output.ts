@@ -37,7 +37,7 @@ export interface TableWriter extends Pick<TableBuilder, 'dictionary' | 'olderVer
 interface TableOutputOptions {
   /** Compression dictionaries that the output tables may reuse. See the constructor of `TableBuilder`. */
   dictionaries?: readonly Uint8Array[]
-  /** Whether to return each table's in-memory block index. See `WrittenTable.index`. */
+  /** Whether each finished table's result includes its in-memory block index. See `WrittenTable.index`. */
   buildsIndexes?: boolean | undefined
   /** Keys at which the output is split into separate tables. See `CompactJob.splitKeys`. */
   splitKeys?: readonly Uint8Array[] | undefined
@@ -168,14 +168,16 @@ export class TableOutput {
     const { lower, sequences } = this.#rangeTombstones.fragments[0]!
     const { file, number } = this.#open(lower)
     const builder = new TableBuilder(file, this.#options, number)
-    // A table needs at least one record: add a tombstone for a key that the range deletes anyway.
+    // A table must contain at least one point record. Add a point tombstone for the range tombstone's first key, which
+    // is deleted anyway.
     builder.add(tombstone(lower, sequences[0]!), hashKey(lower, 0, lower.length))
     this.endTable(builder)
   }
 
   /**
-   * Returns the key before which the next output table must end, given that table's first key. Returns `undefined` for
-   * the last of the output files reserved for the job, because that file must take all remaining records.
+   * Returns the first split key above `key`. An output table that starts at `key` must end before that split key.
+   * Returns `undefined` if only one of the job's reserved output files is left, because that file must take all
+   * remaining records.
    */
   #nextSplitKey(key: Uint8Array): Uint8Array | undefined {
     return this.#started + 1 < this.#files.length

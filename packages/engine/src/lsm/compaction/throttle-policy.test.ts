@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { delayPerMiB } from './throttle-policy.js'
 
 /**
- * Simulates an hour of writes at up to 500 MiB/s with 4 MiB memtables, and returns the peak number of level 0 tables.
+ * Simulates an hour of throttled writes, at up to 500 MiB/s into 4 MiB memtables, while compactions drain level 0 at
+ * the given rate. Returns the peak number of level 0 tables.
  */
 function peakTables(compactedMibPerSecond: number): number {
   let [level0Mib, peak] = [0, 0]

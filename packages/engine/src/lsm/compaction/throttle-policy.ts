@@ -21,8 +21,9 @@ export function delayPerMiB({ memtables, level0Tables, isCompacting }: WriteDebt
   // can fill faster than a slow disk flushes them.
   const flushDelay = memtables <= 1 ? 0 : Math.min(delayMsMax, 3 ** (memtables - 1))
   const compactionDelay = level0Tables <= 8 ? 0 : Math.min(50, (level0Tables - 8) * 2)
-  // Delay writers further if level 0 keeps growing. When other programs keep the CPU busy, the low-priority compaction
-  // thread gets a tenth of a core, and may not sustain even the 20 MiB/s that `compactionDelay` allows.
+  // Delay writers further if level 0 keeps growing despite `compactionDelay`, which still allows 20 MiB/s. Compaction
+  // may be slower than that when other programs keep the CPU busy, because its low-priority thread then gets only a
+  // tenth of a core.
   const starvationDelay =
     isCompacting && level0Tables > 32 ? Math.min(delayMsMax, 50 * 2 ** ((level0Tables - 32) / 4)) : 0
   return Math.max(flushDelay, compactionDelay, starvationDelay)

@@ -6,9 +6,9 @@ import type { RangeFragment } from '../range/range-tombstones.js'
 import type { GarbageSample } from './garbage-policy.js'
 
 /**
- * Estimates each table's garbage from metadata alone, assuming that no snapshot is open and that each tombstone deletes
- * one older record of average size. A compaction into the last level removes everything counted here, so an
- * overestimate causes at most one unnecessary compaction.
+ * Estimates each table's garbage from metadata alone. It assumes that no snapshot is open, and that each tombstone
+ * deletes one older record of average size. An overestimate causes at most one unnecessary compaction, because after a
+ * compaction into the last level nothing is left that this function would count.
  */
 export function estimateGarbage(
   levels: Levels,

@@ -7,7 +7,7 @@ import type { KeyInterval } from '../../scan-range.js'
 import { owedBytesMax } from '../compaction/owed-policy.js'
 import type { SampledRecord } from '../lsm-jobs.js'
 
-/** One key that represents an estimated number of garbage bytes around it. */
+/** A sampled key, with the estimated number of garbage bytes near that key. */
 export type GarbageSample = Pick<SampledRecord, 'key' | 'bytes'>
 
 /** A key range that can be compacted independently of the rest of the store. */
@@ -23,8 +23,8 @@ const garbageShareMin = 1 / 3
 
 /**
  * Each deleted or expired key that a scan skips counts as this many bytes of garbage. A range is compacted once a third
- * of it is garbage, so one skip accounts for compacting three times this many bytes. The value is chosen so that both
- * take about the same CPU time.
+ * of it is garbage, so each skipped key justifies compacting 24 bytes. The value is chosen so that compacting those
+ * bytes takes about as much CPU time as skipping the key.
  */
 export const bytesPerSkippedKey = 8
 
@@ -32,16 +32,16 @@ export const garbageBytesOf = (samples: readonly GarbageSample[]): number =>
   samples.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /**
- * Returns the number of records to sample in a table. Each slice (independently compacted key range) gets at least 64
- * samples, so the standard error of its garbage fraction is at most 0.06.
+ * Returns how many of a table's records to sample when estimating garbage. The counts give each slice (independently
+ * compacted key range) at least 64 samples, so its estimated garbage fraction has a standard error of at most 0.06.
  */
 export function sampleCountFor(tableBytes: number, storeBytes: number): number {
   return Math.min(Math.max(Math.ceil((8192 * tableBytes) / storeBytes), 4), 64)
 }
 
 /**
- * Returns how often to check whether the sampled records have become garbage. The interval is chosen so that a store
- * averages fewer than 500 such lookups per second.
+ * Returns the interval in seconds between checks of whether the sampled records have become garbage. Each check looks
+ * up every sample, so the interval grows with their number, keeping the average below 500 lookups per second.
  */
 export const secondsBetweenChecks = (samples: number): number => 5 + Math.floor(samples / 500)
 
@@ -62,8 +62,8 @@ export function chooseGarbageRanges(
 }
 
 /**
- * Returns the first ranges of `due`, up to the one with which their total size reaches `owedBytesMax`. These ranges are
- * compacted before `open` returns.
+ * Returns the ranges whose garbage is compacted before `open` returns. It takes ranges from the start of `due` until
+ * their total size reaches `owedBytesMax`.
  */
 export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
   let count = 0

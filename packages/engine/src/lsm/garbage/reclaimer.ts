@@ -62,7 +62,8 @@ export class Reclaimer {
 
   /**
    * Compacts overdue garbage while the store opens, because a short-lived process would exit before the first periodic
-   * garbage check. Does nothing if such a check (`tick`) is already running.
+   * garbage check. Does nothing if such a check (`tick`) is already running. `hasCompacted` says whether opening the
+   * store has already run a compaction.
    */
   async finishOwed(hasCompacted: boolean): Promise<void> {
     if (this.running !== undefined) return
@@ -74,9 +75,11 @@ export class Reclaimer {
   }
 
   /**
-   * Finds and compacts garbage while the store opens. It first estimates garbage from table metadata, which needs no
-   * reads but misses a few large values among many small ones. If there are few tables, and that estimate finds garbage
-   * or opening has already run a compaction (`hasCompacted`), it also samples the tables.
+   * Finds and compacts garbage while the store opens. It first estimates the garbage from table metadata. That needs no
+   * reads, but overlooks a few large deleted values among many small ones.
+   *
+   * In a store with few tables, it then also samples the records, provided that the estimate has found garbage or that
+   * opening the store has already run a compaction (`hasCompacted`).
    */
   async #reclaimOwed(hasCompacted: boolean): Promise<void> {
     const { versionSet, clock, garbageBytesMin } = this.#deps
@@ -88,8 +91,8 @@ export class Reclaimer {
     let due = this.#dueRanges(estimateGarbage(metasByLevel, rangeTombstones.fragments, bytesIn, clock()))
     const hasFewTables = metasByLevel.flat().length <= sampledTablesMax
     if (hasFewTables && (due.length > 0 || hasCompacted) && this.#tableGarbage.isCheckDue) {
-      // Sampling also corrects the metadata-based garbage estimate, which is too high if tombstones delete keys that
-      // were never written to a table.
+      // Replace the estimate from table metadata with one from sampled records. The metadata overstates the garbage if
+      // tombstones delete keys that were never written to a table.
       await this.#tableGarbage.check(signal, true)
       due = this.#dueRanges(this.#tableGarbage.samples)
     }

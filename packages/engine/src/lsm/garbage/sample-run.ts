@@ -8,8 +8,9 @@ import { type BlockRef, newBlockRef } from '../table/block-memory.js'
 import { BlockScratch } from '../table/table-blocks.js'
 
 /**
- * Runs a sample job: reads the records at evenly spaced file offsets. A record's chance of being chosen is proportional
- * to its size, so a few large values among many small ones are weighted correctly.
+ * Runs a sample job: reads the table's records that lie at `count` evenly spaced file offsets. A record's chance of
+ * being chosen is thus proportional to its size, so a few large values among many small ones get their correct share of
+ * the samples.
  */
 export function runSample(storage: Storage, { input, count }: SampleJob): SampledRecord[] {
   const reader = openTable(storage, input.path, input.number, new BlockCache(0), input.sequenceShift, false)

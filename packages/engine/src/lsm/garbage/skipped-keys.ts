@@ -36,7 +36,8 @@ export class SkippedKeys {
   }
 
   /**
-   * Returns the sampled keys whose tombstones a compaction can drop, because no open snapshot is older than the sample.
+   * Returns the sampled keys whose tombstones a compaction can drop. A key is left out if a snapshot from before it was
+   * sampled is still open.
    */
   droppable(oldestSnapshot: number): GarbageSample[] {
     return this.#samples.filter(({ sequence }) => sequence <= oldestSnapshot)

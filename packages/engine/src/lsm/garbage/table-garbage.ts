@@ -32,11 +32,11 @@ export interface TableGarbageDeps {
 }
 
 /**
- * Returns how many times smaller a new record must be than the one it overwrites for the write to count as a deletion.
- * Like deletions, such writes add too few bytes to trigger regular compactions.
+ * Returns the factor by which an overwrite must shrink a record to count as a deletion. Such overwrites are treated as
+ * deletions because they, too, add too few bytes to trigger regular compactions.
  *
- * The factor is lower with `softDeletes`, because the application's own tombstones are hardly smaller than small
- * values. With that option on a nearly full disk, any smaller record counts.
+ * With `softDeletes`, the application deletes by writing its own tombstone records. Those are hardly smaller than small
+ * values, so the factor is lower. If the disk is also nearly full, any overwrite with a smaller record counts.
  */
 function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
   if (softDeletes !== true) return 16
@@ -57,9 +57,12 @@ export class TableGarbage {
   readonly #deps: TableGarbageDeps
   readonly #tables = new Map<number, TableSamples>()
   readonly #foundRecord = new RecordView()
-  /** The fingerprint of the store (`#state`) at the start of the last complete garbage check. */
+  /**
+   * The value of `#state` at the start of the last complete garbage check. Comparing the two shows whether the store
+   * has changed since then.
+   */
   #checkedState = ''
-  /** Earliest expiry of a live sample. */
+  /** The earliest time at which a sampled record that is still live will expire. */
   #nextExpiry = Infinity
 
   constructor(deps: TableGarbageDeps) {
@@ -80,8 +83,8 @@ export class TableGarbage {
   }
 
   /**
-   * Whether looking up the sampled records again could find new garbage. Unless `softDeletes` is set, it is never true
-   * in a store without deletions and expired records.
+   * Whether looking up the sampled records again could find new garbage. In a store with no deletions and no expired
+   * records, it is true only if `softDeletes` is set.
    */
   get isCheckDue(): boolean {
     const { log, versionSet, clock } = this.#deps
@@ -104,8 +107,8 @@ export class TableGarbage {
   }
 
   /**
-   * Checks which sampled records have become garbage, one table per event loop turn. `isAwaited` is set while the store
-   * opens, and keeps the sampling from starting a worker thread.
+   * Checks which sampled records have become garbage, one table per event loop turn. Pass `isAwaited` while the store
+   * is opening, so that no worker thread is started for the sampling.
    */
   async check(signal: AbortSignal, isAwaited = false): Promise<void> {
     const { versionSet } = this.#deps
@@ -157,8 +160,8 @@ export class TableGarbage {
   }
 
   /**
-   * Whether the key may have a newer version in some table, according to the Bloom filters. If not, no block has to be
-   * read.
+   * Whether some table may hold a newer version of the sampled key, according to the Bloom filters. If not, the garbage
+   * check needs to read no table block for this key.
    */
   #mayHaveNewer({ meta, reader }: LiveTable, key: Uint8Array): boolean {
     if (meta.olderVersions !== undefined) return true
@@ -168,8 +171,8 @@ export class TableGarbage {
   }
 
   /**
-   * Whether the sampled record is garbage. Must be true only if a compaction into the last level would drop the record,
-   * or an idle store would compact endlessly.
+   * Whether the sampled record is garbage. It may return true only if a compaction into the last level would really
+   * drop the record. Otherwise an idle store would repeat that compaction endlessly.
    */
   #isGarbage(sample: SampledRecord, table: TableMeta, searchesTables: boolean): boolean {
     const { log, versionSet, snapshots, clock } = this.#deps
@@ -178,8 +181,8 @@ export class TableGarbage {
     const hasExpired = ({ expiresAt }: { expiresAt: number }): boolean => expiresAt !== 0 && expiresAt <= now
     if (sample.kind !== kindPut) return sequence <= snapshots.oldest
     if (hasExpired(sample)) return !expiresSoon(table, now)
-    // A record that the oldest snapshot taken after its write cannot see is invisible to all later reads too, so
-    // checking that snapshot is enough.
+    // Check the record against the first snapshot taken after it was written. If the record is already deleted or
+    // overwritten in that snapshot, no later snapshot or read can see it either.
     const sequenceMax = snapshots.distinct.find((snapshot) => snapshot >= sequence) ?? Infinity
     const { version } = versionSet
     if (

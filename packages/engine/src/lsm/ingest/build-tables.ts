@@ -9,8 +9,8 @@ import { RecordBatch } from './record-batch.js'
 const turnBytes = 256 << 10
 const turnRecords = 1024
 /**
- * Maximum number of concurrent build jobs. Compressing and writing a record takes two to four times as long as adding
- * it to a batch.
+ * Maximum number of table-building jobs that an ingest runs concurrently. One job would not keep up, since compressing
+ * and writing a record takes two to four times as long as adding it to a batch.
  */
 const jobsMax = 2
 

@@ -83,7 +83,8 @@ export class RecordBatch {
   }
 
   /**
-   * Copies the staging buffer to shared memory. The unaligned tail also stays staged, so that the next copy is aligned.
+   * Copies the staging buffer to shared memory. The bytes after the last multiple of `sharedAlignment` also remain in
+   * the staging buffer, so that the next copy starts at an aligned offset.
    */
   #flushStage(): void {
     const staged = this.#staged

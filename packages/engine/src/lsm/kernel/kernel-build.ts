@@ -8,8 +8,8 @@ import { largeValueBytesMin } from '../table/table-builder.js'
 import { KernelOutput } from './kernel-output.js'
 
 /**
- * An ingest batch is copied into WebAssembly memory piece by piece. Each piece (window) holds the next record plus this
- * many further bytes.
+ * An ingest batch is copied into WebAssembly memory in pieces. Each piece consists of the next unprocessed record and
+ * up to this many bytes after it.
  */
 const windowBytes = 64 << 10
 /**
@@ -19,7 +19,8 @@ const windowBytes = 64 << 10
 const recordBytesMax = largeValueBytesMin + (128 << 10)
 
 /**
- * Writes an ingest batch as a table, using the WebAssembly kernel. The batch is copied into its memory piece by piece.
+ * Writes an ingest batch as a table, using the WebAssembly kernel. The batch is copied into WebAssembly memory piece by
+ * piece.
  */
 export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, output: TableOutput): void {
   const { code } = kernel
@@ -31,7 +32,9 @@ export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, out
   })
   const window = code.allocate(sharedAlignment + recordBytesMax + windowBytes)
   const view = viewOf(records)
-  /** Offset in the batch of the piece that is currently in WebAssembly memory, at address `window`. */
+  /**
+   * The batch offset from which bytes were last copied into WebAssembly memory. That copy starts at address `window`.
+   */
   let start = 0
   host.inputs.push({
     readBlocks: () => false,

@@ -27,8 +27,8 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
     const host = new KernelOutput(kernel, output, job.tables, rules)
     const records = new SegmentRun(kernel, flush)
     host.inputs.push(records)
-    // The WebAssembly sort reads a few bytes past the end of each key. After the last record, the log segment's end
-    // marker normally supplies those bytes. A truncated segment may lack them, and is then sorted in JavaScript.
+    // The WebAssembly sort reads a few bytes past the end of each key. For the last record, those bytes normally lie in
+    // the log segment's end marker. If the segment is truncated so that they are missing, sort in JavaScript instead.
     if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
       sortRecords(segment, offsets)
     else sortInKernel(kernel, segment, offsets)
@@ -45,14 +45,18 @@ class SegmentRun implements KernelInput {
   readonly #kernel: Kernel
   readonly #flush: Flush
   readonly #window: number
-  /** Index in `offsets` of the first record that is currently in WebAssembly memory. */
+  /**
+   * Index, in the flush's sorted `offsets` array, of the first of the records that are currently copied into
+   * WebAssembly memory.
+   */
   #first = 0
   #prefetched = 0
 
   constructor(kernel: Kernel, flush: Flush) {
     this.#kernel = kernel
     this.#flush = flush
-    // Leave extra space in the copy buffer: its last record starts within `windowBytes`, but may extend beyond that.
+    // Allocate more than `windowBytes` for the copied records, because the last record starts within that limit but may
+    // extend beyond it.
     this.#window = kernel.code.allocate(windowBytes + 2 * largeValueBytesMin)
   }
 
@@ -110,8 +114,8 @@ class SegmentRun implements KernelInput {
   }
 
   /**
-   * Converts the WebAssembly address of a copied record byte to its offset in the log segment. The address must not be
-   * the first byte of a record.
+   * Converts the address `at`, within a record copied into WebAssembly memory, to the corresponding offset in the log
+   * segment. `at` must not be a record's first byte, because that address is treated as the end of the previous record.
    */
   #offsetOf(at: number): number {
     const { view } = this.#kernel

@@ -86,7 +86,8 @@ test.each(seeds(600, 40))('the kernel writes the same bytes as JavaScript: seed 
       tables.push(...expectSameTables(storage, jobs.flush()))
     const job = jobs.compaction(tables)
     if (round === 2 && random.chance(0.5)) job.inputs.at(-1)!.sequenceShift = 2 ** 33
-    // Duplicate an input, because subcompactions can leave the same records in two levels.
+    // Sometimes list an input table twice, to test duplicate records. They occur in practice, because subcompactions
+    // can leave the same records in two levels.
     if (random.chance(0.1)) job.inputs.push(job.inputs[0]!)
     tables = expectSameTables(storage, job)
   }
@@ -111,7 +112,7 @@ describe('damage', () => {
     )
     const files = disk.list('/store')
     const expected = errorOf(() => inJavaScript(storage, job))
-    // The bit may lie in padding, or in a record that was overwritten.
+    // The flipped bit causes no error if it lies in padding, or in a record that has been overwritten.
     if (expected === undefined) return void expectSameTables(storage, job)
     const error = errorOf(() => inKernel(storage, job))
     expect(error).toBeInstanceOf(CorruptionError)

@@ -10,8 +10,9 @@ import { chooseDictionary } from '../table/value-dictionary.js'
 import { checkInKernel } from './table-run.js'
 
 /**
- * A source of records for the WebAssembly kernel. Its three methods implement the `KernelHost` callbacks `readBlocks`,
- * `noteLongValue` and `refuse` respectively. `KernelHost` documents the arguments.
+ * One sorted input of a job in the WebAssembly kernel. `readBlocks` supplies more records, `longValue` returns a large
+ * value that was not copied into WebAssembly memory, and `damaged` creates the error for an invalid record. For the
+ * arguments, see `readBlocks`, `noteLongValue` and `refuse` in `KernelHost`.
  */
 export interface KernelInput {
   readBlocks(): boolean
@@ -56,7 +57,9 @@ const countFields = [
  * registers the instance with the kernel.
  */
 export class KernelOutput implements KernelHost {
-  /** The job's record sources, one per sorted run, indexed by the kernel's number for that run. */
+  /**
+   * The job's inputs, one per sorted run. The WebAssembly kernel's callbacks identify a run by its index in this array.
+   */
   readonly inputs: KernelInput[] = []
   readonly #kernel: Kernel
   readonly #output: TableOutput

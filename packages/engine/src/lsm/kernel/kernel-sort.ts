@@ -33,14 +33,17 @@ function loadOffsets(offsets: Uint32Array, memory: DataView, items: number): voi
   for (let i = 0; i < offsets.length; i++) offsets[i] = memory.getUint32(items + itemBytes * i + offsetAt, true)
 }
 
-/** Records are prefetched 64 at a time. This is the size of their 64 items in the array being sorted. */
+/**
+ * Size in bytes of 64 items of the array being sorted. Each item refers to one record, and records are prefetched 64 at
+ * a time.
+ */
 const stepBytes = 64 * itemBytes
 
 function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataView, start: number, end: number): void {
   for (let from = start; from < end; from += stepBytes) {
     const to = Math.min(from + stepBytes, end)
-    // Prefetch the records in a loop of their own, so that the cache misses overlap. This is unnecessary at depth 0,
-    // where the records are still in memory order.
+    // Prefetch the records in a separate loop, so that the CPU cache misses overlap. The first sorting pass (`depth` 0)
+    // needs no prefetch, because it still visits the records in memory order.
     for (let item = depth === 0 ? to : from; item < to; item += itemBytes) {
       const record = memory.getInt32(item + offsetAt, true)
       memory.setUint8(item, bytes[record]! ^ bytes[record + recordHeaderBytes + depth + bytesAfterKeys]!)
@@ -51,13 +54,16 @@ function storeGroup({ bytes, view }: SegmentBytes, depth: number, memory: DataVi
 }
 
 /**
- * Masks that keep only the real key bytes in the upper and lower 32 bits of a 64-bit sort word, indexed by the number
- * of bytes left in the key.
+ * The sort compares keys in 64-bit words. These masks zero the bytes of a word's upper and lower half that lie past the
+ * end of the key. They are indexed by the number of bytes left in the key.
  */
 const upperMasks = Int32Array.of(0, -1 << 24, -1 << 16, -1 << 8, -1, -1, -1, -1, -1)
 const lowerMasks = Int32Array.of(0, 0, 0, 0, 0, -1 << 24, -1 << 16, -1 << 8, -1 << 8)
 
-/** Loads each record's next key bytes, starting at `depth`, into the 64-bit word by which its sort item is compared. */
+/**
+ * Prepares the sort items from `start` to `end` for the next sorting pass. Each item receives a 64-bit comparison word
+ * with the next bytes of its record's key, starting at key offset `depth`.
+ */
 function storeWords(segment: DataView, depth: number, memory: DataView, start: number, end: number): void {
   for (let item = start; item < end; item += itemBytes) {
     const record = memory.getInt32(item + offsetAt, true)

@@ -10,15 +10,17 @@ import { largeValueBytesMin } from '../table/table-builder.js'
 import { damagedBlockOf, type TableContents } from '../table/table-cursor.js'
 
 /**
- * Number of table bytes copied into WebAssembly memory at a time. These buffers, one per sorted input run, should fit
- * into the L2 cache together.
+ * Number of table bytes that a compaction copies into WebAssembly memory at a time. Each sorted input run has a buffer
+ * of this size, and all those buffers together should fit into the L2 cache.
  */
 const windowBytes = 64 << 10
 
 /**
- * Copies up to `windowBytes` of blocks into WebAssembly memory, and returns the number of the block after the last
- * intact one. A result of `first` means that this block is corrupt or larger than `windowBytes`. The caller then reads
- * it in JavaScript, which reports any corruption in detail.
+ * Copies consecutive blocks, starting at block `first`, into WebAssembly memory. Stops before a corrupt block or at
+ * `windowBytes`, and returns the number of the block at which it stopped.
+ *
+ * If it returns `first`, that block is corrupt or larger than `windowBytes`. The caller then reads the block in
+ * JavaScript, which reports any corruption in detail.
  */
 function copyWindow(
   kernel: Kernel,
@@ -65,13 +67,16 @@ export class TableRun {
   readonly #window: KernelBuffer
   readonly #dictionary: KernelBuffer
   /**
-   * The last block that was read on its own in JavaScript, rather than copied into WebAssembly memory with its
-   * neighbours.
+   * The last block that `#copySingleBlock` has read. That method handles the blocks that are too large or too damaged
+   * to be copied into WebAssembly memory in bulk.
    */
   readonly #blockRef = newBlockRef()
   #table: TableContents | undefined
   #scratch!: BlockScratch
-  /** WebAssembly memory holds blocks `[#first, #end)` of the current table at address `#at`. */
+  /**
+   * The current table's blocks from `#first` up to, but excluding, `#end` are in WebAssembly memory, starting at
+   * address `#at`.
+   */
   #first = 0
   #end = 0
   #at = 0
@@ -154,8 +159,8 @@ export class TableRun {
 }
 
 /**
- * Returns the end offset of a block, or the start of its last value if that value has at least `largeValueBytesMin`
- * bytes.
+ * Returns the offset up to which a block is copied into WebAssembly memory. That is the block's end, unless its last
+ * value has at least `largeValueBytesMin` bytes. Such a value is left out.
  */
 function endWithoutLongValue({ bytes, view, start }: BlockRef): number {
   const count = view.getUint16(start, true)

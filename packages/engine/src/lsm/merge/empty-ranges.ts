@@ -42,8 +42,9 @@ export function nextEmptyRange(
 }
 
 /**
- * The first part of a paused scan's key range, in scan direction, that has received no put since the scan first yielded
- * to the event loop. Only within this part may the scan still report that a range has no live keys.
+ * Tracks which keys have received no put since a scan first yielded to the event loop. It begins as the scan's entire
+ * key range, and each put cuts it off at that key, keeping the side from which the scan started. The scan may report a
+ * range as having no live keys only if it lies within the remaining part.
  */
 export class UnwrittenKeys {
   #lower: Uint8Array | undefined
@@ -98,8 +99,9 @@ export class EmptyRanges {
   /** Minimum number of deleted or expired keys in a cached range. Stepping over fewer keys is cheap. */
   readonly keysMin: number
   /**
-   * Tracks the puts that happen while one scan has yielded to the event loop in the middle of skipping deleted or
-   * expired keys. That scan may cache a range as empty only if nothing was put into the range meanwhile.
+   * Tracks the puts that arrive during one scan that has yielded to the event loop while skipping deleted or expired
+   * keys. The scan needs this because it may cache a range as empty only if no put has hit that range meanwhile.
+   * `undefined` if no scan is being tracked.
    */
   unwritten: UnwrittenKeys | undefined
 
@@ -152,9 +154,11 @@ export class EmptyRanges {
   }
 
   /**
-   * Replaces the cached ranges. If there are more than `rangesMax`, it evicts the quarter with the fewest deleted keys.
-   * It then also lowers the remaining ranges' counts of deleted keys, since compactions gradually remove those keys.
-   * Otherwise old ranges with high counts would never be evicted in favour of new ones.
+   * Replaces the cached ranges. If there are more than `rangesMax`, the quarter with the fewest deleted keys is
+   * evicted.
+   *
+   * An eviction also lowers the deleted-key counts of the remaining ranges, since compactions gradually remove those
+   * keys. Without that decay, old ranges with high counts would never make way for new ones.
    */
   #replace(ranges: readonly EmptyRange[]): void {
     this.#ranges = ranges

@@ -57,8 +57,8 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
   }
 
   /**
-   * Advances a reverse merge. It may skip versions of the current key, but never the newest version up to
-   * `sequenceMax`.
+   * Moves a reverse merge to its next record. It may skip versions of the current key that a read at `sequenceMax` does
+   * not need, but never the newest version that such a read can see.
    */
   nextVisible(sequenceMax: number): void {
     const top = this.#heap[0]!

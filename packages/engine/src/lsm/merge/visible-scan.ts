@@ -14,7 +14,7 @@ export interface VisibleScanOptions<T extends object> {
   limit: number
   /**
    * Converts the cursor's record to the value that the scan yields. In a forward scan, the cursor stays at that record
-   * until the next step.
+   * until the following result is requested.
    */
   mapRecord: (record: RecordCursor) => T
   /** Records with a higher sequence are invisible to the scan. */
@@ -22,8 +22,8 @@ export interface VisibleScanOptions<T extends object> {
   /** Records that expire at or before this time are invisible to the scan. */
   now: number
   /**
-   * The store's clock, which evaluates expiry so that an expired record stays expired. If absent, expiry times are only
-   * compared with `now`.
+   * The store's clock, used to check expiry. It guarantees that a record once seen as expired never reappears. If
+   * absent, expiry times are simply compared with `now`.
    */
   clock?: Pick<StoreClock, 'hasExpired'>
   /** Releases the scan's resources. Called once, at the end of the scan or on an early `break`. */
@@ -49,7 +49,10 @@ export interface VisibleScanOptions<T extends object> {
   hidesDerived?: boolean
 }
 
-/** Maximum number of deleted, expired or otherwise invisible records that one `prepareStep` call skips. */
+/**
+ * Maximum number of deleted, expired or otherwise invisible records that a scan skips in one `prepareStep` call, before
+ * it lets the caller yield to the event loop.
+ */
 export const skippedPerStep = 2048
 /** A skip limit that means unlimited: counting down from -1 never reaches 0. */
 const unlimited = -1
@@ -81,18 +84,21 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   /** The scan's next result if `prepareStep` has already found it. Otherwise it is the placeholder symbol `paused`. */
   #pending: T | undefined | typeof paused = paused
   /**
-   * Number of records that `prepareStep` may still skip before it pauses. Finding a visible record does not reset this
-   * count.
+   * Number of invisible records that `prepareStep` may still skip before it returns false to let the caller yield. The
+   * count carries over from one scan result to the next.
    */
   #skipsLeft = skippedPerStep
   #started = false
   #released = false
-  /** In a forward scan, whether the merge is still at the last yielded record, which the caller may be borrowing. */
+  /**
+   * In a forward scan, whether the merge cursor still has to move past the last yielded record. That move is deferred
+   * because the caller may be reading the record in place, without a copy.
+   */
   #needsAdvance = false
   /**
-   * In a forward scan, whether the previous and current records both come from the only sorted run that is not
-   * exhausted. If so, that run's cursor can report whether the two have the same key, which is cheaper than copying
-   * each key to compare it.
+   * In a forward scan, whether only one sorted run has records left, and the previous record came from that run too.
+   * The run's cursor can then tell whether the current record has the same key as the previous one, which is cheaper
+   * than copying each key to compare it.
    */
   #sameRun = false
   /**
@@ -101,8 +107,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
    */
   #isKeyResolved = false
   /**
-   * A copy of the last processed key. It may be an earlier key while a forward scan reads from a single sorted run
-   * (`#sameRun`), because visible keys are then usually not copied.
+   * A copy of the last key that the scan has processed. While a forward scan reads from a single sorted run
+   * (`#sameRun`), visible keys are usually not copied, so this may hold an earlier key.
    */
   #key = new Uint8Array(256)
   #keyLength = -1
@@ -114,8 +120,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
    */
   #jumps = 0
   /**
-   * The closest range of `options.empty` that may still lie ahead, or `undefined` if none does. It is updated lazily,
-   * so the scan may already have passed it.
+   * The next known empty range (from `options.empty`) in the scan's direction, or `undefined` if none is left. It is
+   * updated only when the scan skips a key, so the scan may already be past this range.
    */
   #nextEmpty: EmptyRange | undefined
 
@@ -239,8 +245,9 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   #skip(): void {
     const { reverse, hidesDerived } = this.#options
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
-      // Seek past the internal history and index records, which this scan hides. Reset the counters of skipped keys, so
-      // that this key range is not cached as empty. Otherwise scans that need those records would skip them too.
+      // Seek past the internal history and index records, which this scan hides. Also reset the counters of skipped
+      // keys, so that their key range is not cached as empty. If it were, scans that do need those records would skip
+      // them too.
       this.#skipped = 0
       this.#jumps = 0
       this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
@@ -273,8 +280,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   }
 
   /**
-   * Reports the keys that were skipped since the last visible key to `onEmpty`, so that later scans can seek past their
-   * range.
+   * Calls `onEmpty` with the range of the deleted or expired keys that the scan has skipped since the last visible key.
+   * Later scans can then seek past that range.
    */
   #reportEmptyRange(): void {
     const keys = this.#skipped
@@ -283,8 +290,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#skipped = 0
     this.#jumps = 0
     const { reverse, onEmpty, emptyKeysMin } = this.#options
-    // Report a range with few skipped keys too if it joins two ranges that are already cached as empty. A put splits a
-    // cached range in two, and this rejoins the halves once the put's key has been deleted.
+    // A range with few skipped keys is reported only if it connects two ranges already cached as empty (`jumps`). A put
+    // splits a cached range in two, and this exception rejoins the halves after the put's key has been deleted.
     if (keys < emptyKeysMin && jumps < 2) return
     const from = keptCopy(this.#skippedFrom, 0, this.#skippedFrom.length)
     const to = keptCopy(this.#key, 0, this.#keyLength)

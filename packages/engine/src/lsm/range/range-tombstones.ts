@@ -4,7 +4,9 @@ import type { KeyInterval } from '../../scan-range.js'
 /** An unreadable block, described by the bounds of the keys and sequences that it may contain. */
 export interface DamagedBlock {
   readonly span: KeyInterval & { readonly lower: Uint8Array }
-  /** The smallest sequence in the block's table. `newest` is the largest. */
+  /**
+   * `oldest` and `newest` are the smallest and largest sequence numbers in the table that contains the corrupt block.
+   */
   readonly oldest: number
   readonly newest: number
 }
@@ -96,7 +98,10 @@ export class RangeTombstones {
     return 0
   }
 
-  /** Whether a range tombstone hides the record from all readers: every snapshot, and reads of the latest state. */
+  /**
+   * Whether a range tombstone deletes the record both in the latest state and in every snapshot that could otherwise
+   * see it.
+   */
   hides(source: Uint8Array, start: number, end: number, sequence: number, snapshots: readonly number[]): boolean {
     const sequences = this.#covering(source, start, end)?.sequences
     const next = sequences?.findLast((deletion) => deletion > sequence)

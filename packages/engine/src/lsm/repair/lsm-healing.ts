@@ -91,11 +91,11 @@ export class LsmHealing implements StoreHealing {
     const bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, 0)
     for (const file of files) {
       const damage = await this.#damageOf(file, this.#deps.runners.onDemand)
-      // Do not report a corrupt table that was replaced during the check, as happens if a read found the same
-      // corruption first.
+      // Do not report a corrupt table that has been replaced while it was being verified. That happens if a read found
+      // the same corruption first.
       if (damage !== undefined && (file.isLive() || file.job.tables.length === 0)) {
-        // Make reads verify the table's blocks again. Lookups whose result goes only to a client would otherwise keep
-        // trusting mapped blocks that were verified before the corruption.
+        // Make reads verify the table's blocks again. Ordinary client reads verify a memory-mapped block only once, so
+        // they would miss corruption that occurred after that check.
         this.#deps.versionSet.table(file.number)?.reader.distrust()
         this.#report(damage, file.job.tables.length === 0)
       }
@@ -119,12 +119,13 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedBlocks(): Promise<LostKeys | undefined> {
     const { live, checkOpen, mayLoseRecords } = this.#deps
     checkOpen()
-    // The loop also visits tables that are reported as corrupt while it runs.
+    // Tables that are reported as corrupt during this loop are added to the set, so the loop repairs them too.
     for (const number of this.#damagedTables) {
       mayLoseRecords()
       await this.#replace(number)
       mayLoseRecords()
-      // Wait only for the manifest fsync. A low-priority thread deletes the old file later.
+      // Wait until the manifest that lists the repaired table is fsynced, but not for the deletion of the corrupt file.
+      // A low-priority thread deletes that file later.
       await live.sync()
     }
     if (this.#hasUnboundedDamage || this.#damagedTables.size === 0) return undefined
@@ -148,7 +149,8 @@ export class LsmHealing implements StoreHealing {
   async discardDamagedLog(): Promise<void> {
     const { log, background, live } = this.#deps
     this.#deps.mayLoseRecords()
-    // Replace the active segment even if it is empty, because its header may be corrupt.
+    // Start a new log segment even if the active one has no records, because the active segment's header may be
+    // corrupt.
     if (log.active.isEmpty && log.active.number !== 0) log.makeRoom(0)
     else log.rotate()
     await background.flushReadable()
@@ -181,9 +183,9 @@ export class LsmHealing implements StoreHealing {
   }
 
   /**
-   * Verifies one file, and returns its first corruption error. Skips a file that has become obsolete, since the flush
-   * or compaction that replaced it has read it. File deletions are deferred only while this one file is checked,
-   * whereas `verify` defers them for its entire run.
+   * Verifies one file, and returns its first corruption error. A file that has become obsolete is skipped, since the
+   * flush or compaction that replaced it has already read it. The store's file deletions are paused only while this one
+   * file is verified, unlike in `verify`, which pauses them for its entire run.
    */
   async #damageOf({ isLive, job }: LiveFile, runner: JobRunner): Promise<Error | undefined> {
     const { live, checkOpen } = this.#deps

@@ -61,7 +61,8 @@ export async function repairDirectory(
 /** Like `repairDirectory`, for a caller that already holds the directory lock. */
 export function repairLocked(storage: Storage, directory: string, options: RepairOptions): Promise<RepairReport> {
   refuseUnfinished(storage, directory)
-  // Fail if the store is encrypted and no key was given, because every encrypted file would appear corrupt.
+  // Fail if the store is encrypted and no key was given. The repair would otherwise treat every encrypted file as
+  // corrupt.
   if (storage.encryptedOn === undefined) checkKeys(storage, directory, undefined, true)
   return new Repair(forSalvage(storage), directory, options).run()
 }
@@ -152,7 +153,8 @@ class Repair {
         const smallestSequence = summary.smallestSequence + sequenceShift
         const largestSequence = summary.largestSequence + sequenceShift
         const shift = sequenceShift === 0 ? {} : { sequenceShift }
-        // Copy the summary's keys, which may be views of the mapping.
+        // Copy the smallest and largest key, which may point into the table's memory mapping. The table is closed
+        // below.
         const smallestKey = new Uint8Array(summary.smallestKey)
         const largestKey = new Uint8Array(summary.largestKey)
         const meta = { ...listed, ...tableSummary(summary), smallestKey, largestKey, smallestSequence, largestSequence }
@@ -212,8 +214,9 @@ class Repair {
   }
 
   /**
-   * Assigns sequences to ingested tables, whose files store sequence 0 and whose real sequence was lost with the
-   * manifest. Each is treated as newer than all tables with smaller file numbers.
+   * Assigns new sequence numbers to ingested tables. Such a table's file stores sequence 0, and its real sequence
+   * number was only in the lost manifest. Each ingested table is treated as newer than all tables with smaller file
+   * numbers.
    */
   #assignIngestSequences(tables: readonly TableMeta[]): TableMeta[] {
     let newest = 0
@@ -242,8 +245,8 @@ class Repair {
     const found = this.#withoutDuplicateSegments(
       numbers.map((number) => this.#checkSegment(number)).filter((segment) => segment !== undefined),
     )
-    // Also rewrite all segments from the first one without an end marker (seal), because the next open would drop the
-    // segments after it.
+    // Rewrite all segments from the first corrupt one onwards. A segment without an end marker (seal) counts as a
+    // starting point too, unless it is the last, because the next open would drop all segments after it.
     const torn = found.findIndex(({ sealed }, i) => !sealed && i < found.length - 1)
     const damaged = found.findIndex(({ damaged }) => damaged)
     const first = Math.min(torn === -1 ? found.length : torn, damaged === -1 ? found.length : damaged)
@@ -257,9 +260,9 @@ class Repair {
   }
 
   /**
-   * Filters out log segments that are copies made by an interrupted repair. Without a manifest, such copies look like
-   * the newest segments. They would hide newer records, because reads expect a key's newest record in the newest
-   * segment.
+   * Filters out the copies of log segments that an interrupted repair has left behind. Without a manifest, such a copy
+   * looks like the newest segment. Its old records would then hide newer ones, because reads take a key's record from
+   * the newest segment that has the key.
    */
   #withoutDuplicateSegments<S extends { record: SegmentEntry; smallestSequence: number; largestSequence: number }>(
     segments: readonly S[],

@@ -77,7 +77,8 @@ function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }:
   const { bytes, commonPrefix, separatorStarts, separatorEnds, flags } = index
   const separator = (block: number): Uint8Array =>
     Buffer.concat([commonPrefix, bytes.subarray(separatorStarts[block], separatorEnds[block])])
-  // The range includes the next block's index separator key, because the versions of that key may lie in both blocks.
+  // The upper bound is the next block's separator key in the index. It is inclusive, because versions of that key may
+  // lie in both the corrupt block and the next one.
   return {
     gte: new Uint8Array(block === 0 ? smallestKey : separator(block)),
     lte: new Uint8Array(block + 1 === flags.length ? largestKey : separator(block + 1)),
@@ -85,8 +86,8 @@ function keysOf(block: number, index: IndexColumns, { smallestKey, largestKey }:
 }
 
 /**
- * Decodes the records of the intact blocks. A record's write time or version is stored as a delta from the table's
- * `baseStamp`, so that field is lost if `baseStamp` is unknown.
+ * Decodes the records of the intact blocks. Each record's stamp (its write time or version) is stored as a delta from
+ * the table's `baseStamp`. If `baseStamp` is unknown, the stamps are lost and set to 0.
  */
 function* recordsOf(
   blocks: Iterable<Uint8Array | undefined>,
@@ -176,8 +177,9 @@ function blockLength(bytes: Uint8Array, start: number): number | undefined {
 }
 
 /**
- * Finds the dictionary's size when the properties are corrupt: the first length whose checksum equals the four bytes
- * that follow. Returns 0 if no length matches.
+ * Finds the size of a table's compression dictionary when the table's properties, which record that size, are corrupt.
+ * It tries increasing lengths until the checksum of that many bytes equals the four bytes after them. Returns 0 if no
+ * length matches.
  */
 function findDictionary(bytes: Uint8Array, checksum: PartChecksum): number {
   const lengthMax = Math.min(dictionaryBytesMax, bytes.length - checksumBytes - headerBytes)

@@ -6,8 +6,8 @@ import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
 /**
- * Each `memoryBytes` call refreshes the cached memory use of this many table readers. Refreshing is needed because a
- * reader's memory grows slightly as it serves reads.
+ * The level caches the memory use of each table reader, which grows slightly as the reader serves reads. Each
+ * `memoryBytes` call refreshes the cached values of at most this many readers.
  */
 const recountedMax = 16
 
@@ -41,8 +41,8 @@ export class Level {
   #memoryBytes = 0
   #recounted = 0
   /**
-   * All tables from this index onwards are known to be memory-mapped and mostly read already, so `anyCold` does not
-   * check them again.
+   * The tables from this index onwards are known not to be cold: they are memory-mapped, and most of their blocks have
+   * been read. `anyCold` does not check them again.
    */
   #warmFrom: number
   #references = 0

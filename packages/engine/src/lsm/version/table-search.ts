@@ -19,9 +19,9 @@ interface Table<Reader = unknown> {
  * Finds the tables of all levels that may hold a key, with one search. The largest keys of the tables below level 0
  * divide the key space into intervals, and all keys of an interval have the same candidate tables.
  *
- * Every flush and compaction creates a new `Version`, which may have thousands of tables, and needs a new instance of
- * this class. So the first lookups each build a small part of the intervals, and search level by level until all are
- * built.
+ * Every flush and compaction creates a new `Version`, which needs a new instance of this class and may have thousands
+ * of tables. The intervals are therefore computed incrementally, a few during each lookup. Until they are complete,
+ * lookups search each level separately.
  */
 export class TableSearch<Reader> {
   readonly #level0: readonly Reader[]
@@ -62,8 +62,8 @@ export class TableSearch<Reader> {
   }
 
   /**
-   * Returns the readers of all level 0 tables, plus at most one per deeper level. `positions` holds a table index for
-   * each non-empty deeper level, and that table is included unless it starts after `key`.
+   * Returns the readers of all level 0 tables, plus at most one reader per deeper level. `positions` selects one table
+   * in each non-empty deeper level. A selected table is left out if its smallest key is above `key`.
    */
   #readersAt(positions: readonly number[], key: Uint8Array): readonly Reader[] {
     const readers = this.#level0.slice()
@@ -76,8 +76,8 @@ export class TableSearch<Reader> {
   }
 
   /**
-   * `positions` holds a table index for each non-empty level below level 0. Returns the index of the level whose table
-   * has the smallest `largestKey`.
+   * Compares the tables that `positions` selects, one in each non-empty level below level 0. Returns the index into
+   * `positions` of the table with the smallest `largestKey`.
    */
   #nextRun(positions: readonly number[]): number {
     let next = 0

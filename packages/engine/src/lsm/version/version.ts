@@ -48,8 +48,8 @@ export class Version {
   readonly bytes: number
   readonly largestSequence: number
   /**
-   * The levels that may still have a cold (unmapped or not yet read) table. `anyCold` removes a level from this list
-   * once it has none.
+   * The levels that may still have a cold table, meaning one that is not memory-mapped or not yet read. `anyCold`
+   * removes a level from this list once the level has no such table.
    */
   readonly #cold: Level[]
   #cachedCursors: readonly RecordCursor[] | undefined
@@ -113,9 +113,10 @@ export class Version {
 
   /**
    * Finds a key's newest record up to `sequenceMax`, including point tombstones. Searches level 0 from newest to
-   * oldest, then one table per deeper level. The caller must check range tombstones. `skipsOldestFilter` bypasses the
-   * Bloom filter of the oldest table that may hold the key, and is allowed only if the result goes to a client and is
-   * not stored again.
+   * oldest, then one table per deeper level. The caller must check range tombstones.
+   *
+   * `skipsOldestFilter` bypasses the Bloom filter of the oldest table that may hold the key. That path trusts earlier
+   * checksum checks, so it is allowed only if the result goes to a client and is not written back to the store.
    */
   find(
     hash: number,
@@ -140,8 +141,8 @@ export class Version {
   }
 
   /**
-   * Whether a cold (unmapped or not yet read) table may contain the key. The filters and indexes of the other tables
-   * are not read.
+   * Whether the key may be in a cold table, meaning one that is not memory-mapped or not yet read. Only the Bloom
+   * filters of cold tables are consulted.
    */
   mayBeCold(source: Uint8Array, start: number, end: number): boolean {
     const tables = this.search.candidates(source, start, end)
