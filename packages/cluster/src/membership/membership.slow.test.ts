@@ -151,8 +151,8 @@ describe('verdicts', () => {
     world.meet(2, [0, 1, 2, 3, 4, 5])
     world.run(5000)
     expect(world.isSupplanted(2)).toBe(true)
-    // The node also detects an old copy of its disk that was made after its last start, and so gives it the same boot
-    // number as its previous process.
+    // The node also detects a copy of its disk that misses only one start. Its boot number then equals that of the
+    // latest process that its peers know, but its process id differs.
     world.crash(2)
     world.start(2, 5)
     world.meet(2, [0, 1, 2, 3, 4, 5])

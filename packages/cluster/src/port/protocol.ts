@@ -115,7 +115,8 @@ export const gates = {
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
   /**
    * Enables the additions for operations that all leaders run in parallel over a key range: splitting the work into
-   * subtasks, commands that run under a lease, filters in range scans, and the `pagePending` message.
+   * subtasks, commands that a leader runs only while their subtask's lease is valid (`commandKind.leased`), filters in
+   * range scans, and the `pagePending` message.
    */
   rangeJobs: {
     protocol: 8,

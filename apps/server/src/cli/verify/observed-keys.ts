@@ -11,8 +11,9 @@ interface ObservedKey {
 }
 
 /**
- * Each time a counter key has accumulated this many more operations, its history is checked for linearizability. The
- * history is then shortened by combining the finished increments into one (`summaryOfCounter`).
+ * Each time a counter key has accumulated this many more operations, its history is checked for linearizability, and
+ * then shortened by combining the finished increments into one (`summaryOfCounter`). Both steps are skipped if a
+ * command for the key is in flight, or if the counter's current value is unknown.
  */
 const operationsPerCheck = 32
 const readsPerPipeline = 500

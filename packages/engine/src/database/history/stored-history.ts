@@ -230,7 +230,8 @@ export class StoredHistory implements StoreHistory {
 
   /**
    * Trims the history to its retention limits, after any trim that is already running. `set` awaits this trim, so that
-   * a change of the history settings resolves only once the disk space has been freed.
+   * a change of the history settings resolves only once the excess records are deleted and, if they are large enough,
+   * compacted.
    */
   readonly #trim = (round: TaskRound): Promise<void> => {
     const trimmed = this.#lastTrim.then(async () => {

@@ -15,7 +15,8 @@ import { chooseIntraLevel0, smallLevel0Tables } from './small-table-policy.js'
 
 /**
  * `open` waits for the memtables replayed from the log to be flushed if there are at least this many. That number
- * indicates a backlog, since even a writer at full speed has at most three memtables.
+ * indicates a backlog, since throttling already begins at three memtables: the active one and two that wait for their
+ * flush (see `delayPerMiB`).
  */
 const owedMemtables = 4
 
