@@ -23,7 +23,7 @@ const epsilon = 1e-9
  * every partition. For example, with three zones and three replicas, each zone is a track.
  *
  * Each host or zone whose fair number of replicas per partition is whole becomes a track. All remaining members form
- * one more track, which is the only track in a cluster of four or more equal machines.
+ * one more track. It is the only track in a cluster without zones that has more equal machines than replicas.
  */
 export function tracksOf(members: readonly PlacementMember[], n: number): Track[] {
   const shares = fairShares(members, 1, n)
