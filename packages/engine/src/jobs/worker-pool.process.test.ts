@@ -10,7 +10,7 @@ import { resultOf } from './job-runner.js'
 import { WorkerPool } from './worker-pool.js'
 
 const script = new URL('../job-worker.js', import.meta.url)
-const job = { type: 'verify', tables: [], kept: [] }
+const job = { type: 'verify', tables: [], segments: [] }
 const smallJob = { ...job, bytes: 0 }
 const nothing = { files: 0, bytes: 0, records: 0, errors: [], unusable: [] }
 
