@@ -31,7 +31,7 @@ const others = Object.entries(bugs).filter(([name]) => !(name in histories))
 test.each(ciCases(others, 0))('random histories find that %s', async (name, bug) => {
   const modules = await withStrongBug(bug)
   const runAll = () => {
-    for (let seed = 3301; seed <= 4300; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })
+    for (let seed = 3301; seed <= 4500; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })
   }
   expect(runAll).toThrow(Violation)
 })
