@@ -216,7 +216,7 @@ test.each([
   fill(store, 'kept', 'value')
   const write = () =>
     store.atomic(() => {
-      store.putSync(bytes('a'), new Uint8Array(4000), { expiresAt: 500 })
+      for (const key of ['a', 'b']) store.putSync(bytes(key), new Uint8Array(3000), { expiresAt: 500 })
       if (outcome === 'rolled back') throw new Error(outcome)
     })
   if (outcome === 'committed') write()
