@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { timerMsMax } from '@caskade/engine/internal'
 
 /** A rate limiter in bytes per second. Idle time earns at most one second of burst credit. */
 export class Pace {
@@ -16,9 +17,6 @@ export class Pace {
     await pause(this.#dueMs - nowMs, signal)
   }
 }
-
-/** Longest timer delay, almost 25 days. Node fires a timer with a longer delay immediately. */
-const timerMsMax = 2 ** 31 - 1
 
 /** Sleeps for `ms` milliseconds, up to `timerMsMax`. If the signal aborts, rejects with its reason. */
 export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {

@@ -29,7 +29,7 @@ export interface Runtime {
 }
 
 /** Longest timer delay. Node fires a timer with a longer delay immediately. */
-const timerMsMax = 2 ** 31 - 1
+export const timerMsMax: number = 2 ** 31 - 1
 
 export const realRuntime: Runtime = {
   nowMs: () => performance.now(),
