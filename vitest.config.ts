@@ -34,6 +34,7 @@ const project = (name: string, { exclude = [], ...options }: TestUserConfig) => 
     exclude: [...exclude, ...leftOut, '**/node_modules/**'],
     setupFiles: [
       'test/dist/failures/kept-failures.js',
+      'test/dist/failures/broken-invariants.js',
       'test/dist/property-seed.js',
       'test/dist/patient-waits.js',
       'test/dist/equal-bytes.js',

@@ -4,6 +4,7 @@
  * published.
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
+export { takeBrokenInvariants } from './broken-invariants.js'
 export { canMount } from './can-mount.js'
 export { holdWarmup } from './held-warmup.js'
 export { openInlineBitcask } from './inline-bitcask.js'
