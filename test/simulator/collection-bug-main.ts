@@ -11,7 +11,8 @@ for (let seed = first; seed < first + seedsMax; seed++) {
   const { violations } = await simulationRun(plans[plan as keyof typeof plans](seed, faults), {
     cluster: caskadeCluster,
   })
-  if (!violations.some(({ message }) => new RegExp(violation).test(message))) continue
+  if (!violations.some(({ checker, message }) => checker === 'invariants' || new RegExp(violation).test(message)))
+    continue
   console.log(seed)
   break
 }

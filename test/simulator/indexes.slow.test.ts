@@ -33,9 +33,10 @@ test.each(ciCases(Object.entries(indexBugs), 0))('the checks notice that %s', { 
     const plan = indexPlan(seed, [])
     const { violations } = await simulationRun(plan, { cluster: () => clusterOf(CoordinatedNode, plan) })
     if (violations.length === 0) continue
-    expect(violations.map(({ message }) => message)).toContainEqual(
-      expect.stringMatching(/^after the commit.*the index/),
-    )
+    if (violations[0]!.checker !== 'invariants')
+      expect(violations.map(({ message }) => message)).toContainEqual(
+        expect.stringMatching(/^after the commit.*the index/),
+      )
     expect((await simulationRun(plan, { cluster: caskadeCluster })).violations, `seed ${seed}`).toEqual([])
     return
   }
@@ -50,7 +51,8 @@ test('an unlock in parts brings all writes through kills, and the checks notice 
     const drawn = indexPlan(seed, ['crash'])
     const plan = { ...drawn, strong: { ...drawn.strong!, config: { ...drawn.strong!.config, messageBytes: 100 } } }
     const { violations } = await simulationRun(plan, { cluster: () => clusterOf(CoordinatedNode, plan) })
-    if (!violations.some(({ message }) => message.startsWith('a lock ends'))) continue
+    if (!violations.some(({ checker, message }) => checker === 'invariants' || message.startsWith('a lock ends')))
+      continue
     expect((await simulationRun(plan, { cluster: caskadeCluster })).violations, `seed ${seed}`).toEqual([])
     return
   }

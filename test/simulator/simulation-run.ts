@@ -1,6 +1,8 @@
 import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/checking'
 import { check } from '@caskade/cluster/checking'
 import { defaultStrongConfig, desiredReplicas, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
+import { type InvariantError, onBrokenInvariant } from '@caskade/engine/internal'
+import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
@@ -41,6 +43,8 @@ export interface RunResult {
   readonly traceHash: string
 }
 
+type FinalObservations = Pick<History, 'probes' | 'finalReads' | 'copies'>
+
 /** Time before the first operation, in which the nodes find each other. */
 const warmUpMs = 500
 /** After the faults have ended, everything must work again within this time. */
@@ -49,12 +53,14 @@ const recoveryMs = 15_000
 const movesMs = 120_000
 /** The longest duration of each phase at the end. */
 const phaseMs = 60_000
+/** A run reports at most this many broken invariants. */
+const brokenRulesMax = 10
 const clientsOfPhases = { probe: -1, repair: -2, final: -3, overwrite: -4 } as const
 
 /**
  * Runs a plan. First, clients run their operations while faults happen. Then all faults end. Within a limited time
  * everything must work again and all replicas must converge. The checkers examine what the clients observed and what
- * the disks contain.
+ * the disks contain. Each broken invariant is a violation too, even if a node catches the error.
  */
 export async function simulationRun(plan: Plan, options: RunOptions): Promise<RunResult> {
   const run = new SimulationRun(plan, options)
@@ -74,6 +80,8 @@ class SimulationRun {
   #history: HistoryLoad | undefined
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
+  /** The first violation of each broken rule. */
+  readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
 
   constructor(plan: Plan, options: RunOptions) {
@@ -102,6 +110,42 @@ class SimulationRun {
   }
 
   async run(): Promise<RunResult> {
+    const stopListening = onBrokenInvariant((error) => this.#onBrokenInvariant(error))
+    try {
+      return await this.#runPhases()
+    } catch (error) {
+      // After a broken invariant, the simulator's own checks may meet a state that they cannot handle.
+      if (this.#brokenRules.size === 0) throw error
+      return this.#abortedResult()
+    } finally {
+      stopListening()
+      // The result reports them, so they must not also fail a test that expects a violation.
+      if (this.#brokenRules.size > 0) takeBrokenInvariants()
+    }
+  }
+
+  #onBrokenInvariant({ rule, stack }: InvariantError): void {
+    const { nowMs } = this.#world
+    this.#trace.log(nowMs, `broken invariant: ${rule}`)
+    if (this.#brokenRules.has(rule) || this.#brokenRules.size === brokenRulesMax) return
+    this.#brokenRules.set(rule, { checker: 'invariants', message: `at ${nowMs.toFixed(3)}: ${stack}`, operations: [] })
+  }
+
+  #abortedResult(): RunResult {
+    const history = this.#historyWith({ probes: [], finalReads: [], copies: [] }, 0)
+    const violations = [...this.#brokenRules.values()]
+    const counts = { operations: history.operations.length }
+    return {
+      plan: this.#plan,
+      history,
+      topology: this.#world.topology,
+      violations,
+      counts,
+      traceHash: this.#trace.hash,
+    }
+  }
+
+  async #runPhases(): Promise<RunResult> {
     const plan = this.#plan
     const world = this.#world
     for (let i = 0; i < plan.nodes; i++) world.addNode().jumpClock(plan.clockErrorsMs[i] ?? 0)
@@ -292,21 +336,26 @@ class SimulationRun {
     ]
   }
 
-  #result(nemesis: Nemesis, after: Pick<History, 'probes' | 'finalReads' | 'copies'>): RunResult {
-    const plan = this.#plan
+  #historyWith(after: FinalObservations, damagedNodes: number): History {
     const world = this.#world
-    const history: History = {
+    return {
       operations: this.#log.operations,
       ...after,
       topologies: world.topologies,
       changes: world.changes,
       finalTopologies: world.finalTopologies(),
       clockErrorMaxMs: Math.max(...world.nodes.map(({ clockErrorMaxMs }) => clockErrorMaxMs)),
-      damagedNodes: nemesis.damagedNodes,
+      damagedNodes,
       wasAnyOut: world.topology?.members.some(({ outages }) => outages !== undefined) === true,
       // Plans lose a second disk only when the first has been made up for.
       lostDisks: Number(world.nodes.some(({ hasLostDisk }) => hasLostDisk)),
     }
+  }
+
+  #result(nemesis: Nemesis, after: FinalObservations): RunResult {
+    const plan = this.#plan
+    const world = this.#world
+    const history = this.#historyWith(after, nemesis.damagedNodes)
     const { violations, counts } = check(history)
     const thrown = world.failures.map((message) => ({ checker: 'exceptions', message, operations: [] }))
     this.#trace.text(JSON.stringify(history))
@@ -314,7 +363,7 @@ class SimulationRun {
       plan,
       history,
       topology: world.topology,
-      violations: [...thrown, ...violations, ...this.#excessCosts(history)],
+      violations: [...this.#brokenRules.values(), ...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
         operations: history.operations.length,
         requestMessages: this.#requestMessages,
