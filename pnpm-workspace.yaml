@@ -22,6 +22,11 @@ catalog:
   "@peculiar/x509": ^3.1.0
   "@socket.io/redis-adapter": ^8.3.0
   "@socket.io/redis-streams-adapter": ^0.3.1
+  # Version 10 needs Node 22.
+  "@stryker-mutator/api": ~9.6.1
+  "@stryker-mutator/core": ~9.6.1
+  "@stryker-mutator/instrumenter": ~9.6.1
+  "@stryker-mutator/vitest-runner": ~9.6.1
   "@types/node": ^20.19.0
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0

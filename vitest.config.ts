@@ -28,7 +28,7 @@ const apart = [
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 
-const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
+export const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
     name,
     exclude: [...exclude, ...leftOut, '**/node_modules/**'],

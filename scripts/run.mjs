@@ -18,6 +18,7 @@ const commands = {
   agreement: { filter: '@caskade/test...', project: 'test', entry: 'agreement/agreement-main.js' },
   failover: { filter: '@caskade/test...', project: 'test', entry: 'sentinel/failover-main.js' },
   soak: { filter: '@caskade/test...', project: 'test', entry: 'soak/soak-main.js' },
+  mutate: { filter: '*', project: 'test', entry: 'mutation/mutate-main.js' },
   'windows-smoke-test': { filter: '@caskade/test...', project: 'test', entry: 'places/windows-main.js', hasPage: true },
 }
 

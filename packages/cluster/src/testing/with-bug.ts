@@ -16,6 +16,9 @@ interface Modules extends StrongModules, TransactionModules {
   readonly Locks: typeof Locks
 }
 
+/** `before` is called ahead of each injection. `npm run mutate` uses it to skip the rest of the test. */
+export const bugInjection: { before?: () => void } = {}
+
 /** The folders with the layers of strong partitions that sit above the journal. */
 const commandFolders = ['strong/commands', 'strong/listing', 'strong/transactions', 'strong/partitions']
 
@@ -68,6 +71,7 @@ export const withRecopyBug = (
  * one directory deeper than the originals, so imports of other folders are rewritten.
  */
 async function withBug<T>({ file, text, instead }: StrongBug, folders: string[], paths: string[]): Promise<T> {
+  bugInjection.before?.()
   const original = fileURLToPath(new URL('..', import.meta.url))
   const copy = mkdtempSync(join(original, 'with-bug-'))
   let found = 0
