@@ -59,6 +59,7 @@ export class HealingHistory extends StrongHistory {
       if (!isDeepStrictEqual(store.contents(1), this.partitionConfigs[0]!.owners.includes(number) ? records : {}))
         throw new Violation(`member ${number} has wrong records`)
     }
+    this.expectNothingHeld(1000, () => this.run(10))
   }
 }
 

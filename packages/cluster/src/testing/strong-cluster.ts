@@ -10,6 +10,7 @@ import { StrongNode } from '../strong/journal/strong-node.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 import { CheckedPartition, Violation, wasDamaged } from './checked-partition.js'
+import { expectNothingHeld } from './held-check.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 
 /** The modules under test: the real ones, or copies with a deliberate bug. */
@@ -196,6 +197,19 @@ export abstract class StrongCluster {
   loseUnsynced({ storage, store }: Member, keptOfJournal: number, keptOfStore: number): void {
     storage.crash(keptOfJournal)
     store.crash(keptOfStore)
+  }
+
+  /**
+   * Calls `step` until no member holds a command, lock, transfer or budget. Throws if one still does after `ms`. `step`
+   * must advance the time of a healthy cluster, without client operations.
+   */
+  expectNothingHeld(ms: number, step: () => void): void {
+    expectNothingHeld(
+      this.members.map(({ node }) => node),
+      this,
+      ms,
+      step,
+    )
   }
 
   // Delivery of topology changes to members

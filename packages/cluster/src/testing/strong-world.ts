@@ -64,6 +64,8 @@ export class StrongWorld extends StrongCluster {
   readonly #repeatPercent: number
   /** The member that will crash after receiving its next message, before its event loop turn ends, or 0 for none. */
   #crashingMember: MemberNumber = 0
+  /** Whether clients have stopped reading. */
+  #isQuiet = false
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
 
@@ -239,7 +241,7 @@ export class StrongWorld extends StrongCluster {
       for (const member of this.members) {
         if (member.pausedUntilMs > this.nowMs) continue
         // Try reads at every node, because any node that believes it is the leader may serve them.
-        if (this.random.chance(0.2)) this.#inEach(() => this.#operate(member, false))
+        if (!this.#isQuiet && this.random.chance(0.2)) this.#inEach(() => this.#operate(member, false))
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.storage.completeSync()
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.store.completeSync()
         member.node.tick(this.clock(member))
@@ -300,7 +302,7 @@ export class StrongWorld extends StrongCluster {
   /**
    * Ends all faults, and checks that writes are soon acknowledged again. Then forces a failover, and checks again that
    * writes are acknowledged. In that failover, the old leader still reaches other replicas, but gets no topology
-   * updates and cannot reach its successor.
+   * updates and cannot reach its successor. Finally, checks that the nodes release all that they hold.
    */
   heal(): void {
     for (const { storage } of this.members) storage.isFull = false
@@ -324,6 +326,13 @@ export class StrongWorld extends StrongCluster {
     }
     this.run(3 * this.config.leaseMs)
     this.#inEach(() => this.#healPartition())
+    this.#reconnect()
+    this.#isQuiet = true
+    this.expectNothingHeld(30 * this.config.leaseMs, () => {
+      for (const member of this.members) this.#syncTopology(member)
+      this.run(this.config.leaseMs / 10)
+      this.#inEach(() => this.#reappointIfAbandoned())
+    })
   }
 
   #healPartition(): void {
@@ -379,18 +388,20 @@ export class StrongWorld extends StrongCluster {
     if (this.answered - answered < 10) throw new Violation('everything works again, but reads are not answered')
   }
 
+  /** Appoints the leader again in a new term if it has stopped leading in its own, as after a restart. */
+  #reappointIfAbandoned(): void {
+    const { leader, term, owners } = this.partitionConfigs.at(-1)!
+    if (this.member(leader).node.hasAbandonedTerm(this.partition.number, term)) this.partition.addConfig(leader, owners)
+  }
+
   #expectProgress(state: string): void {
     const answered = this.answered
     // Allow extra time, because a new replica may first need a snapshot of many chunks.
     for (let i = 0; i < 60 || (i < 600 && this.answered - answered < 10); i++) {
       for (const member of this.members) this.#syncTopology(member)
       this.run(this.config.leaseMs / 10)
-      // The leader may detect earlier corruption only now. It then stops leading in its term, and must be appointed
-      // again in a new term.
-      const { leader, term, owners } = this.partitionConfigs.at(-1)!
-      const { storage, node } = this.member(leader)
-      if (storage.wasDamaged && node.hasAbandonedTerm(this.partition.number, term))
-        this.partition.addConfig(leader, owners)
+      // The leader may detect earlier corruption only now.
+      if (this.member(this.partitionConfigs.at(-1)!.leader).storage.wasDamaged) this.#reappointIfAbandoned()
       this.#operate(this.member(this.partitionConfigs.at(-1)!.leader), true)
     }
     this.run(this.config.leaseMs / 2)

@@ -28,6 +28,7 @@ import { storedKeys } from '../strong/transactions/large-store.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { Violation } from './checked-partition.js'
 import { deliver } from './deliver.js'
+import { expectNothingHeld } from './held-check.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 import { PagedLists } from './paged-lists.js'
 import { replayingRunner } from './replaying-runner.js'
@@ -119,8 +120,8 @@ function checkListing(records: PartitionStore, command: Uint8Array, home: number
  * crash, restart and pause, and disks fill up. Messages are delayed, reordered, and lost with their connections.
  * Leaders change, even without cause, and partitions move.
  *
- * `ListClients` generates and checks the workload. After the faults end, all commands must be answered and all locks
- * released.
+ * `ListClients` generates and checks the workload. After the faults end, all commands must be answered, and all locks
+ * and budgets released.
  */
 export class TransactionWorld implements ListCluster {
   readonly random: SeededRandom
@@ -451,6 +452,8 @@ export class TransactionWorld implements ListCluster {
       const { store, partitions } = this.members[configs.at(-1)!.leader - 1]!
       if (partitions.status(partition)?.leads) this.#paged?.checkPages(store, partition, clients.keys.map(bytesOf))
     }
+    const nodes = this.members.map(({ partitions }) => partitions)
+    expectNothingHeld(nodes, this, lockedMaxMs, () => this.run(20))
   }
 
   /**

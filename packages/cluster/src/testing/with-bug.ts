@@ -1,11 +1,13 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { takeBrokenInvariants } from '@caskade/engine/testing'
 import type { changeTopology } from '../coordination/topology-change.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { planRecopy } from '../rebalance/recopy-policy.js'
 import type { Locks } from '../strong/journal/locks.js'
 import type { runStep } from '../strong/transactions/transaction-steps.js'
+import { Violation } from './checked-partition.js'
 import type { ClockModules } from './clock-history.js'
 import type { StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
@@ -34,6 +36,20 @@ export const withStrongBug = (bug: StrongBug): Promise<Modules> =>
       'strong/transactions/transaction-steps',
     ],
   )
+
+/**
+ * Runs a history with a deliberate bug, and returns whether a checker or an invariant has detected it. Any other error
+ * is rethrown.
+ */
+export function isDetected(run: () => void): boolean {
+  try {
+    run()
+    return takeBrokenInvariants().length > 0
+  } catch (error) {
+    if (takeBrokenInvariants().length > 0 || error instanceof Violation) return true
+    throw error
+  }
+}
 
 const multiMasterFolders = [
   'multi-master/causality',

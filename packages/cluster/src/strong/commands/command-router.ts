@@ -1,9 +1,11 @@
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { ByteRange, sliceOf } from '../../wire/byte-range.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
+import type { Held } from '../journal/held.js'
 import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import {
@@ -65,6 +67,11 @@ class Route {
   constructor(partition: number, isStep: boolean) {
     this.partition = partition
     this.isStep = isStep
+  }
+
+  endFlight(): void {
+    invariant(this.sent > 0, 'partition %s: a command must be in flight before it ends', this.partition)
+    this.sent--
   }
 
   /** Whether a command sent to `leader` now would overtake no earlier command. */
@@ -178,6 +185,19 @@ export class CommandRouter implements PendingCommandHost {
 
   get hasPendingResponses(): boolean {
     return this.#pendingCommands.hasPendingResponses
+  }
+
+  /** See `StrongPartitions.held`. */
+  get held(): Held {
+    return {
+      commandBytes: this.#bytes,
+      queuedCommands: this.#waiting.reduce((sum, { waiting }) => sum + waiting.length, 0),
+      commandsInFlight: this.#routes.reduce((sum, { sent }) => sum + sent, 0),
+      forwardedCommands: this.#sent.size,
+      heldBackClients: this.#heldBack.size,
+      unsentResponseBytes: this.#responses.unsentBytes,
+      ...this.#pendingCommands.held,
+    }
   }
 
   /** The partitions in which writes from this node are waiting for a leader or a lock. */
@@ -469,7 +489,7 @@ export class CommandRouter implements PendingCommandHost {
   /** Handles the leader's response to a command: answers the client, or requeues the command if it can be retried. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void {
     const route = this.#routeOf(command)
-    route.sent--
+    route.endFlight()
     if (status === 'locked') {
       this.#reply(command, 'unavailable')
       return
@@ -500,6 +520,12 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   #reply(command: Command, outcome: CommandOutcome, reply: ByteRange = noReply, version = 0): void {
+    invariant(
+      command.memory <= this.#bytes,
+      "an answered command's %s bytes must not exceed the %s bytes of all unanswered commands",
+      command.memory,
+      this.#bytes,
+    )
     this.#bytes -= command.memory
     if (command.writes)
       this.stalls?.recordWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
@@ -519,7 +545,7 @@ export class CommandRouter implements PendingCommandHost {
   #removeSent(command: Command): Route {
     const route = this.#routeOf(command)
     this.#sent.delete(command)
-    route.sent--
+    route.endFlight()
     return route
   }
 

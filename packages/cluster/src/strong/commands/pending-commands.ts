@@ -1,9 +1,11 @@
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import type { ByteRange } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { type CommandView, diskLock } from '../journal/command-view.js'
+import type { Held } from '../journal/held.js'
 import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import {
@@ -106,6 +108,16 @@ export class PendingCommands {
   /** Whether any command has run here and is still waiting for its commit. */
   get hasPendingResponses(): boolean {
     return this.#pendingBytes > 0
+  }
+
+  /** See `StrongPartitions.held`. */
+  get held(): Held {
+    return {
+      replySlots: this.#commands.length - this.#freeReplySlots.length,
+      replyBytes: this.#pendingBytes,
+      blockedCommands: [...this.#held.values()].reduce((sum, { all }) => sum + all.length, 0),
+      blockedBytes: this.#heldBytes,
+    }
   }
 
   /** Runs a command that was submitted on this node. `store` must come from `begin`. */
@@ -296,7 +308,8 @@ export class PendingCommands {
 
   /** Handles the commit outcome that `StrongNode` reports for a command. */
   answered(replySlot: number, status: CommitOutcome): void {
-    const pending = this.#commands[replySlot]!
+    const pending = this.#commands[replySlot]
+    invariant(pending !== undefined, 'the command in reply slot %s must get only one outcome', replySlot)
     this.#commands[replySlot] = undefined
     this.#freeReplySlots.push(replySlot)
     this.#pendingBytes -= overheadBytes

@@ -462,6 +462,13 @@ export class BlockSender {
     return commit >= ring.number(serial) && this.#leaderStateOf(serial) !== undefined
   }
 
+  /** Number of sent batches that a follower has not acknowledged, or has not been told are committed. */
+  get openBlocks(): number {
+    const numbersOf = ({ unacked, unannounced }: FollowerQueue) =>
+      [...unacked, ...unannounced].map(({ number }) => number)
+    return this.#queues.reduce((sum, queue) => sum + new Set(numbersOf(queue)).size, 0)
+  }
+
   /** Monotonic time at which `commit` and `send` must run even without any input. */
   get wakeAtMs(): number {
     if (this.#ackedSerials.length > 0) return 0
@@ -492,6 +499,6 @@ function removeUnacked({ unacked, window }: FollowerQueue, number: number): Unac
   let at = 0
   while (at < unacked.length && unacked[at]!.number !== number) at++
   const block = at === 0 ? unacked.shift() : unacked.splice(at, 1)[0]
-  if (block !== undefined) window.inFlightBytes -= block.bytes
+  if (block !== undefined) window.release(block.bytes)
   return block
 }

@@ -30,6 +30,10 @@ export class EntryRing {
     this.#next = firstSerial
   }
 
+  get size(): number {
+    return this.#count
+  }
+
   /** Adds an entry and returns its serial. */
   add(entry: SealedEntry): number {
     if (this.#count > this.#mask) this.#resize(Math.max(2 * this.#count, rowsMin))

@@ -84,6 +84,18 @@ export interface EntryId {
 
 export const noEntry: EntryId = { number: 0, term: 0 }
 
+/**
+ * Whether `entries` can follow an entry of `prevTerm` in the journal of a replica that has promised `term`: their terms
+ * never decrease, and none exceeds `term`. A peer's message is ignored otherwise.
+ */
+export function hasOrderedTerms(prevTerm: number, entries: readonly Entry[], term: number): boolean {
+  for (const entry of entries) {
+    if (entry.term < prevTerm) return false
+    prevTerm = entry.term
+  }
+  return prevTerm <= term
+}
+
 export const entryOverheadBytes = 32
 
 /** Approximate size of an entry, used to limit the size of messages. */

@@ -1,5 +1,6 @@
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
-import type { Entry, EntryId } from './entry.js'
+import { type Entry, type EntryId, hasOrderedTerms } from './entry.js'
 import { noRanges } from './key-ranges.js'
 import type { LastCopySaver } from './last-copy-saver.js'
 import type { Replica } from './replica.js'
@@ -73,7 +74,7 @@ export class FollowerRole {
    */
   onAppend(replica: Replica, from: MemberNumber, message: Append): void {
     const { term, prevIndex, prevTerm, entries, commit, last, followerBoot, partition } = message
-    if (!this.#acceptLeader(replica, term, from)) return
+    if (!hasOrderedTerms(prevTerm, entries, term) || !this.#acceptLeader(replica, term, from)) return
     const { journal } = replica
     if (replica.commit >= replica.leaderCommit) replica.laggingSinceMs = this.#deps.now.monotonicMs
     replica.leaderCommit = commit
@@ -194,6 +195,8 @@ export class FollowerRole {
       this.#stepDown(replica)
       this.#data.promise(replica, term, leader)
     } else if (replica.leader !== leader) {
+      // This node may lead the same term, if the topology was rolled back and has reused it.
+      this.#stepDown(replica)
       // The leader of the promised term is not persisted, so a restarted node learns it here.
       replica.leader = leader
       this.#deps.leases.bumpVersion()
@@ -202,8 +205,15 @@ export class FollowerRole {
   }
 
   #acknowledge(replica: Replica, to: MemberNumber, matchIndex: number): void {
-    const { partition, promisedTerm, commit, termLsn } = replica
+    const { partition, promisedTerm, commit, termLsn, journal } = replica
     const { config, storage } = this.#deps
+    invariant(
+      matchIndex <= journal.last,
+      'partition %s: the acknowledged entry %s must not exceed the last entry %s',
+      partition,
+      matchIndex,
+      journal.last,
+    )
     if (matchIndex > replica.acknowledged) replica.acknowledged = matchIndex
     const lsn = config.durability === 'machine' ? storage.lsn : termLsn
     this.#deps.send(replica, to, { kind: 'appendAck', partition, term: promisedTerm, matchIndex, applied: commit }, lsn)
@@ -248,6 +258,11 @@ export class FollowerRole {
    */
   deleteRecords(replica: Replica, retainedKeys?: RetainedKeys, resume?: ResumePoint): void {
     const { store } = this.#deps
+    invariant(
+      replica.partial,
+      'partition %s: records must be marked as incomplete before they are deleted',
+      replica.partition,
+    )
     this.#data.setResume(replica, undefined)
     replica.incomingSnapshot = undefined
     if (replica.rangeDeleter !== undefined) this.#passes.leave(replica.rangeDeleter)
@@ -267,6 +282,7 @@ export class FollowerRole {
 
   /** Handles a snapshot chunk: ignores, starts, resumes or continues the snapshot (strong.md, rule 27). */
   onSnapshotChunk(replica: Replica, from: MemberNumber, chunk: SnapshotChunk): void {
+    if (!hasOrderedTerms(chunk.end?.term ?? 0, chunk.entries, chunk.term)) return
     if (!this.#acceptLeader(replica, chunk.term, from)) return
     const { number, term } = chunk.from
     if (!replica.partial) {

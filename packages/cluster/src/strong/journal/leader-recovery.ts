@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { activeConfigs, activeReplicas, majorityOf } from '../../port/partition-config.js'
+import { hasOrderedTerms } from './entry.js'
 import { isHealing } from './healing.js'
 import type { LastCopySaver } from './last-copy-saver.js'
 import { LeaderState } from './leader-state.js'
@@ -294,6 +295,8 @@ export class LeaderRecovery {
     if (leaderState === undefined || leaderState.isLeading || leaderState.term !== term) return
     const { source } = leaderState
     if (source === undefined || source.from !== from || prevIndex !== source.after) return
+    const isPossible = last >= prevIndex + entries.length && hasOrderedTerms(journal.termAt(prevIndex)!, entries, term)
+    if (last > 0 && !isPossible) return
     leaderState.requestedAtMs = this.#deps.now.monotonicMs
     if (last === 0) {
       leaderState.source = undefined

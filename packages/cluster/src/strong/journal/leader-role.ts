@@ -1,4 +1,5 @@
 import { type Catalog, hybridTimeOf } from '@caskade/engine'
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { majorityOf, reachedByMajority } from '../../port/partition-config.js'
 import type { Backlog } from './backlog.js'
@@ -11,7 +12,7 @@ import { column, lineLength } from './partition-table.js'
 import { PendingKeys } from './pending-keys.js'
 import { PeerWindow, Progress } from './progress.js'
 import type { Replica } from './replica.js'
-import type { ReplicaData } from './replica-data.js'
+import { checkNextEntry, type ReplicaData } from './replica-data.js'
 import { SnapshotSender } from './snapshot-sender.js'
 import type { StorePasses } from './store-passes.js'
 import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
@@ -253,6 +254,7 @@ export class LeaderRole {
   append(sealed: SealedEntry, id: number, deadlineMs: number): void {
     const replica = this.running
     const { number, term } = sealed
+    checkNextEntry(sealed, replica.journal.last, replica.promisedTerm)
     const entry = sealed.toEntry()
     this.#data.append(replica, entry)
     if (this.#view.wroteHidden) {
@@ -277,6 +279,12 @@ export class LeaderRole {
     leaderState: LeaderState,
     hasLost = leaderState.lostAfter !== undefined || leaderState.hasAdoptedDamage,
   ): void {
+    invariant(
+      !replica.partial && !replica.damaged,
+      'partition %s: the leader of term %s must have complete records',
+      replica.partition,
+      leaderState.term,
+    )
     const time = Math.max(replica.time + 1, hybridTimeOf(this.#deps.now.wallMs))
     const writes = hasLost ? this.#view.historyResetWrites(replica, time) : noWrites
     this.#data.append(replica, { term: leaderState.term, time, writes })
@@ -323,6 +331,11 @@ export class LeaderRole {
       each.inFlightBytes = 0
     }
     leaderState.progress = leaderState.progress.filter(({ member }) => followers.includes(member))
+  }
+
+  /** The flow control state of each peer to which this node has replicated. */
+  get windows(): Iterable<PeerWindow> {
+    return this.#windows.values()
   }
 
   #windowOf(member: MemberNumber): PeerWindow {
@@ -575,6 +588,8 @@ export class LeaderRole {
    * to send.
    */
   onAppendAck(replica: Replica, from: MemberNumber, term: number, matchIndex: number, applied: number): boolean {
+    // Ignore the acknowledgement of an entry that this leader has never sent.
+    if (matchIndex > replica.journal.last) return false
     const { leaderState } = replica
     if (leaderState === undefined || !leaderState.isLeading || leaderState.term !== term) return false
     const progress = this.#progressOf(replica, leaderState, from)
@@ -673,6 +688,17 @@ export class LeaderRole {
     if (journal.last === commit) return
     const end = this.quorumMatchIndex(replica, leaderState)
     if (end <= commit || journal.termAt(end) !== leaderState.term) return
+    const { owners } = leaderState.partitionConfig
+    let copies = 0
+    for (const member of owners) if (this.#matchIndexOf(member) >= end) copies++
+    invariant(
+      2 * copies > owners.length,
+      'partition %s: entry %s must be on a majority before it commits, not on %s of %s replicas',
+      replica.partition,
+      end,
+      copies,
+      owners.length,
+    )
     if (commit < leaderState.termStartIndex) {
       if (leaderState.lostAfter !== undefined) this.#deps.sink.mayHaveLost(replica.partition, leaderState.lostAfter)
       this.#data.setLogIntact(replica, true)

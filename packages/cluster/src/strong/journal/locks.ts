@@ -96,6 +96,10 @@ export class Locks {
     return this.#open.size > 0
   }
 
+  get lockedKeyCount(): number {
+    return this.#byKey.size
+  }
+
   isOpen(record: TransactionRecord): boolean {
     return this.#open.get(record.name) === record
   }

@@ -43,6 +43,11 @@ export class MessageQueues {
     else if (queue.waiting.length < waitingMax) queue.waiting.push({ lsn, message })
   }
 
+  /** Number of messages that are waiting for an fsync. */
+  get waitingCount(): number {
+    return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, 0)
+  }
+
   /** Sends the messages that are ready. Returns whether any are still waiting for an fsync. */
   flush(): boolean {
     const { syncedLsn } = this.#storage

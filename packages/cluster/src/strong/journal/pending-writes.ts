@@ -38,6 +38,11 @@ export class PendingWrites {
    */
   #pagesIndexedUpTo = 0
 
+  /** Number of keys in the index. */
+  get size(): number {
+    return this.#byKey.size
+  }
+
   find({ journal, commit }: Replica, source: Uint8Array, start: number, end: number): PendingWrite | undefined {
     if (journal.last === commit) return undefined
     const wantsPage = isPage(source, start, end)

@@ -1,3 +1,4 @@
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { ResumePoint } from './resume-point.js'
 import type { SnapshotSender } from './snapshot-sender.js'
@@ -39,6 +40,17 @@ export class PeerWindow {
    * array, to avoid cache misses, as in `PartitionTable`.
    */
   numbers: Float64Array = new Float64Array(0)
+
+  /** Subtracts acknowledged or abandoned entries from `inFlightBytes`. */
+  release(bytes: number): void {
+    invariant(
+      bytes <= this.inFlightBytes,
+      'the %s bytes released for a peer must not exceed the %s bytes in flight to it',
+      bytes,
+      this.inFlightBytes,
+    )
+    this.inFlightBytes -= bytes
+  }
 
   /** Resets the partition's row of counters, and returns its offset in `numbers`. */
   beginLine(partition: number): number {
@@ -96,7 +108,7 @@ export class PeerWindow {
     numbers[line + column.timeouts] = 0
     if (matchIndex + 1 < numbers[line + column.nextIndex]!) return
     numbers[line + column.nextIndex] = matchIndex + 1
-    this.inFlightBytes -= Math.trunc(numbers[line + column.inFlightBytes]!)
+    this.release(Math.trunc(numbers[line + column.inFlightBytes]!))
     numbers[line + column.inFlightBytes] = 0
   }
 }
@@ -187,7 +199,8 @@ export class Progress {
   }
 
   set inFlightBytes(value: number) {
-    this.window.inFlightBytes += value - this.inFlightBytes
+    this.window.release(this.inFlightBytes)
+    this.window.inFlightBytes += value
     this.window.numbers[this.#line + column.inFlightBytes] = value
   }
 

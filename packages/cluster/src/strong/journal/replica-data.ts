@@ -1,4 +1,5 @@
 import { hybridTimeOf, versionOf } from '@caskade/engine'
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import type { Backlog } from './backlog.js'
@@ -81,6 +82,21 @@ export class ReplicaData {
       damaged = replica.damaged,
       damagedRanges = replica.damagedRanges,
     } = changes
+    invariant(
+      promisedTerm >= replica.promisedTerm,
+      'partition %s: the promised term %s must not decrease to %s',
+      replica.partition,
+      replica.promisedTerm,
+      promisedTerm,
+    )
+    invariant(
+      applied.number <= commit && commit <= last,
+      'partition %s: commit index %s must lie between the last fsynced entry %s and the last entry %s',
+      replica.partition,
+      commit,
+      applied.number,
+      last,
+    )
     const { resume } = 'resume' in changes ? changes : replica
     const state = {
       promisedTerm,
@@ -156,6 +172,14 @@ export class ReplicaData {
   append(replica: Replica, entry: Entry): void {
     const { journal, partition } = replica
     const { storage } = this.#deps
+    invariant(
+      journal.lastTerm <= entry.term && entry.term <= replica.promisedTerm,
+      "partition %s: a new entry's term %s must lie between the last entry's term %s and the promised term %s",
+      partition,
+      entry.term,
+      journal.lastTerm,
+      replica.promisedTerm,
+    )
     replica.unpack()
     const reservedLsn = this.#times.reserve(entry.time)
     const isNewTerm = entry.term !== journal.lastTerm
@@ -178,6 +202,7 @@ export class ReplicaData {
     const { numbers, ring } = table
     const { partition, start, end } = entry
     const line = partition * lineLength
+    checkNextEntry(entry, numbers[line + column.last]!, numbers[line + column.packedTerm]!)
     table.addOffset(partition, storage.appendBlock(entry.bytes, start - entryHeaderBytes, paddedBytes(end)))
     const serial = ring.add(entry)
     ring.setWaiter(serial, id, deadlineMs, numbers[line + column.packedLast]! | 0)
@@ -247,7 +272,13 @@ export class ReplicaData {
    */
   truncateAfter(replica: Replica, number: number): void {
     const { partition, commit, journal } = replica
-    if (number < commit) throw new Error(`partition ${partition}: entry ${commit} was applied and cannot be cut`)
+    invariant(
+      number >= commit,
+      'partition %s: a truncation after entry %s must keep the committed entry %s',
+      partition,
+      number,
+      commit,
+    )
     replica.maybeAppliedIndex = Math.min(replica.maybeAppliedIndex, number)
     replica.invalidateFastPaths()
     journal.truncateAfter(number)
@@ -256,8 +287,16 @@ export class ReplicaData {
   /** Advances the commit index to `end`, applies the newly committed entries, and answers their commands. */
   apply(replica: Replica, end: number): void {
     if (end <= replica.commit) return
-    replica.unpack()
     const { partition, journal } = replica
+    invariant(
+      end <= journal.last,
+      'partition %s: commit index %s must not exceed the last entry %s',
+      partition,
+      end,
+      journal.last,
+    )
+    invariant(!replica.partial, 'partition %s: entry %s must not be applied to incomplete records', partition, end)
+    replica.unpack()
     const { store, storage } = this.#deps
     // Store writes survive a crash immediately, so write out the journal first: the store must never be ahead of it.
     if (journal.offsetOf(end) >= storage.committedLsn) storage.commit()
@@ -282,6 +321,12 @@ export class ReplicaData {
       const serial = serials[i]!
       const number = ring.number(serial)
       const line = ring.partition(serial) * lineLength
+      invariant(
+        ring.isCommitted(serial),
+        'partition %s: entry %s must be committed before it is applied',
+        ring.partition(serial),
+        number,
+      )
       const isNext = number === Math.max(numbers[line + column.commit]!, numbers[line + column.applying]!) + 1
       if (i > first && !(isNext && ring.follows(serial, serials[i - 1]!))) {
         this.#applyTogether(serials, first, i)
@@ -310,6 +355,14 @@ export class ReplicaData {
       const partition = ring.partition(serial)
       const number = ring.number(serial)
       const line = partition * lineLength
+      const commit = numbers[line + column.commit]!
+      invariant(
+        number === commit + 1,
+        'partition %s: entry %s must be applied directly after its predecessor, not after entry %s',
+        partition,
+        number,
+        commit,
+      )
       const isLast = number === numbers[line + column.applying]
       if (isLast) numbers[line + column.applying] = 0
       if (table.isPacked(partition)) {
@@ -389,6 +442,11 @@ export class ReplicaData {
    * reflect the following `entries`.
    */
   installSnapshot(replica: Replica, end: EntryId, entries: readonly Entry[] = []): void {
+    invariant(
+      replica.partial || replica.damaged,
+      'partition %s: a snapshot must replace only incomplete or damaged records',
+      replica.partition,
+    )
     this.#resetTo(replica, end, entries.length > 0)
     for (const entry of entries) this.append(replica, entry)
     // Clear `partial` only after the snapshot's `entries` are in the log. The records may already reflect those
@@ -461,8 +519,6 @@ export class ReplicaData {
 
   #resetTo(replica: Replica, end: EntryId, partial: boolean): void {
     this.save(replica, { partial, resume: undefined, damaged: false, commit: end.number, lastSynced: end }, end.number)
-    // Write out the new state before the records change.
-    this.#deps.storage.commit()
     replica.journal.reset(end)
     replica.locks = undefined
     replica.laggingReplicas = []
@@ -473,6 +529,9 @@ export class ReplicaData {
     replica.appliedTime = 0
     // Fail the waiting commands, because it is unknown whether the new records include their writes.
     for (const { id, wrote } of replica.waiters.splice(0)) this.#deps.sink.answer(id, wrote ? 'uncertain' : 'elsewhere')
+    // Write out the new state before the records change. This comes last, so that a failure leaves the journal
+    // consistent with the commit index.
+    this.#deps.storage.commit()
   }
 
   // Checkpointing and trimming the shared log
@@ -582,8 +641,31 @@ export class ReplicaData {
     // Do not trim while the deletion of a corrupt log (`dropLog`) is pending. The writes of an unreadable entry may not
     // be fsynced in the store yet, and until they are, a restart must still find the corruption in the log.
     if (this.#isDropDue) return
+    for (const replica of this.#replicas) if (replica !== undefined) checkTrim(replica, offset)
     const begin = this.#deps.storage.trimBefore(offset)
     for (const replica of this.#replicas) replica?.journal.trimBefore(begin)
     this.#isDropping = false
   }
+}
+
+/** Checks that a command's entry continues a journal that ends at index `last`, in the term in which this node leads. */
+export function checkNextEntry({ partition, number, term }: SealedEntry, last: number, leaderTerm: number): void {
+  invariant(number === last + 1, 'partition %s: new entry %s must follow the last entry %s', partition, number, last)
+  invariant(
+    term === leaderTerm,
+    "partition %s: a command's entry must have the promised term %s, not %s",
+    partition,
+    leaderTerm,
+    term,
+  )
+}
+
+function checkTrim({ partition, journal, lastSynced }: Replica, offset: number): void {
+  const number = Math.max(lastSynced.number, journal.base) + 1
+  invariant(
+    number > journal.last || journal.offsetOf(number) >= offset,
+    'partition %s: the log must keep entry %s until the store has fsynced it',
+    partition,
+    number,
+  )
 }

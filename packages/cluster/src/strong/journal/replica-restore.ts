@@ -16,7 +16,8 @@ export function restoreReplica(
 ): Replica {
   const { hadPowerLoss, isDamaged } = storage
   const replica = new Replica(partition, journal, table)
-  replica.promisedTerm = state.promisedTerm
+  // Corruption may have removed the promise and left the entries of its term.
+  replica.promisedTerm = Math.max(state.promisedTerm, journal.lastTerm)
   replica.isRejoining = journal.last > 0
   const { applied } = state
   const isKnown = journal.termAt(applied.number) === applied.term
@@ -30,8 +31,9 @@ export function restoreReplica(
   replica.resume = replica.partial && !hadPowerLoss ? state.resume : undefined
   replica.damaged = state.damaged
   replica.damagedRanges = replica.unrepaired = state.damagedRanges ?? noRanges
+  const loggedCommit = Math.min(commit, journal.last)
   // After a power loss, the store may be missing the entries after `lastSynced`, so they are applied again.
-  replica.commit = hadPowerLoss ? replica.lastSynced.number : Math.max(replica.lastSynced.number, commit)
+  replica.commit = hadPowerLoss ? replica.lastSynced.number : Math.max(replica.lastSynced.number, loggedCommit)
   replica.appliedTime = journal.entry(replica.commit)?.time ?? 0
   // Choose the time from which to continue after a power loss or log corruption. If entries may be lost, use the logged
   // upper bound on entry times (`reservedTime`), because a lost entry may have had any time up to it. Otherwise use the

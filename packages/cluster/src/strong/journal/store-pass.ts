@@ -180,6 +180,10 @@ export class StorePass {
     this.#owedBytes += sentPerWritten * bytes
   }
 
+  get readerCount(): number {
+    return this.#readers.size
+  }
+
   findReader(test: (reader: PassReader) => boolean): PassReader | undefined {
     for (const reader of this.#readers.keys()) if (test(reader)) return reader
     return undefined

@@ -41,6 +41,11 @@ export class StorePasses {
     return pass.join(reader)
   }
 
+  /** Number of snapshots and deletions that the store scans serve. */
+  get readerCount(): number {
+    return this.#urgent.reduce((sum, pass) => sum + pass.readerCount, this.bulk.readerCount)
+  }
+
   leave(reader: PassReader): void {
     for (const pass of [this.bulk, ...this.#urgent]) pass.leave(reader)
   }

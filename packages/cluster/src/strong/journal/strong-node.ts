@@ -14,6 +14,7 @@ import type { Entry } from './entry.js'
 import { FollowerRole } from './follower-role.js'
 import { Healing, isHealing } from './healing.js'
 import { Heartbeats } from './heartbeats.js'
+import { type Held, heldByReplica, sumHeld } from './held.js'
 import { journalVersions } from './journal-format.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { LastCopySaver } from './last-copy-saver.js'
@@ -592,6 +593,25 @@ export class StrongNode {
     this.#passes.bulk.batchesRangeDeleters = isWanted && this.#passes.bulk.findReader(isLearner) === undefined
   }
 
+  /** What replication still holds. See `StrongPartitions.held`. */
+  get held(): Held {
+    const { table } = this.#deps
+    return sumHeld([
+      ...Array.from(this.#allReplicas(), (replica) => heldByReplica(replica, table)),
+      ...Array.from(this.#leaderRole.windows, ({ inFlightBytes, sending, queued }) => ({
+        inFlightBytes,
+        chunkSlots: sending.size + queued.size,
+      })),
+      {
+        openBlocks: this.#blockSender.openBlocks,
+        ringEntries: table.ring.size,
+        storePassReaders: this.#passes.readerCount,
+        unsyncedMessages: this.#queues.waitingCount,
+        backlogBytes: this.backlog.bytes,
+      },
+    ])
+  }
+
   get ownCopies(): PartitionCopy[] {
     return Array.from(this.#allReplicas(), (replica) => partitionCopyOf(this.#deps.self, replica))
   }
@@ -750,6 +770,7 @@ export class StrongNode {
    */
   receive(from: MemberNumber, messages: readonly StrongMessage[], now: Now): void {
     this.#deps.now = now
+    if (from === this.#deps.self) return
     for (const message of messages) {
       const { kind } = message
       try {

@@ -1,14 +1,13 @@
 import { ciCases, rounds } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
-import { Violation } from '../../testing/checked-partition.js'
 import { doubleFaults } from '../../testing/double-fault-bugs.js'
 import { healingBugs, healingHistories } from '../../testing/healing-bugs.js'
 import { repairBugs, repairHistories } from '../../testing/repair-bugs.js'
 import { strongBugs } from '../../testing/strong-bugs.js'
 import { strongHistories } from '../../testing/strong-histories.js'
 import { runStrongHistory } from '../../testing/strong-world.js'
-import { withStrongBug } from '../../testing/with-bug.js'
+import { isDetected, withStrongBug } from '../../testing/with-bug.js'
 
 const bugs = { ...strongBugs, ...blockBugs, ...healingBugs, ...repairBugs }
 const histories = { ...strongHistories, ...blockHistories, ...healingHistories, ...repairHistories }
@@ -16,7 +15,7 @@ const histories = { ...strongHistories, ...blockHistories, ...healingHistories, 
 test.each(Object.entries(histories))('an exact history finds that %s, and only that', async (name, run) => {
   run()
   const modules = await withStrongBug(bugs[name]!)
-  expect(() => run(modules)).toThrow(Violation)
+  expect(isDetected(() => run(modules))).toBe(true)
 })
 
 test('a damaged owner also heals if its leader sends all entries in place of a snapshot, as those of protocol 6 may', async () => {
@@ -33,7 +32,7 @@ test.each(ciCases(others, 0))('random histories find that %s', async (name, bug)
   const runAll = () => {
     for (let seed = 3301; seed <= 4500; seed++) runStrongHistory({ seed, modules, hasBlocks: name in blockBugs })
   }
-  expect(runAll).toThrow(Violation)
+  expect(isDetected(runAll)).toBe(true)
 })
 
 describe.each(Object.entries(doubleFaults))('random histories with %s', (_, { run, bugs }) => {
@@ -43,8 +42,9 @@ describe.each(Object.entries(doubleFaults))('random histories with %s', (_, { ru
 
   test.each(Object.entries(bugs))('find that %s', async (_, bug) => {
     const modules = await withStrongBug(bug)
-    expect(() => {
+    const runAll = () => {
       for (let seed = 1; seed <= 20; seed++) run(seed, modules)
-    }).toThrow(Violation)
+    }
+    expect(isDetected(runAll)).toBe(true)
   })
 })

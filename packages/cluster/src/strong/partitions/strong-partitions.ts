@@ -32,6 +32,7 @@ import { CommandRouter } from '../commands/command-router.js'
 import { StallWatch } from '../commands/stall-watch.js'
 import type { BacklogStorage } from '../journal/backlog-storage.js'
 import type { PartitionStore, RecordView } from '../journal/command-view.js'
+import { type Held, sumHeld } from '../journal/held.js'
 import { journalVersions } from '../journal/journal-format.js'
 import type { JournalStorage, StrongStore } from '../journal/journal-storage.js'
 import type { StrongConfig } from '../journal/strong-deps.js'
@@ -659,6 +660,15 @@ export class StrongPartitions implements ColdReceiver {
   /** Whether this node's disk has rejected a write in the last few seconds. */
   get refusesWrites(): boolean {
     return !this.isHealing && this.#node.refusals.refuses(this.#options.self)
+  }
+
+  /**
+   * Counts the locks, commands, transactions, transfers and budgets that this node holds for unfinished work, and omits
+   * counts of 0. The result becomes empty within a few seconds once all members are up and no client is active, so a
+   * count that remains then is a leak. Reading it changes nothing.
+   */
+  get held(): Held {
+    return sumHeld([this.#node.held, this.#router.held, this.#transactions.held])
   }
 
   /** The status of each replica that this node holds. */

@@ -38,6 +38,11 @@ export class LargeCommands {
     this.#long = long
   }
 
+  /** Number of commands that are queued or running. */
+  get count(): number {
+    return this.#queue.length
+  }
+
   /** Queues a command for the worker thread. The command is always answered in a later event loop turn. */
   submit(command: LargeCommand): void {
     const { steps, runner } = this.#deps

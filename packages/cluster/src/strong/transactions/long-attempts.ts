@@ -72,6 +72,11 @@ export class LongAttempts {
     this.#keepalives.set(name, { partitions, untilMs })
   }
 
+  /** Number of this node's attempts that send keepalives. */
+  get ownCount(): number {
+    return this.#own.size
+  }
+
   isAlive(id: AttemptId): boolean {
     return this.#keepalives.has(nameOf(id))
   }

@@ -119,6 +119,10 @@ export class StepSender implements Asker {
     this.#actions.push(action)
   }
 
+  get unansweredCount(): number {
+    return this.#callbacks.length - this.#freeReplySlots.length
+  }
+
   get hasActions(): boolean {
     return this.#actions.length > 0
   }

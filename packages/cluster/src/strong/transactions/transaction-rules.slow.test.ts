@@ -1,12 +1,11 @@
 import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { Violation } from '../../testing/checked-partition.js'
 import { ModelJournalStorage, ModelStrongStore } from '../../testing/model-journal.js'
 import type { StrongModules } from '../../testing/strong-cluster.js'
 import { StrongHistory } from '../../testing/strong-history.js'
 import { transactionBugs } from '../../testing/transaction-bugs.js'
 import { runTransactionHistory } from '../../testing/transaction-world.js'
-import { withStrongBug } from '../../testing/with-bug.js'
+import { isDetected, withStrongBug } from '../../testing/with-bug.js'
 import { noBytes } from '../commands/command.js'
 import { CommandView } from '../journal/command-view.js'
 import { everyKey, hiddenKind, Locks } from '../journal/locks.js'
@@ -124,5 +123,5 @@ test.each(ciCases(others, 0))('random histories find that %s', { timeout: 900_00
   const runAll = () => {
     for (let seed = 1; seed <= 1000; seed++) runTransactionHistory(seed, modules)
   }
-  expect(runAll).toThrow(Violation)
+  expect(isDetected(runAll)).toBe(true)
 })

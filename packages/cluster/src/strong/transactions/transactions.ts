@@ -1,10 +1,12 @@
 import { isPageKey } from '@caskade/engine'
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { sortedByPartition } from '../commands/by-partition.js'
 import { type Asker, Command, type CommandOutcome, noBytes } from '../commands/command.js'
 import { forwardedBytesMax } from '../commands/command-format.js'
 import { type CommandRouter, waitingBytesMax } from '../commands/command-router.js'
+import type { Held } from '../journal/held.js'
 import { hiddenKind } from '../journal/locks.js'
 import type { OpenTransaction, StrongNode } from '../journal/strong-node.js'
 import {
@@ -267,6 +269,18 @@ export class Transactions {
     return [...this.#retryAtMs.keys()]
       .filter(({ home, transaction }) => transaction.writes && !this.#router.hasLeader(home))
       .map(({ home }) => home)
+  }
+
+  /** See `StrongPartitions.held`. */
+  get held(): Held {
+    return {
+      transactions: this.#pending.size,
+      transactionBytes: this.#bytes,
+      transactionSteps: this.steps.unansweredCount,
+      abandonedTransactions: this.#resolving.size,
+      longAttempts: this.long.ownCount,
+      largeCommands: this.#large.count,
+    }
   }
 
   #reset(partition: number): void {
@@ -553,6 +567,7 @@ export class Transactions {
 
   #answer(pending: PendingTransaction, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
     const { transaction } = pending
+    invariant(this.#pending.has(pending), 'a transaction must be answered only once')
     this.#pending.delete(pending)
     this.#bytes -= transactionMemory(transaction)
     transaction.asker.answered(transaction.place, outcome, reply, version)
