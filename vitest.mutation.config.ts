@@ -18,6 +18,8 @@ class NearestFirst extends BaseSequencer {
 const { test } = project('mutation', { include: [...new Set(Object.values(tests).flat())] })
 
 export default defineConfig({
+  // Stryker's runner asks for worker threads, in which tests cannot call `process.chdir`.
+  plugins: [{ name: 'forks', configureVitest: ({ project }) => void Object.assign(project.config, { pool: 'forks' }) }],
   test: {
     ...test,
     setupFiles: [...test.setupFiles, 'test/dist/mutation/skipped-bugs.js'],

@@ -1,10 +1,12 @@
 import { readdirSync } from 'node:fs'
 import { join, posix, sep } from 'node:path'
-import { packageDirectory } from '../tidy/source-tree.js'
 
 const isSlow = (path: string): boolean => path.endsWith('.slow.test.js')
 /** Stryker switches a mutant on only in the test's own thread, so tests of other processes cannot notice it. */
 const isInProcess = (path: string): boolean => /(?<!\.(process|cluster|chaos))\.test\.js$/.test(path)
+
+/** The package of a file. The server is too large for that, so each of its top-level folders counts as one. */
+const scopeOf = (path: string): string | undefined => /^apps\/server\/dist\/[^/.]+\/|^[^/]+\/[^/]+/.exec(path)?.[0]
 
 /** 0 for the file's own test, 1 for its folder, and one more for each level up to a common folder. */
 function distance(file: string, test: string): number {
@@ -18,8 +20,7 @@ function distance(file: string, test: string): number {
  * each kind from near to far. Without `words`, these are the quick tests of its package and the slow ones of its folder.
  */
 export function testsFor(file: string, all: readonly string[], words?: readonly string[]): string[] {
-  const isNear = (test: string): boolean =>
-    isSlow(test) ? distance(file, test) <= 1 : packageDirectory(test) === packageDirectory(file)
+  const isNear = (test: string): boolean => (isSlow(test) ? distance(file, test) <= 1 : scopeOf(test) === scopeOf(file))
   const isNamed = (test: string): boolean => {
     const source = test
       .replace(/^test\/dist\//, 'test/')
