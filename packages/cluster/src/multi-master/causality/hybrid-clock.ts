@@ -1,3 +1,5 @@
+import { invariant } from '@caskade/engine/internal'
+
 /** Maximum logical counter of a timestamp: 16 bits. */
 export const logicalMax = 0xffff
 /** Maximum millisecond part of a timestamp: 48 bits. */
@@ -43,6 +45,7 @@ export class HybridClock {
    * A wrong clock thus affects only the keys that it wrote, and those can still be overwritten.
    */
   tick(wallMs: number, afterMs = 0, afterLogical = 0): void {
+    const { ms, logical } = this
     const isAccepted = this.observe(afterMs, afterLogical, wallMs)
     if (wallMs > this.ms) {
       this.ms = wallMs
@@ -57,6 +60,14 @@ export class HybridClock {
     this.stampMs = this.ms
     this.stampLogical = this.logical
     if (!isAccepted) this.#stampAfter(afterMs, afterLogical)
+    invariant(compareStamps(this.ms, this.logical, ms, logical) > 0, 'the hybrid clock must advance from %s', ms)
+    // The stamps are equal only if the overwritten one is the greatest that the format can hold.
+    invariant(
+      compareStamps(this.stampMs, this.stampLogical, afterMs, afterLogical) >= 0,
+      'the stamp %s must not precede the stamp %s that it overwrites',
+      this.stampMs,
+      afterMs,
+    )
   }
 
   /**

@@ -1,3 +1,4 @@
+import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
@@ -73,6 +74,7 @@ export class DeletedValueRemover {
     let [remaining, isComplete] = [keys.length, true]
     for (const key of keys)
       this.#poll.start(route, key, now, (result) => {
+        invariant(remaining > 0, 'a poll for a deleted value must end only once')
         for (const member of result?.incomplete ?? []) job.findings.incomplete.add(member)
         const error = storeErrorOf(() => {
           if (result === undefined || !this.#evaluate(job, route, key, result.responses)) isComplete = false

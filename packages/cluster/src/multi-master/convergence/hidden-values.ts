@@ -1,3 +1,4 @@
+import { invariant } from '@caskade/engine/internal'
 import type { Now } from '../../port/now.js'
 import type { NamedBytes } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
@@ -69,6 +70,7 @@ export class HiddenValues {
     if (!others.every((member) => isAlive(this.#deps, member))) return
     this.#pollsInFlight++
     this.#poll.start(route, key, now, (result) => {
+      invariant(this.#pollsInFlight > 0, 'a poll for a hidden value must end only once')
       this.#pollsInFlight--
       const responses = result?.responses ?? []
       const isResolved = decodeRecord(bytes).siblings.every((value) => {

@@ -1,5 +1,6 @@
 import type { Resolution, ResolutionCounters } from '../../port/resolution.js'
 import { covers, joinVectors } from '../causality/version-vector.js'
+import { checkMerged } from './record-invariants.js'
 import { compareDots, compareWinners, type RecordState, type Sibling, winnerOf } from './record-state.js'
 
 /**
@@ -17,7 +18,9 @@ export function mergeByRule(
   // forged causal context can leave it empty. It then gets the latest write too, because a record needs at least one
   // sibling.
   if (siblings.length === 0) siblings.push(lastWriter(a, b, counters))
-  return { history: joinVectors(a.history, b.history), siblings }
+  const merged = { history: joinVectors(a.history, b.history), siblings }
+  checkMerged(a, b, merged, resolution)
+  return merged
 }
 
 /**

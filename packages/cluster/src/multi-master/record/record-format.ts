@@ -191,6 +191,8 @@ export function checkRecord(bytes: Uint8Array): void {
     throw new RecordError('CASKADE_CORRUPTION', `${bytes.length} bytes are not a valid record: ${problem}`)
 }
 
+export const isValidRecord = (bytes: Uint8Array): boolean => findRecordProblem(bytes) === undefined
+
 function findRecordProblem(bytes: Uint8Array): string | undefined {
   if (bytes.length < historyAt || bytes[0] !== recordMagic) return `the first byte is not 0x${recordMagic.toString(16)}`
   const siblings = siblingCountOf(bytes)

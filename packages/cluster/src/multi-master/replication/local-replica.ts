@@ -1,4 +1,5 @@
 import { ownedCopy } from '@caskade/engine'
+import { invariant } from '@caskade/engine/internal'
 import type { NodeSink } from '../../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
@@ -14,6 +15,7 @@ import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { siblingCountOf } from '../record/record-format.js'
+import { checkMinted } from '../record/record-invariants.js'
 import type { MintingEpoch } from './minting-epoch.js'
 import type { RepairWatermarks } from './repair-watermarks.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
@@ -194,11 +196,20 @@ export class LocalReplica {
     if (record === before) return this.readOwned(partition, key)
     if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, wallMs) : 0))
       return replyStatus.condition
+    const isNewWrite = record !== base
     if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#mintParams.clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
+    if (isNewWrite) this.#checkNewWrite(base, record)
     return record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)
       ? replyStatus.tooLarge
       : this.put(partition, key, before, record)
+  }
+
+  #checkNewWrite(base: Uint8Array | undefined, record: Uint8Array): void {
+    const { stampMs } = this.#mintParams.clock
+    const { fencedMs } = this.watermarks
+    invariant(stampMs > fencedMs, "the stamp %s of a new write must be above this node's fence %s", stampMs, fencedMs)
+    checkMinted(base, record, this.#epoch.actor, this.#epoch.counterFloor)
   }
 
   /** Stores a record in place of `before`, which the caller has read in the same event loop turn. */

@@ -1,3 +1,4 @@
+import { invariant } from '@caskade/engine/internal'
 import type { Now } from '../../port/now.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 
@@ -73,6 +74,12 @@ export class RecordLoads {
     this.#loaded = []
     this.wakeAtMs = this.#earliestDeadlineMs
     for (const { bytes } of due) this.#bytes -= bytes
+    invariant(
+      this.#waiting.size === 0 ? this.#bytes === 0 : this.#bytes >= 0,
+      'the %s bytes of requests that wait for %s loads must not be negative, and must be 0 without loads',
+      this.#bytes,
+      this.#waiting.size,
+    )
     for (const { resume } of due) resume(now)
   }
 

@@ -1,3 +1,4 @@
+import { invariant } from '@caskade/engine/internal'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { readU48, writeU48 } from '../causality/vector-bytes.js'
@@ -45,6 +46,8 @@ export class RepairWatermarks {
   }
 
   markRepaired(partition: number, throughMs: number): void {
+    const beforeMs = this.repairedMs[partition]!
+    invariant(throughMs >= beforeMs, 'the repaired time must not go back from %s to %s', beforeMs, throughMs)
     this.#store.putMeta(repairedPrefix + partition, bytesOf(throughMs))
     this.repairedMs[partition] = throughMs
   }
