@@ -3,6 +3,7 @@ import { runFinalize, runVerifyData } from './bitcask/finalize-run.js'
 import { runMerge } from './bitcask/merge-run.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { CaskadeError } from './errors.js'
+import { exposingInvariants } from './invariant-guard.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
 import { packError } from './jobs/job-error.js'
@@ -21,9 +22,13 @@ import { type RemoveJob, runRemove } from './manifest/live-files.js'
 export type StoreJob = SegmentJob | CopyJob | RemoveJob | LsmJob | BitcaskJob
 
 /**
- * Runs one background job. `stopping` is a flag in shared memory: once it is nonzero, long jobs abort with an error.
+ * Runs one background job. `stopping` is a flag in shared memory: once it is nonzero, long jobs abort with an error. If
+ * an invariant breaks, the job fails with that error, even if its cleanup fails too.
  */
-export function runJob(storage: Storage, job: StoreJob, stopping?: Int32Array): unknown {
+export const runJob = (storage: Storage, job: StoreJob, stopping?: Int32Array): unknown =>
+  exposingInvariants(() => dispatch(storage, job, stopping))
+
+function dispatch(storage: Storage, job: StoreJob, stopping: Int32Array | undefined): unknown {
   switch (job.type) {
     case 'create':
       return runCreate(storage, job)

@@ -1,4 +1,5 @@
 import type { CaskadeError } from '../errors.js'
+import { invariant } from '../invariant.js'
 import type { Storage } from '../io/storage.js'
 import type { JobRunner } from '../jobs/job-runner.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
@@ -330,6 +331,19 @@ export class BitcaskBackground extends BackgroundWork {
   #beginMerge(numbers: readonly number[], done: (error: unknown) => void): void {
     const chosen = new Set(numbers)
     const inputs = [...this.#finalized()].filter(({ number }) => chosen.has(number))
+    try {
+      invariant(this.#merging === undefined, 'a merge must not start while another one runs')
+      invariant(
+        inputs.length > 0 && inputs.length === numbers.length,
+        'the inputs of a merge must be live and finalized, but only %s of %s are',
+        inputs.length,
+        numbers.length,
+      )
+    } catch (error) {
+      this.onError(error)
+      done(error)
+      return
+    }
     const merge = new Merge(inputs, this.#keydir)
     this.#merging = { merge, done, isCopying: false, isNeeded: true, inputsToClose: [], unpin: undefined }
     this.#stepLater()

@@ -168,6 +168,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     super(storage, directory, options, lock, manifest, runners, options.dataFileBytes, clockFile)
     this.#options = options
     this.#files = files
+    files.guard = this.live.guard
     this.#keydir = keydir
     this.#window = window
     const host = {
@@ -196,7 +197,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       copyBytesMax: 4 * dataFileBytes,
       ...options.policy,
     }
-    this.background = new BitcaskBackground({ log: this.log, keydir, files, live: this.live }, runners, unhinted, {
+    this.background = new BitcaskBackground({ log: this.log, keydir, files, live: this.live }, this.runners, unhinted, {
       ...options,
       clock: this.clock.now,
       policy,
@@ -709,7 +710,10 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   protected override closeFiles(): void {
     this.#snapshots.closeAll()
-    for (const file of [...this.#files]) this.#files.release(file)
+    const { segments } = this.live.manifest.state
+    // The store has already released the files that a merge or `clear` has dropped, even if a scan keeps them open.
+    for (const file of [...this.#files])
+      if (file === this.log.active.data || segments.has(file.number)) this.#files.release(file)
   }
 
   /**

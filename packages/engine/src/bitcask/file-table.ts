@@ -1,4 +1,5 @@
 import { CaskadeError } from '../errors.js'
+import type { InvariantGuard } from '../invariant-guard.js'
 import type { DataFile } from './data-file.js'
 import { fileIndexCount } from './keydir/keydir.js'
 
@@ -7,6 +8,8 @@ import { fileIndexCount } from './keydir/keydir.js'
  * file is released.
  */
 export class FileTable {
+  /** Learns of a file that is released too often. Until it is set, `release` throws in that case. */
+  guard: InvariantGuard | undefined
   readonly #files: (DataFile | undefined)[] = []
   readonly #free: number[] = []
 
@@ -44,7 +47,12 @@ export class FileTable {
 
   /** Drops a reference to a file. Dropping the last reference closes the file and frees its index. */
   release(file: DataFile): void {
-    if (file.release()) this.free(file.index)
+    try {
+      if (file.release()) this.free(file.index)
+    } catch (error) {
+      if (this.guard === undefined) throw error
+      this.guard.absorb(error)
+    }
   }
 
   *[Symbol.iterator](): IterableIterator<DataFile> {

@@ -3,6 +3,7 @@ import { viewOf } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
 import { CorruptionError } from '../errors.js'
+import { invariant } from '../invariant.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { checkReadable } from '../io/unreadable.js'
@@ -226,6 +227,8 @@ class MergePlan {
     const starts = new Uint32Array(slotCount + 1)
     const { slots } = this.#moves
     const count = this.#count
+    // The keydir would keep pointing into a deleted file for each record that is missing here.
+    invariant(count === slots.length, 'a merge must visit all %s live records, but it found %s', slots.length, count)
     for (let i = 0; i < count; i++) starts[slots[i]! + 1]!++
     for (let slot = 1; slot < starts.length; slot++) starts[slot]! += starts[slot - 1]!
     const order = new Uint32Array(count)

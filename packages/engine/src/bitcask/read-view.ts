@@ -1,4 +1,5 @@
 import { viewOf } from '../bytes/bytes.js'
+import { brokenInvariant } from '../invariant.js'
 import type { SegmentBytes } from '../log/segment-record.js'
 import type { ActiveFile } from './active-file.js'
 import type { DataFile } from './data-file.js'
@@ -57,6 +58,10 @@ export class ReadView {
   }
 
   release(): void {
+    if (this.#references === 0) {
+      this.#files.guard?.report(brokenInvariant('a read view must not be released more often than it was retained'))
+      return
+    }
     if (--this.#references > 0) return
     this.#keydir.closeView(this.keydirView)
     for (const file of this.#retained) this.#files.release(file)

@@ -1,4 +1,5 @@
 import { CaskadeError } from '../errors.js'
+import { InvariantError } from '../invariant.js'
 import { inTurns, type Steps } from '../listing.js'
 import type { Cancel, Runtime } from '../runtime.js'
 
@@ -99,8 +100,8 @@ const burstMs = 500
  * Tasks work on the event loop in short slices, and call `TaskRound.pause` between slices. The scheduler throttles them
  * there, according to their `Pace`.
  *
- * Runs (rounds) of a task registered with `add` never overlap, and a failed run is retried. The scheduler also keeps
- * each task's status. See docs/engine/tasks.md.
+ * Runs (rounds) of a task registered with `add` never overlap, and a failed run is retried, unless it broke an
+ * invariant. The scheduler also keeps each task's status. See docs/engine/tasks.md.
  */
 export class Tasks {
   /**
@@ -152,6 +153,11 @@ export class Tasks {
       isBusy = true
       wokenMs = undefined
       if (isWanted()) await this.#round(task, controller.signal).catch((error: Error) => (failure = error))
+      if (failure instanceof InvariantError) {
+        this.#stop(controller)
+        task.onError?.(failure)
+        return
+      }
       // Clear the error of a task that has stopped being wanted, since another node may have taken over its work.
       if (!isWanted() && (failure ?? reported) !== undefined) {
         failure = undefined

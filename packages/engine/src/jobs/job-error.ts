@@ -1,4 +1,6 @@
+import { threadId } from 'node:worker_threads'
 import { CaskadeError, CorruptionError, type ErrorCode } from '../errors.js'
+import { brokenInvariant, InvariantError } from '../invariant.js'
 
 /** A job's error as plain data, which can be sent between threads. */
 export interface JobError {
@@ -7,15 +9,22 @@ export interface JobError {
   /** The corrupt file. Like `offset`, it is set only for a `CorruptionError`. */
   file?: string
   offset?: number
+  /** Set only for an `InvariantError`: its rule, and the thread in which it broke. */
+  broken?: { rule: string; threadId: number }
 }
 
 export const packError = (error: unknown): JobError => ({
   message: error instanceof Error ? error.message : String(error),
   code: error instanceof CaskadeError ? error.code : 'CASKADE_IO',
   ...(error instanceof CorruptionError && { file: error.file, offset: error.offset }),
+  ...(error instanceof InvariantError && { broken: { rule: error.rule, threadId } }),
 })
 
-export const unpackError = ({ message, code, file, offset = 0 }: JobError): CaskadeError =>
-  file === undefined
+/** Recreates a job's error. An invariant that broke in another thread is reported to this thread's listeners. */
+export function unpackError({ message, code, file, offset = 0, broken }: JobError): CaskadeError {
+  if (broken !== undefined)
+    return broken.threadId === threadId ? new InvariantError(broken.rule) : brokenInvariant(broken.rule)
+  return file === undefined
     ? new CaskadeError(code, message)
     : Object.assign(new CorruptionError(file, offset, ''), { message })
+}

@@ -349,7 +349,7 @@ class PooledRunner implements JobRunner {
     const { job, callback } = this.#jobs.shift()!
     if (isProcessDedicated()) countSharedMemory([job, response.result])
     if (this.#onStopped !== undefined) {
-      callback(stoppedError(), undefined)
+      callback(errorAfterStop(response), undefined)
       this.#onStopped()
       return
     }
@@ -390,9 +390,15 @@ class PooledRunner implements JobRunner {
       })
     this.#onStopped = undefined
     this.#isInPlace = false
+    const response = this.#response
     this.#response = undefined
-    for (const { callback } of this.#jobs.splice(0)) callback(stoppedError(), undefined)
+    for (const [i, { callback }] of this.#jobs.splice(0).entries())
+      callback(errorAfterStop(i === 0 ? response : undefined), undefined)
   }
 }
 
-const stoppedError = () => new CaskadeError('CASKADE_ABORTED', 'the store was closed before the job ended')
+/** Returns the error for a job of a stopped runner. Its `response` is discarded, unless an invariant has broken. */
+const errorAfterStop = (response: JobResponse | undefined): CaskadeError =>
+  response?.error?.broken === undefined
+    ? new CaskadeError('CASKADE_ABORTED', 'the store was closed before the job ended')
+    : unpackError(response.error)

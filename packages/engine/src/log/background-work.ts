@@ -1,4 +1,5 @@
 import { CaskadeError } from '../errors.js'
+import type { InvariantError } from '../invariant.js'
 import { clearTimeout, setTimeout } from '../real-timers.js'
 import type { StoreEvent } from '../store.js'
 import type { Background } from './log-store.js'
@@ -133,6 +134,11 @@ export abstract class BackgroundWork implements Background {
     this.schedule()
   }
 
+  abort(error: InvariantError): void {
+    this.failure ??= error
+    for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+
   /** Prevents new compactions from starting when the store begins to close, because `stop` would cancel them anyway. */
   beginClose(): void {
     this.#cancelStart()
@@ -189,6 +195,7 @@ export abstract class BackgroundWork implements Background {
    */
   protected async progress(): Promise<void> {
     this.schedule()
+    if (this.failure !== undefined) throw this.failure
     await new Promise<void>((resolve) => this.#waiting.push(resolve))
     this.throwIfHalted()
   }

@@ -3,7 +3,9 @@ import { checkBatchType, checkedStamp, checkKey, checkRange, checkValue, checkWr
 import type { Batches } from '../batches.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
+import { InvariantError } from '../invariant.js'
 import type { Storage, StorageLock } from '../io/storage.js'
+import { guardedRunner } from '../jobs/guarded-runner.js'
 import { type Job, type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { abortable, checkedSignal, LongOperations } from '../long-operations.js'
 import { writeCheckpoint } from '../manifest/checkpoint-run.js'
@@ -90,6 +92,8 @@ export interface Background {
   wait(timeoutMs: number): void
   /** Resolves once all currently sealed segments are flushed. */
   flushed(): Promise<void>
+  /** Stops all work permanently, because an invariant has broken. Callers that wait for progress get `error`. */
+  abort(error: InvariantError): void
   beginClose(): void
   stop(): Promise<void>
 }
@@ -111,8 +115,8 @@ const clockBehindMsMax = 1000
  * handling, checkpoints, verification and closing. Each backend adds its index, reads, compaction and statistics.
  *
  * It owns the directory lock, the live files, the job runners, the expiry clock and the disk space checks. Every write
- * must first pass `admitWrite`, and every put `admitPut`. After a storage failure, the store stays read-only until it
- * is reopened.
+ * must first pass `admitWrite`, and every put `admitPut`. After a storage failure or a broken invariant, the store
+ * stays read-only until it is reopened.
  */
 export abstract class LogStore<S extends SegmentWriter> {
   onRead: Store['onRead'] = undefined
@@ -163,7 +167,19 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.directory = directory
     this.#options = options
     this.#lock = lock
-    this.runners = runners
+    this.live = new LiveFiles(manifest, runners.remover, (error) => this.fail(error))
+    const guarded = (runner: JobRunner): JobRunner => guardedRunner(runner, this.live.guard)
+    this.runners = {
+      flusher: guarded(runners.flusher),
+      compactor: guarded(runners.compactor),
+      allocator: guarded(runners.allocator),
+      // `LiveFiles` submits all jobs of this runner, and guards them itself.
+      remover: runners.remover,
+      onDemand: guarded(runners.onDemand),
+      builder: guarded(runners.builder),
+      healer: guarded(runners.healer),
+      warmer: guarded(runners.warmer),
+    }
     if (options.readOnly)
       this.readOnlyReason =
         options.refusal ??
@@ -175,8 +191,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       isFreeingSpace: () => runners.flusher.busy || runners.compactor.busy || runners.remover.busy,
     }
     this.#space = new DiskSpace(storage, directory, options.onEvent, consumer)
-    this.live = new LiveFiles(manifest, runners.remover, (error) => this.fail(error))
-    this.preallocator = new SegmentPreallocator(storage, directory, segmentBytes, runners.allocator, {
+    this.preallocator = new SegmentPreallocator(storage, directory, segmentBytes, this.runners.allocator, {
       manifest,
       growth: options.segmentGrowth,
       stagger: options.staggersFlushes === true ? () => options.salt() / 2 ** 32 : undefined,
@@ -194,6 +209,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     const { durability, readOnly, syncIntervalMs } = this.#options
     const groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
     this.#groupSync = groupSync
+    this.log.guard = this.live.guard
     this.#warnIfClockBehind()
     if (readOnly) return
     this.#space.reserve(false)
@@ -509,11 +525,12 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected abstract retain(segment: S): () => void
 
   /**
-   * Makes the store read-only after a storage failure. After a failed fsync the disk's contents are unknown, and a
-   * retry would falsely succeed, because the kernel has marked the pages clean.
+   * Makes the store read-only after a storage failure or a broken invariant. After a failed fsync the disk's contents
+   * are unknown, and a retry would falsely succeed, because the kernel has marked the pages clean.
    */
   protected fail(error: unknown): void {
-    this.live.halt()
+    this.live.halt(error)
+    if (error instanceof InvariantError) this.background?.abort(error)
     this.catalog?.discardWitness()
     const reason = error instanceof Error ? error.message : String(error)
     const { onEvent } = this.#options
@@ -525,7 +542,9 @@ export abstract class LogStore<S extends SegmentWriter> {
     }
     this.readOnlyReason = new CaskadeError(
       'CASKADE_READ_ONLY',
-      `the store takes no more writes because of a failure: ${reason}. Mend its cause, then open the store again`,
+      error instanceof InvariantError
+        ? `the store takes no more writes until it is opened again, because of a ${reason}`
+        : `the store takes no more writes because of a failure: ${reason}. Mend its cause, then open the store again`,
       { cause: error },
     )
     onEvent({ level: 'error', name: 'read-only', details: { reason } })

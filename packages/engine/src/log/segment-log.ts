@@ -1,6 +1,7 @@
 import { applySync } from '../apply-sync.js'
 import { Batches } from '../batches.js'
 import { LimitError } from '../errors.js'
+import { brokenSince, type InvariantGuard, invariantMark } from '../invariant-guard.js'
 import { SegmentChain, type SegmentChainHost } from './segment-chain.js'
 import { segmentBytesMax, segmentCapacityFor } from './segment-format.js'
 import type { SegmentWriter } from './segment-writer.js'
@@ -27,6 +28,8 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
   bytesWritten = 0
   /** Called after each single write or atomic batch. */
   onWrite: (() => void) | undefined
+  /** Learns of each invariant that breaks during an atomic batch. */
+  guard: InvariantGuard | undefined
   /**
    * Set if moving the current atomic batch to a new segment failed partway. The batch has then lost records and must
    * not be committed, so `atomic` throws this error instead.
@@ -61,7 +64,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
 
   /**
    * Commits all writes of `apply` as one checksummed log frame, or none if `apply` throws. A nested call joins the
-   * outer call's batch.
+   * outer call's batch. If an invariant breaks in `apply`, the batch fails even if `apply` catches the error.
    */
   atomic<T>(apply: () => T): T {
     if (this.inAtomic) return this.#applyNested(apply)
@@ -70,16 +73,20 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     this.inAtomic = true
     this.batches.begin()
     this.active.openFrame()
+    const mark = invariantMark()
     try {
       const result = applySync(apply)
-      if (this.#frameFailure !== undefined) throw this.#frameFailure
+      const failure = this.#frameFailure ?? brokenSince(mark)
+      if (failure !== undefined) throw failure
       this.active.commitFrame()
       return result
     } catch (error) {
       this.rollBack(0)
       this.active.abortFrame()
       this.#rollBackSequence(sequence)
-      throw error
+      const broken = brokenSince(mark)
+      if (broken !== undefined) this.guard?.report(broken)
+      throw broken ?? error
     } finally {
       this.inAtomic = false
       this.#frameFailure = undefined

@@ -1,6 +1,7 @@
 import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
 import { CorruptionError } from '../errors.js'
+import { invariant } from '../invariant.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
 import { unreadableMessage } from '../io/unreadable.js'
 import { FrameChecksums } from './frame-checksums.js'
@@ -291,6 +292,7 @@ export class SegmentReader implements SegmentBytes {
    * initial reference.
    */
   release(): boolean {
+    invariant(this.#references > 0, 'segment %s must not be released more often than it was retained', this.number)
     this.#references--
     this.closeRetired()
     if (this.#references > 0) return false

@@ -1,4 +1,5 @@
 import { CaskadeError, CorruptionError, isDiskFull } from '../errors.js'
+import { invariant } from '../invariant.js'
 import type { Storage } from '../io/storage.js'
 import { type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { firstAllocation } from '../log/allocation-policy.js'
@@ -8,17 +9,19 @@ import { segmentPath, tablePath } from '../manifest/file-names.js'
 import { inNextTurn, setImmediate } from '../real-timers.js'
 import { type KeyInterval, successor } from '../scan-range.js'
 import type { CompactOptions } from '../store.js'
+import { checkCompaction } from './compaction/compaction-invariants.js'
 import { chooseCompaction, chooseCovered, chooseExpired, nextExpiry } from './compaction/compaction-policy.js'
 import { independentRanges, ManualCompaction, spanOfRange } from './compaction/manual-compaction.js'
 import { chooseOwed, hasManySmallTables, owedBytesMax } from './compaction/owed-policy.js'
 import type { CompactionChoice, Levels, PolicyOptions } from './compaction/policy-tables.js'
 import { type Subcompaction, splitCompaction } from './compaction/subcompactions.js'
-import { overlap, spanOf, union } from './compaction/table-span.js'
+import { contains, overlap, spanOf, union } from './compaction/table-span.js'
 import type { RunningCompaction } from './ingest/ingest-policy.js'
 import { chooseSegmentsToDrop } from './lsm-changes.js'
 import type { CompactJob, FlushJob, OutputFile, SalvageJob, SalvageResult, WrittenTable } from './lsm-jobs.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
+import { digestMismatchMessage } from './open-table.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
 import { openedBytesPerStep } from './table-opener.js'
@@ -263,7 +266,7 @@ export class LsmBackground extends BackgroundWork {
   }
 
   get #compacting(): boolean {
-    return this.#compactor.busy || this.#installing !== undefined
+    return this.#running !== undefined
   }
 
   /** Drops tables that are fully expired or fully covered by range tombstones, without reading them. */
@@ -406,6 +409,9 @@ export class LsmBackground extends BackgroundWork {
       const level = this.#versionSet.table(number)?.meta.level
       if (level === undefined) return []
       if (this.failure !== undefined) throw this.failure
+      // Blocks of another store's table with the same number have valid checksums too.
+      if (!written.every((each) => contains(spanOf(table.meta), spanOf(each))))
+        throw new CorruptionError(job.input.path, 0, digestMismatchMessage)
       this.#versionSet.apply({ dropTables: [number], addTables: written.map((each) => ({ ...each, level })) })
       return lost
     } finally {
@@ -476,6 +482,8 @@ export class LsmBackground extends BackgroundWork {
         else if (error !== undefined && !job.retainsSegment) this.onJobError(error)
         else if (error !== undefined) throw error
         else {
+          // The edit declares all writes up to `largestSequence` as flushed.
+          invariant(memtable === this.#log.sealed[0], 'flushed memtable %s must be the oldest one', memtable.number)
           this.#versionSet.apply({
             sequence: largestSequence,
             addTables: written.map((table) => ({ ...table, level: 0 })),
@@ -530,6 +538,14 @@ export class LsmBackground extends BackgroundWork {
   }
 
   #compact(choice: CompactionChoice, jobOptions: JobOptions = {}, done?: (error: unknown) => void): void {
+    try {
+      invariant(this.#running === undefined, 'a compaction must not start while another one runs')
+      checkCompaction(this.#levels, choice)
+    } catch (error) {
+      this.onError(error)
+      done?.(error)
+      return
+    }
     const { outputLevel } = choice
     const inputs = choice.inputs.map((number) => this.#versionSet.table(number)!.meta)
     if (choice.isTrivialMove) {
@@ -544,10 +560,10 @@ export class LsmBackground extends BackgroundWork {
       }
       return
     }
-    this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const { free } = this.#options.storage.space(this.#options.directory)
     if (free > 2 * this.#diskFullInputBytes) this.#diskFullInputBytes = 0
     const subcompactions = splitCompaction(inputs, outputLevel, this.#outputBytesMax)
+    this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const end = (failure: unknown) => {
       this.#running = undefined
       this.changed()
@@ -556,18 +572,21 @@ export class LsmBackground extends BackgroundWork {
     const runNext = () => {
       const subcompaction = subcompactions.shift()
       if (subcompaction === undefined) end(undefined)
-      else
-        this.#runSubcompaction(choice, subcompaction, jobOptions, (failure) =>
-          failure === undefined ? runNext() : end(failure),
-        )
+      else this.#runSubcompaction(choice, subcompaction, jobOptions, runNext, end)
     }
     runNext()
   }
 
+  /**
+   * Calls `next` once the subcompaction's output is installed. If the job fails, or an input is dropped meanwhile, it
+   * calls `end` instead. The remaining subcompactions must not run then: the last one drops the upper levels' inputs,
+   * whose records in this key range have not been copied.
+   */
   #runSubcompaction(
     choice: CompactionChoice,
     subcompaction: Subcompaction,
     jobOptions: JobOptions,
+    next: () => void,
     end: (failure: unknown) => void,
   ): void {
     const { directory, tables, tableBytes, clock } = this.#options
@@ -585,10 +604,11 @@ export class LsmBackground extends BackgroundWork {
     const outputCount = isInLevel0 ? 1 : Math.ceil(bytes / tableBytes) + splitKeys.length + 2
     const job: CompactJob = {
       type: 'compact',
-      inputs: inputs.map(({ number, sequenceShift = 0 }) => ({
+      inputs: inputs.map(({ number, sequenceShift = 0, digest }) => ({
         number,
         path: tablePath(directory, number),
         sequenceShift,
+        digest,
       })),
       bytes,
       from,
@@ -609,7 +629,7 @@ export class LsmBackground extends BackgroundWork {
     }
     this.#compactor.run(job, (error, written = []) => {
       if (error === undefined)
-        return this.#installInSteps(choice.outputLevel, subcompaction, written, areInputsLive, end)
+        return this.#installInSteps(choice.outputLevel, subcompaction, written, areInputsLive, next, end)
       if (job.aborted?.[0] === 1) return end(error)
       if (!areInputsLive()) return end(undefined)
       if (
@@ -644,6 +664,7 @@ export class LsmBackground extends BackgroundWork {
     { obsolete }: Subcompaction,
     written: readonly WrittenTable[],
     areInputsLive: () => boolean,
+    next: () => void,
     end: (failure: unknown) => void,
   ): void {
     let prepared: PreparedEdit | undefined
@@ -654,8 +675,9 @@ export class LsmBackground extends BackgroundWork {
     }
     const install: PendingInstall = {
       step: () => {
+        const isLive = areInputsLive()
         try {
-          if (areInputsLive()) {
+          if (isLive) {
             prepared ??= this.#versionSet.prepare({
               dropTables: obsolete.map(({ number }) => number),
               addTables: written.map((table) => ({ ...table, level: outputLevel })),
@@ -676,7 +698,9 @@ export class LsmBackground extends BackgroundWork {
           this.#discard(written)
           return finish(failure)
         }
-        finish()
+        if (!isLive) return finish()
+        this.#installing = undefined
+        next()
       },
       abandon: () => {
         if (prepared !== undefined) this.#versionSet.abandon(prepared)

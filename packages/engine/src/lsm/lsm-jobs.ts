@@ -157,6 +157,8 @@ export interface OutputFile {
 export interface InputTable extends OutputFile {
   /** Offset that is added to every sequence stored in the file. */
   sequenceShift: number
+  /** The table's digest in the manifest. If given, a compaction treats a file with another digest as corrupt. */
+  digest?: number
 }
 
 export interface WrittenTable extends TableSummary, TableExpiry {

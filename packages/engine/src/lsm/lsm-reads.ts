@@ -224,7 +224,7 @@ export class LsmReads {
       if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the read ended')
       return this.#values(keys, sequenceMax)
     } finally {
-      version.release()
+      this.#versionSet.guard.contain(() => version.release())
       releaseSequence()
     }
   }
@@ -370,6 +370,8 @@ export class LsmReads {
     mapRecord: (record: RecordCursor) => T,
     now = this.#clock.now(),
   ): VisibleScan<T> {
+    // A scan opens at its first step, which may come after the store has released its memtables and tables.
+    if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the scan began')
     const { reverse = false, limit = Infinity, onDamage } = options
     const view = new ReadView(this.#log, this.#versionSet.version)
     const cursors = view.cursors(range, sequenceMax, view.damageGuard(range, sequenceMax, onDamage))
@@ -403,7 +405,11 @@ export class LsmReads {
       },
       release: () => {
         if (isWatched()) emptyRanges.unwritten = undefined
-        view.release()
+        try {
+          view.release()
+        } catch (error) {
+          this.#versionSet.guard.absorb(error)
+        }
       },
     })
   }

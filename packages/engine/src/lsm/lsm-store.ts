@@ -217,7 +217,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     // A store with a `beforeFlush` hook is opened like a server's, meaning that `open` waits for no flush. Waiting
     // could deadlock, because a flush awaits the hook, and the hook may itself wait for the store to open.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
-    this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, runners, {
+    this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, this.runners, {
       ...options,
       policy: () => this.#sizes.policy,
       clock: this.clock.now,
@@ -249,7 +249,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       versionSet: this.#versionSet,
       snapshots: this.#snapshots,
       loader: this.loader,
-      sampler: runners.builder,
+      sampler: this.runners.builder,
       isSpaceShort: () => this.isSpaceShort,
       clock: this.clock.now,
       background: this.background,
@@ -265,11 +265,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       versionSet: this.#versionSet,
       log: this.log,
       background: this.background,
-      runners,
+      runners: this.runners,
       checkOpen: () => void this.#openReads,
       mayLoseRecords: () => this.catalog.rebuildIndexes(),
     })
-    this.warmup = new Warmup(this.#versionSet, directory, runners.warmer, options)
+    this.warmup = new Warmup(this.#versionSet, directory, this.runners.warmer, options)
     this.feed = lsmChanges(storage, directory, manifest.state, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(throttleBytesMax, options.memtableBytes >>> 3),
@@ -659,7 +659,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   protected override retain(memtable: Memtable): () => void {
     memtable.retain()
-    return () => memtable.release()
+    return () => this.live.guard.contain(() => memtable.release())
   }
 
   get #sizes(): ReturnType<typeof sizesFor> {

@@ -1,3 +1,5 @@
+import { invariant } from '../invariant.js'
+
 /** The mapping budgets of all open stores, grouped by the `OpenOptions.memoryGroup` whose limit they share. */
 const groups = new WeakMap<object, Set<MappingBudget>>()
 
@@ -85,9 +87,14 @@ export class MappingBudget {
    */
   tryReserve(number: number, fileBytes: number, keepsHeadroom: boolean): boolean {
     if (fileBytes > this.availableBytes(keepsHeadroom)) return false
+    this.#reserve(number, fileBytes)
+    return true
+  }
+
+  #reserve(number: number, fileBytes: number): void {
+    invariant(!this.#mapped.has(number), 'table %s must count only once against the mapping budget', number)
     this.#mapped.set(number, fileBytes)
     this.#bytes += fileBytes
-    return true
   }
 
   /**
@@ -99,10 +106,7 @@ export class MappingBudget {
     if (fileBytes === undefined) return () => {}
     this.#bytes -= fileBytes
     this.#mapped.delete(number)
-    return () => {
-      this.#mapped.set(number, fileBytes)
-      this.#bytes += fileBytes
-    }
+    return () => this.#reserve(number, fileBytes)
   }
 
   /** Removes this store from the group of stores that share the mapping budget. */

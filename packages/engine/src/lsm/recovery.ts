@@ -9,6 +9,7 @@ import { recordSequenceJump, type SequenceJumpInputs } from '../manifest/sequenc
 import { beginManifest, readDirectory, unlistedSegments } from '../manifest/store-directory.js'
 import type { StoreEvent } from '../store.js'
 import { Memtable } from './memtable/memtable.js'
+import { overlapDamage } from './overlap-damage.js'
 
 export interface RecoveredStore {
   manifest: ManifestLog
@@ -55,6 +56,8 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   // their segment in the manifest, and the manifest may record an end offset only for an fsynced segment.
   const durable = options.durable || sequenceMax < Infinity
   const { state, isNew, manifest: loadedManifest } = readDirectory(storage, directory, 'lsm', readOnly)
+  const damage = overlapDamage(directory, state.tables.values())
+  if (damage !== undefined) throw damage
   const flushedSequence = Math.max(
     state.sequence,
     ...[...state.tables.values()].map(({ largestSequence }) => largestSequence),

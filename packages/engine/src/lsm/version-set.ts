@@ -1,9 +1,12 @@
 import { CaskadeError, CorruptionError } from '../errors.js'
+import { InvariantError } from '../invariant.js'
+import type { InvariantGuard } from '../invariant-guard.js'
 import type { Storage } from '../io/storage.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
 import { type RetainedSegmentEntry, type SegmentEntry, type TableMeta, tableEntry } from '../manifest/manifest-state.js'
 import { inNextTurn, nextTurn } from '../real-timers.js'
+import { checkSortedRuns } from './compaction/compaction-invariants.js'
 import type { WrittenTable } from './lsm-jobs.js'
 import type { MappingBudget } from './mapping-budget.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
@@ -102,6 +105,10 @@ export class VersionSet {
 
   get version(): Version {
     return this.#version
+  }
+
+  get guard(): InvariantGuard {
+    return this.#live.guard
   }
 
   /** The size of all tables. */
@@ -222,11 +229,14 @@ export class VersionSet {
     const droppedBytes = dropped.reduce((sum, number) => sum + (this.#tables.get(number)?.meta.fileBytes ?? 0), 0)
     if (droppedBytes > closedBytesPerStep) this.#unpin ??= this.#live.pin()
     try {
-      this.#live.apply({ ...edit, addTables: edit.addTables && opened.map(({ meta }) => tableEntry(meta)) }, [
+      const metas = opened.map(({ meta }) => meta)
+      checkSortedRuns(this.#version.metasByLevel, metas, edit.dropTables ?? [])
+      this.#live.apply({ ...edit, addTables: edit.addTables && metas.map(tableEntry) }, [
         ...dropped.map((number) => tablePath(this.#directory, number)),
         ...segments.map((number) => segmentPath(this.#directory, number)),
       ])
     } catch (error) {
+      if (error instanceof InvariantError) this.guard.report(error)
       this.abandon(prepared)
       this.closeSome()
       throw error
@@ -251,7 +261,7 @@ export class VersionSet {
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
-    old.release()
+    this.guard.contain(() => old.release())
     this.#reportSize()
     this.onVersionChange?.()
   }
@@ -276,7 +286,7 @@ export class VersionSet {
     inNextTurn(() => {
       this.#isRemapScheduled = false
       const meta = this.#nextToReopen()
-      if (meta !== undefined) this.#reopen({ ...meta, checked: false })
+      if (meta !== undefined) this.guard.contain(() => this.#reopen({ ...meta, checked: false }))
       this.#scheduleRemap()
     })
   }
@@ -320,7 +330,7 @@ export class VersionSet {
     for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0; ) {
       const table = this.#closing.pop()!
       bytes += table.meta.fileBytes
-      table.release()
+      this.guard.contain(() => table.release())
     }
     if (this.#closing.length === 0) {
       const unpin = this.#unpin

@@ -32,10 +32,14 @@ const kinds = { sst: 'table', log: 'segment', data: 'data', hint: 'hint', keydir
 /** Matches temporary files that are later renamed over their target. */
 const temporaryName = /^(?:CURRENT|MANIFEST-\d{6,}|\d{6,}\.(?:sst|log))\.tmp$/
 
+/** No store reaches this file number. Counting on from a stray file beyond it would soon lose integer precision. */
+const fileNumberEnd = 2 ** 52
+
 /** The kind and number of a file by its name; `undefined` for files that are not the engine's. */
 export function parseFileName(name: string): DataFile | undefined {
   const match = /^(\d{6,})\.(sst|log|data|hint|keydir)$|^MANIFEST-(\d{6,})$/.exec(name)
   if (match === null) return temporaryName.test(name) ? { kind: 'temporary', number: 0 } : undefined
-  if (match[3] !== undefined) return { kind: 'manifest', number: Number(match[3]) }
-  return { kind: kinds[match[2] as keyof typeof kinds], number: Number(match[1]) }
+  const number = Number(match[1] ?? match[3])
+  if (number >= fileNumberEnd) return undefined
+  return { kind: match[3] === undefined ? kinds[match[2] as keyof typeof kinds] : 'manifest', number }
 }

@@ -4,22 +4,20 @@ import { InlineJobs } from '../testing/inline-jobs.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { LiveFiles } from './live-files.js'
 import { ManifestLog } from './manifest-log.js'
-import { emptyState } from './manifest-state.js'
+import { applyEdit, emptyState, type TableEntry } from './manifest-state.js'
 
 function liveFiles() {
   const disk = new PowerCutStorage({ mapped: false })
   disk.makeDirectory('/store')
   const files = ['/store/000010.sst', '/store/000011.sst']
   for (const file of files) disk.create(file).close()
+  const state = { ...emptyState(), nextFile: 100 }
+  applyEdit(state, { addTables: [10, 11].map((number) => ({ number, smallestKey: '', largestKey: '' }) as TableEntry) })
   const failures: unknown[] = []
-  const live: LiveFiles = new LiveFiles(
-    ManifestLog.begin(disk, '/store', emptyState()),
-    new InlineJobs(disk),
-    (error) => {
-      failures.push(error)
-      live.halt()
-    },
-  )
+  const live: LiveFiles = new LiveFiles(ManifestLog.begin(disk, '/store', state), new InlineJobs(disk), (error) => {
+    failures.push(error)
+    live.halt()
+  })
   const tables = () => disk.list('/store').filter((name) => name.endsWith('.sst'))
   return { disk, live, failures, files, tables }
 }

@@ -1,5 +1,8 @@
 import { isPassing } from '../errors.js'
+import { InvariantError, invariant } from '../invariant.js'
+import { InvariantGuard } from '../invariant-guard.js'
 import type { Storage } from '../io/storage.js'
+import { guardedRunner } from '../jobs/guarded-runner.js'
 import type { Job, JobRunner } from '../jobs/job-runner.js'
 import type { VerifyReport } from '../store.js'
 import { manifestVersion } from './manifest-format.js'
@@ -35,6 +38,8 @@ const filesInSmallJobs = 32
  */
 export class LiveFiles {
   readonly manifest: ManifestLog
+  /** Passes the broken invariants of this store or record log to `onFailure`. */
+  readonly guard: InvariantGuard
   readonly #remover: JobRunner
   readonly #onFailure: (error: unknown) => void
   #obsolete: string[] = []
@@ -45,7 +50,8 @@ export class LiveFiles {
 
   constructor(manifest: ManifestLog, remover: JobRunner, onFailure: (error: unknown) => void) {
     this.manifest = manifest
-    this.#remover = remover
+    this.guard = new InvariantGuard(onFailure)
+    this.#remover = guardedRunner(remover, this.guard)
     this.#onFailure = onFailure
     manifest.watchFiles(onFailure)
   }
@@ -92,11 +98,15 @@ export class LiveFiles {
 
   /** Defers file deletions until the returned function is called, for jobs that open files by name. */
   pin(): () => void {
+    let isHeld = true
     this.#pins++
-    return () => {
-      this.#pins--
-      this.#removeObsolete()
-    }
+    return () =>
+      this.guard.contain(() => {
+        invariant(isHeld, 'a pin on the live files must be released only once')
+        isHeld = false
+        this.#pins--
+        this.#removeObsolete()
+      })
   }
 
   #removeObsolete(): void {
@@ -126,10 +136,11 @@ export class LiveFiles {
 
   /**
    * Stops deleting files. Call it after a storage failure: once a manifest fsync has failed, a later one could falsely
-   * succeed while the manifest on disk still lists those files.
+   * succeed while the manifest on disk still lists those files. If `cause` is a broken invariant, edits stop too.
    */
-  halt(): void {
+  halt(cause?: unknown): void {
     this.#isHalted = true
+    if (cause instanceof InvariantError) this.manifest.refuseEdits(cause)
   }
 
   #endDrain(): void {

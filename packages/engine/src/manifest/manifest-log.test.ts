@@ -8,7 +8,7 @@ function begin() {
   const disk = new PowerCutStorage({ mapped: false })
   disk.makeDirectory('/store')
   const storage = new FaultStorage(disk)
-  return { disk, storage, log: ManifestLog.begin(storage, '/store', emptyState()) }
+  return { disk, storage, log: ManifestLog.begin(storage, '/store', { ...emptyState(), nextFile: 100 }) }
 }
 
 const segmentsOf = (storage: PowerCutStorage) => [...readManifest(storage, '/store')!.state.segments.keys()]
@@ -32,11 +32,11 @@ test('an edit is durable after sync, and a new manifest replaces the old one who
   expect(segmentsOf(disk.crashClone(0, 1))).toEqual([10])
   const first = log.path
   // Append enough edits to force a manifest rotation.
-  for (let i = 0; i < 90; i++)
-    log.append({ addSegments: Array.from({ length: 1000 }, (_, j) => ({ number: 100 + j, salt: j })) })
+  for (let i = 0; i < 5; i++) log.append({ recordLog: { unsyncedIn: String(i).repeat(300_000) } })
+  log.append({ addSegments: [{ number: 11, salt: 9 }] })
   expect(log.path).not.toBe(first)
   log.sync()
-  expect(segmentsOf(disk.crashClone(0, 1))).toHaveLength(1001)
+  expect(segmentsOf(disk.crashClone(0, 1))).toEqual([10, 11])
   log.close()
   expect(disk.openFiles).toBe(0)
 })

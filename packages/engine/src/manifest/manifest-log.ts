@@ -1,8 +1,10 @@
 import { join } from 'node:path'
 import { CaskadeError, CorruptionError, FilesLostError, NewerFormatError, WrongKeyError } from '../errors.js'
+import { InvariantError, invariant } from '../invariant.js'
 import { readWhole } from '../io/read-whole.js'
 import type { AppendFile, Storage } from '../io/storage.js'
 import { removeQuietly, writeWhole } from '../io/write-whole.js'
+import { checkEdit } from './edit-invariants.js'
 import { segmentPath } from './file-names.js'
 import { FileWatch } from './file-watch.js'
 import {
@@ -50,14 +52,14 @@ export function readManifest(storage: Storage, directory: string): LoadedManifes
  *
  * An edit applies to `state` as soon as it is appended, and is durable after `sync`. Each manifest file starts with a
  * snapshot of the state, and only the process that created it appends to it. After a failed fsync or the loss of a
- * file, all further edits throw.
+ * file, or once an invariant has broken, all further edits throw.
  */
 export class ManifestLog {
   readonly state: ManifestState
   readonly #storage: Storage
   readonly #directory: string
   readonly #watch: FileWatch
-  #onLost: ((error: FilesLostError) => void) | undefined
+  #onFailure: ((error: FilesLostError | InvariantError) => void) | undefined
   #stopTimer: (() => void) | undefined
   #file: AppendFile | undefined
   #path = ''
@@ -77,11 +79,16 @@ export class ManifestLog {
    * once and a retry would falsely succeed.
    */
   #failure: unknown
+  /** The broken invariant with which all edits are rejected. Earlier edits are valid, and can still be fsynced. */
+  #broken: InvariantError | undefined
+  /** The counters of `state` when it was last written. */
+  #written: Pick<ManifestState, 'nextFile' | 'sequence'>
 
   private constructor(storage: Storage, directory: string, state: ManifestState) {
     this.#storage = storage
     this.#directory = directory
     this.state = state
+    this.#written = { nextFile: state.nextFile, sequence: state.sequence }
     this.#watch = new FileWatch(storage, directory)
   }
 
@@ -112,12 +119,12 @@ export class ManifestLog {
 
   /**
    * Checks every second, until `close`, that the store's files are still in the directory. After a file is lost, all
-   * edits throw.
+   * edits throw. `onFailure` receives that error, and also the error of an edit that breaks an invariant.
    */
-  watchFiles(onLost: (error: FilesLostError) => void): void {
+  watchFiles(onFailure: (error: FilesLostError | InvariantError) => void): void {
     // A read-only store does not watch its files.
     if (this.#failure !== undefined) return
-    this.#onLost = onLost
+    this.#onFailure = onFailure
     this.#stopTimer = this.#storage.everySecond(() => this.checkFiles())
   }
 
@@ -146,7 +153,41 @@ export class ManifestLog {
     } catch (error) {
       if (error instanceof FilesLostError && this.#failure === undefined) {
         this.#failure = error
-        this.#onLost?.(error)
+        this.#onFailure?.(error)
+      }
+      throw error
+    }
+  }
+
+  /** Rejects all further edits, because the state in memory may be wrong after a broken invariant. */
+  refuseEdits(error: InvariantError): void {
+    this.#broken ??= error
+  }
+
+  /** Throws unless `edit` may be written. */
+  #admit(edit: ManifestEdit): void {
+    this.#throwIfFailed()
+    if (this.#broken !== undefined) throw this.#broken
+    const { nextFile, sequence } = this.state
+    const written = this.#written
+    try {
+      invariant(
+        nextFile >= written.nextFile,
+        'the next file number must not go back from %s to %s',
+        written.nextFile,
+        nextFile,
+      )
+      invariant(
+        sequence >= written.sequence,
+        'the flushed sequence must not go back from %s to %s',
+        written.sequence,
+        sequence,
+      )
+      checkEdit(this.state, edit)
+    } catch (error) {
+      if (error instanceof InvariantError) {
+        this.refuseEdits(error)
+        this.#onFailure?.(error)
       }
       throw error
     }
@@ -173,7 +214,11 @@ export class ManifestLog {
    * edit, the next open would delete the segment as an orphan.
    */
   beginIfDue(): void {
-    this.#throwIfFailed()
+    this.#admit({})
+    this.#rotateIfDue()
+  }
+
+  #rotateIfDue(): void {
     // Check first that the directory has not been replaced by another store's.
     this.#check(() => this.#watch.checkDirectory())
     if (this.#file === undefined || this.#torn || this.#file.length > this.#bytesMax) this.#begin()
@@ -184,7 +229,8 @@ export class ManifestLog {
    * next call starts a new manifest.
    */
   append(edit: ManifestEdit): void {
-    this.beginIfDue()
+    this.#admit(edit)
+    this.#rotateIfDue()
     const fullEdit = { ...edit, nextFile: this.state.nextFile }
     const file = this.#file!
     try {
@@ -194,6 +240,7 @@ export class ManifestLog {
       throw error
     }
     applyEdit(this.state, fullEdit)
+    this.#written = { nextFile: this.state.nextFile, sequence: this.state.sequence }
     this.#appended++
     for (const number of edit.dropSegments ?? []) this.#watch.untrack(segmentPath(this.#directory, number))
     for (const { number, end } of edit.addSegments ?? []) {
@@ -250,7 +297,7 @@ export class ManifestLog {
    * may be current on disk.
    */
   rewrite(): void {
-    this.#throwIfFailed()
+    this.#admit({})
     this.checkLog()
     try {
       this.#begin()

@@ -2,9 +2,11 @@ import { checkValueLength } from '../arguments.js'
 import { viewOf } from '../bytes/bytes.js'
 import { noBytes } from '../bytes/copy-bytes.js'
 import { CaskadeError, CorruptionError, FilesLostError } from '../errors.js'
+import { InvariantError } from '../invariant.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage, StorageLock, Witness } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
+import { guardedRunner } from '../jobs/guarded-runner.js'
 import type { JobRunner } from '../jobs/job-runner.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { DiskSpace, fileBytesFor } from '../log/disk-space.js'
@@ -114,13 +116,13 @@ export class StoredRecordLog implements RecordLog {
     this.#storage = storage
     this.#options = options
     this.#lock = lock
-    this.#allocator = allocator
     this.#window = window
     this.#frames = new FrameCache(storage)
     this.#files = files
     this.#openedEnd = firstPosition(manifest.state.nextFile)
     this.#live = new LiveFiles(manifest, remover, (error) => this.#fail(error))
-    this.#preallocator = new SegmentPreallocator(storage, directory, options.segmentBytes, allocator, {
+    this.#allocator = guardedRunner(allocator, this.#live.guard)
+    this.#preallocator = new SegmentPreallocator(storage, directory, options.segmentBytes, this.#allocator, {
       manifest,
       onFailure: (error) => this.#fail(error),
       onWarning: (error) => this.#warn('segment-not-prepared', error),
@@ -345,8 +347,12 @@ export class StoredRecordLog implements RecordLog {
         frame = align8(end)
       }
     } finally {
-      file.release()
+      this.#release(file)
     }
+  }
+
+  #release(file: RecordFile): void {
+    this.#live.guard.contain(() => file.release())
   }
 
   verifyStructure(): VerifyReport['errors'] {
@@ -409,7 +415,7 @@ export class StoredRecordLog implements RecordLog {
     try {
       await syncSegments(this.#live, [...sealed, active], ({ reader }) => {
         reader.retain()
-        return () => reader.release()
+        return () => this.#release(reader)
       })
     } catch (error) {
       this.#fail(error)
@@ -443,10 +449,11 @@ export class StoredRecordLog implements RecordLog {
   }
 
   /**
-   * Makes the log read-only after a storage failure. After a failed fsync, for example, the state on disk is unknown.
+   * Makes the log read-only after a storage failure or a broken invariant. After a failed fsync, for example, the state
+   * on disk is unknown.
    */
   #fail(error: unknown): void {
-    this.#live.halt()
+    this.#live.halt(error)
     // Delete the shared memory cell with the log's end position, so that the next open assumes that commits were lost.
     // That open could not detect a loss by comparing the position with the files, because the page cache may keep
     // showing records that never reached the disk.
@@ -455,7 +462,9 @@ export class StoredRecordLog implements RecordLog {
     const reason = error instanceof Error ? error.message : String(error)
     this.#refusal = new CaskadeError(
       'CASKADE_READ_ONLY',
-      `the log takes no more records because of a failure: ${reason}. Mend its cause, then open the log again`,
+      error instanceof InvariantError
+        ? `the log takes no more records until it is opened again, because of a ${reason}`
+        : `the log takes no more records because of a failure: ${reason}. Mend its cause, then open the log again`,
       { cause: error },
     )
     this.#options.onEvent({ level: 'error', name: 'read-only', details: { reason } })
@@ -535,7 +544,7 @@ export class StoredRecordLog implements RecordLog {
     if (next === undefined) return
     if (!next.file.releasePages()) {
       this.#dropped.shift()
-      next.file.release()
+      this.#release(next.file)
       next.unpin()
     }
     if (this.#dropped.length > 0) this.#options.later(() => this.#closeDropped())

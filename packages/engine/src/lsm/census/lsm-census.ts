@@ -82,7 +82,7 @@ export class LsmCensus {
         sources.push({ ...(yield* finish(sampling)), weight: planned.weight })
       return yield* this.#countLive(sources, sequence)
     } finally {
-      for (const each of [version, ...memtables]) each.release()
+      for (const each of [version, ...memtables]) this.#versionSet.guard.contain(() => each.release())
     }
   }
 

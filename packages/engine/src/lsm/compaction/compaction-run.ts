@@ -1,14 +1,16 @@
 import { hashKey } from '../../bytes/key-hash.js'
-import { CaskadeError } from '../../errors.js'
+import { CaskadeError, CorruptionError } from '../../errors.js'
+import { invariant } from '../../invariant.js'
 import type { Storage } from '../../io/storage.js'
 import { kindDelete, kindPut, type RecordFields } from '../../log/record.js'
 import type { CompactJob, WrittenTable } from '../lsm-jobs.js'
 import { MergeCursor } from '../merge/merge-cursor.js'
-import { openTable } from '../open-table.js'
+import { digestMismatchMessage, openTable } from '../open-table.js'
 import { RangeTombstones } from '../range/range-tombstones.js'
 import { BlockCache } from '../table/block-cache.js'
 import { type DamageGuard, type TableContents, TableCursor } from '../table/table-cursor.js'
 import type { TableReader } from '../table/table-reader.js'
+import { checkOutputs } from './compaction-invariants.js'
 import { shareDictionaries } from './input-dictionaries.js'
 import { LastKey } from './last-key.js'
 import { isAtOrAfter, TableOutput } from './table-output.js'
@@ -39,12 +41,20 @@ export function runCompaction(
   stopping?: Int32Array,
   write: (compaction: Compaction, output: TableOutput) => void = writeMerged,
 ): WrittenTable[] {
+  invariant(
+    job.snapshots.every((sequence, i) => i === 0 || job.snapshots[i - 1]! <= sequence),
+    'the snapshots of a compaction must be in ascending order',
+  )
   const readers: TableReader[] = []
   let output: TableOutput | undefined
   try {
     const cache = new BlockCache(1 << 20)
-    for (const { path, number, sequenceShift } of job.inputs)
-      readers.push(openTable(storage, path, number, cache, sequenceShift))
+    for (const { path, number, sequenceShift, digest } of job.inputs) {
+      const reader = openTable(storage, path, number, cache, sequenceShift)
+      readers.push(reader)
+      if (digest !== undefined && reader.summary.digest !== digest)
+        throw new CorruptionError(path, 0, digestMismatchMessage)
+    }
     const rangeTombstones = RangeTombstones.merged(
       readers.map((reader) => reader.rangeTombstones),
       job.snapshots,
@@ -72,7 +82,12 @@ export function runCompaction(
       if (isSet(job.aborted) || isSet(stopping)) throw new CaskadeError('CASKADE_ABORTED', 'the compaction was aborted')
     }
     write({ job, tables, rangeTombstones, maySkipDamaged, droppableSequenceMax, throwIfAborted }, output)
-    return output.finish()
+    const written = output.finish()
+    const summaries = readers.map(({ summary }) => summary)
+    checkOutputs(summaries, written, job, () => {
+      for (const reader of readers) reader.verify()
+    })
+    return written
   } catch (error) {
     output?.abandon()
     throw error

@@ -35,6 +35,14 @@ export function overlap(a: TableSpan, b: TableSpan): boolean {
   return !endsBefore(a, b.lower) && !endsBefore(b, a.lower)
 }
 
+/** Whether every key of `inner` lies within `outer`. */
+export function contains(outer: TableSpan, inner: TableSpan): boolean {
+  if (compareBytes(inner.lower, outer.lower) < 0) return false
+  if (outer.upper === undefined || inner.upper === undefined) return outer.upper === undefined
+  const order = compareBytes(inner.upper, outer.upper)
+  return order < 0 || (order === 0 && (outer.isUpperInclusive || !inner.isUpperInclusive))
+}
+
 /** Whether every key of the span is before `key`. */
 export function endsBefore({ upper, isUpperInclusive }: TableSpan, key: Uint8Array): boolean {
   if (upper === undefined) return false

@@ -2,6 +2,7 @@ import { compareBytes, compareSlices, viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { hiddenSpace, isDerivedSpace } from '../../hidden-key-format.js'
+import { invariant } from '../../invariant.js'
 import type { SegmentFile } from '../../io/storage.js'
 import { kindDeleteRange, kindPut, type RecordFields, RecordView } from '../../log/record.js'
 import { framesStart, keyLengthAt, previousAt, type Watermark } from '../../log/segment-format.js'
@@ -469,6 +470,7 @@ export class Memtable extends SegmentWriter {
    * Drops a reference, and closes the segment if it was the last. The memtable's creator holds the initial reference.
    */
   release(): void {
+    invariant(this.#references > 0, 'memtable %s must not be released more often than it was retained', this.number)
     if (--this.#references !== 0) return
     this.verifier.checksums.clear()
     this.file.close()

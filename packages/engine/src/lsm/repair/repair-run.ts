@@ -24,6 +24,7 @@ import { overlap, spanOf } from '../compaction/table-span.js'
 import type { CompactJob } from '../lsm-jobs.js'
 import { Memtable } from '../memtable/memtable.js'
 import { digestMismatchMessage, openTable } from '../open-table.js'
+import { overlapDamage } from '../overlap-damage.js'
 import { BlockCache } from '../table/block-cache.js'
 import type { TableOptions } from '../table/table-format.js'
 import { levelCount } from '../version/version.js'
@@ -41,7 +42,7 @@ export interface RepairOptions {
  * - The readable blocks of a corrupt table are copied to a new table at the same level.
  * - A corrupt segment and all later segments are rewritten from their readable frames, which preserves their order.
  * - Without a complete manifest, all tables found are used. Their levels are unknown, so overlapping tables are merged
- *   into one run, in which the newest record of each key wins.
+ *   into one run, in which the newest record of each key wins. The same happens if tables overlap within a level.
  *
  * No file is deleted or moved until the new manifest is installed. After a crash before that point, repair starts over.
  */
@@ -136,7 +137,11 @@ class Repair {
       if (table !== undefined) tables.push(table)
       await nextTurn()
     }
-    return this.#isManifestComplete ? tables : this.#mergeTables(tables)
+    if (!this.#isManifestComplete) return this.#mergeTables(tables)
+    const damage = overlapDamage(this.#directory, tables)
+    if (damage === undefined) return tables
+    this.#report.damage.push({ file: damage.file, offset: damage.offset, message: damage.message })
+    return this.#mergeTables(tables)
   }
 
   /** Verifies a table and returns its metadata, or `undefined` if the table is corrupt. */

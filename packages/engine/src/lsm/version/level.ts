@@ -1,4 +1,5 @@
 import { compareBytes } from '../../bytes/bytes.js'
+import { invariant } from '../../invariant.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { KeyInterval } from '../../scan-range.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'
@@ -72,6 +73,7 @@ export class Level {
   }
 
   release(): void {
+    invariant(this.#references > 0, 'a level must not be released more often than it was retained')
     if (--this.#references === 0) for (const table of this.tables) table.release()
   }
 

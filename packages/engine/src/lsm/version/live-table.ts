@@ -1,3 +1,4 @@
+import { invariant } from '../../invariant.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { TableReader } from '../table/table-reader.js'
 
@@ -15,6 +16,7 @@ class SharedReader {
   }
 
   release(): void {
+    invariant(this.#references > 0, 'a table must not be released more often than it was retained')
     if (--this.#references === 0) this.reader.close()
   }
 }

@@ -1,4 +1,5 @@
 import { hashKey } from '../../bytes/key-hash.js'
+import { invariant } from '../../invariant.js'
 import type { RecordFields } from '../../log/record.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import { primeObjectLayout } from '../../object-layout.js'
@@ -95,6 +96,7 @@ export class Version {
   }
 
   release(): void {
+    invariant(this.#references > 0, 'a version must not be released more often than it was retained')
     if (--this.#references === 0) for (const level of this.levels) level.release()
   }
 
