@@ -269,7 +269,7 @@ export abstract class StrongCluster {
 }
 
 /** Encodes and decodes a message, so that the receiver gets what the wire format preserves. */
-function throughWire(message: StrongMessage): StrongMessage {
+export function throughWire(message: StrongMessage): StrongMessage {
   const writer = new ByteWriter(256)
   writeStrong(writer, message)
   const reader = new ByteReader()

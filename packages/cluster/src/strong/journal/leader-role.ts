@@ -617,6 +617,7 @@ export class LeaderRole {
   }
 
   onAppendReject(replica: Replica, from: MemberNumber, { term, prevIndex, applied, resume }: AppendReject): void {
+    if (applied > replica.journal.last) return
     const { leaderState } = replica
     if (leaderState === undefined || !leaderState.isLeading || leaderState.term !== term) return
     const progress = this.#progressOf(replica, leaderState, from)

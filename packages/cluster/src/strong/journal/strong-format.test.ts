@@ -83,6 +83,8 @@ const messages: StrongMessage[] = [
   },
   { kind: 'repairNotice', partitions: [3] },
   { kind: 'positionsRequest' },
+  { kind: 'timeFloor', boot: 3, round: 4, timeMs: 2 ** 40 },
+  { kind: 'timeFloorAck', boot: 3, round: 4, timeMs: 2 ** 40, version: 5 },
   { kind: 'positionsResponse', applied: [0, 2 ** 40] },
 ]
 
@@ -141,6 +143,53 @@ test.each<[StrongMessage, string]>([
 ])('%o has fixed bytes', (message, hex) => {
   expect(written(message).toString('hex')).toBe(hex)
   expect(read(Buffer.from(hex, 'hex'))).toEqual(message)
+})
+
+test.each([
+  [
+    '00 01 03 05 01 02 01 07 02 02 09 01 aa 03 04 00',
+    'append',
+    { prevIndex: 4, commit: 3, prevTerm: 2, followerBoot: 7 },
+  ],
+  ['00 01 03 05 05 05 03 00 00', 'append', { prevIndex: 0, commit: 0, prevTerm: 0 }],
+  ['04 01 03 05 02 01 09', 'prepareAck', { hasIntactLog: true, damaged: false, hasSavedRecords: false }],
+  ['0a 03 dc0b 04 09', 'heartbeat', { sentMs: 1.5, knownVersion: 4 }],
+  ['0b 03 00 04 00 01', 'heartbeatAck', { followedTerms: new Map() }],
+  [
+    '0b 03 00 04 00 03 01 02 05 06',
+    'heartbeatAck',
+    {
+      followedTerms: new Map([
+        [1, 2],
+        [5, 6],
+      ]),
+    },
+  ],
+  [
+    '12 04 0000 09 01 07 03 00 04 05 02 00',
+    'rangeResponse',
+    { copies: [{ partition: 7, isIntact: false, applied: 4 }] },
+  ],
+  ['13 02 03 04', 'repairNotice', { partitions: [3, 4] }],
+])('the bytes %s are a message of the kind %s, and are written again as they were', (hex, kind, fields) => {
+  const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex')
+  expect(read(bytes)).toMatchObject({ kind, ...fields })
+  expect(written(read(bytes))).toEqual(bytes)
+})
+
+test.each([
+  ['17 01 03', 'an unknown message of strong partitions'],
+  ['00 01 03 05 06 00 00 00 00', 'a difference that is greater than its number'],
+  ['00 01 03 05 00 06 00 00 00', 'a difference that is greater than its number'],
+  ['00 01 03 05 00 00 04 00 00', 'a difference that is greater than its number'],
+  ['13 03 03 04', 'a list with more items than bytes'],
+])('the bytes %s are malformed: %s', (hex, reason) => {
+  expect(() => read(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(reason)
+})
+
+test("a heartbeat's send time is rounded down, so that no lease is extended", () => {
+  const heartbeat = { kind: 'heartbeat', boot: 1, sentMs: 0.0019, knownVersion: 0, time: 0 } as const
+  expect(read(written(heartbeat))).toEqual({ ...heartbeat, sentMs: 0.001 })
 })
 
 test('damaged messages are refused, or are other messages', () => {

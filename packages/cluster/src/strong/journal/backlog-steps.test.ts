@@ -1,0 +1,315 @@
+import { describe, expect, test, vi } from 'vitest'
+import { StoreError } from '../../store/store-error.js'
+import { ModelBacklog } from '../../testing/model-backlog.js'
+import { modelReplica } from '../../testing/model-replica.js'
+import { append, appendAck, appendReject, entriesOf, idOf } from '../../testing/scripted-messages.js'
+import { scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
+import { idText } from '../../testing/transcript.js'
+import { Backlog } from './backlog.js'
+import { defaultStrongConfig, type StrongDeps } from './strong-deps.js'
+
+/**
+ * A backlog for the absent members 2 and 3. The journal is 1/1 to 4/1 and 5/2 to 8/2 at the offsets 0 to 7, committed
+ * up to 7. Two entries fill a chunk.
+ */
+function setUp(storage = new ModelBacklog()) {
+  const lines: string[] = []
+  const dead = new Set<number>()
+  const now = { monotonicMs: 1000, wallMs: 0 }
+  const journalStorage = { written: 0, lsn: 0 }
+  const store = { fullError: (): Error | undefined => undefined }
+  const deps = {
+    now,
+    store,
+    storage: journalStorage,
+    config: { ...defaultStrongConfig, leaseMs: 100, chunkRetryMs: 200, messageBytes: 32 * 86, checkpointBytes: 150 },
+    membership: { isDead: (member: number) => dead.has(member), awaitedIn: () => [2, 3] },
+    sendToNode: (to: number, { kind }: { kind: string }) => lines.push(`to ${to}: ${kind}`),
+    sink: { backlogDropped: (reason: string) => lines.push(reason) },
+  } as unknown as StrongDeps
+  const replica = Object.assign(modelReplica([1, 1, 1, 1, 2, 2, 2, 2], 7), { lastSynced: idOf('7/2') })
+  const backlog = Object.assign(new Backlog(deps, [undefined, replica], storage), { isEnabled: true })
+  const report = (member: number, number: number): void =>
+    backlog.positions.receive(member, { kind: 'positionsResponse', applied: [0, number] })
+  /** Copies, fsyncs and trims the entries up to `number`. */
+  const trim = (number: number): void => {
+    for (let i = 0; i < 20 && !backlog.copyBeforeTrim(number, true); i++) now.monotonicMs += 10
+    replica.journal.trimUpTo(Math.min(number, 7))
+  }
+  const chunks = (): string =>
+    storage
+      .stored()
+      .map(({ before, last }) => `${idText(before)}-${idText(last)}`)
+      .join(' ')
+  const release = (): void => {
+    now.monotonicMs += 200
+    backlog.release()
+  }
+  return { backlog, storage, journalStorage, store, replica, lines, dead, now, report, trim, chunks, release }
+}
+
+describe('copying', () => {
+  test.each([
+    [[], 8, '0/0-2/1 2/1-4/1 4/1-6/2 6/2-7/2'],
+    [[7], 3, '0/0-2/1 2/1-3/1'],
+    [[7, 3], 6, '3/1-5/2 5/2-6/2'],
+    [[3, 7], 6, '3/1-5/2 5/2-6/2'],
+    [[6, 6], 6, ''],
+    [[0, 7], 6, ''],
+  ])('for replicas at %j, a trim up to %i keeps "%s"', (positions, number, kept) => {
+    const { report, trim, chunks } = setUp()
+    for (const [i, position] of positions.entries()) report(i + 2, position)
+    trim(number)
+    expect(chunks()).toBe(kept)
+  })
+
+  test('waits for the positions of live replicas, for at most one lease', () => {
+    const { backlog, lines, dead, now, report } = setUp()
+    for (const member of [2, 3]) report(member, 7)
+    const mayTrim = (): boolean => backlog.copyBeforeTrim(6, false)
+    backlog.prepare()
+    report(2, 7)
+    now.monotonicMs += 99
+    expect([lines.splice(0), mayTrim()]).toEqual([['to 2: positionsRequest', 'to 3: positionsRequest'], false])
+    now.monotonicMs++
+    expect(mayTrim()).toBe(true)
+    dead.add(3)
+    backlog.prepare()
+    expect([lines, mayTrim(), report(2, 7), mayTrim()]).toEqual([['to 2: positionsRequest'], false, undefined, true])
+  })
+
+  test('takes a chunk every 10 ms, or as the journal grows, and ends with an fsync', () => {
+    const { backlog, storage, journalStorage, now } = setUp()
+    const after = (ms: number, written: number) => {
+      now.monotonicMs += ms
+      journalStorage.written += written
+      return [backlog.copyBeforeTrim(8, false), storage.bytes, backlog.wakeAtMs]
+    }
+    // Eight entries and one to spare share 60 % of a checkpoint, which makes 10 bytes for each.
+    expect([after(0, 0), after(9, 19), after(0, 1), after(9, 0), after(1, 0), after(10, 0), after(0, 0)]).toEqual([
+      [false, 2, 1010],
+      [false, 2, 1010],
+      [false, 4, 1019],
+      [false, 4, 1019],
+      [false, 6, 1029],
+      [false, 7, Number.POSITIVE_INFINITY],
+      [true, 7, Number.POSITIVE_INFINITY],
+    ])
+  })
+
+  test('does not pause between turns if it is urgent, and can be cancelled', () => {
+    const { backlog, storage } = setUp()
+    for (let i = 0; i < 2; i++) backlog.copyBeforeTrim(8, true)
+    expect([storage.bytes, backlog.wakeAtMs]).toEqual([4, 1000])
+    backlog.cancelCopy()
+    expect([backlog.wakeAtMs, backlog.copyBeforeTrim(2, true), backlog.copyBeforeTrim(2, true), storage.bytes]).toEqual(
+      [Number.POSITIVE_INFINITY, false, true, 4],
+    )
+  })
+
+  test('waits until the stored chunks are loaded and the log is open', () => {
+    const { backlog, storage } = setUp()
+    vi.spyOn(storage, 'stored').mockReturnValueOnce(undefined as never)
+    vi.spyOn(storage, 'open').mockReturnValueOnce(false)
+    const step = () => [backlog.copyBeforeTrim(2, false), storage.bytes]
+    expect([step(), step(), step(), step()]).toEqual([
+      [false, 0],
+      [false, 0],
+      [false, 2],
+      [true, 2],
+    ])
+  })
+
+  test('is skipped before protocol 8', () => {
+    const { backlog, lines } = setUp()
+    backlog.isEnabled = false
+    backlog.prepare()
+    expect([backlog.copyBeforeTrim(8, false), backlog.bytes, lines]).toEqual([true, 0, []])
+  })
+
+  const noSpace =
+    'will need snapshots, because the backlog has reached backlog-bytes-max, or its share of the free disk space'
+
+  test('gives up the slowest replica when the backlog is full, until that reports again', () => {
+    const { backlog, storage, replica, lines, report, trim, chunks } = setUp()
+    storage.bytesMax = 2
+    report(2, 6)
+    trim(6)
+    expect([lines, chunks(), backlog.positions.lowest(replica)]).toEqual([
+      [`node 3 ${noSpace}`],
+      '0/0-2/1',
+      { member: 2, number: 6 },
+    ])
+    report(3, 1)
+    expect(backlog.positions.lowest(replica)).toEqual({ member: 3, number: 1 })
+  })
+
+  test('gives up one replica after another when the disk is nearly full', () => {
+    const { store, lines, trim, chunks } = setUp()
+    store.fullError = () => new Error('nearly full')
+    trim(6)
+    expect([lines, chunks()]).toEqual([[`node 2 ${noSpace}`, `node 3 ${noSpace}`], '0/0-2/1'])
+  })
+
+  test.each([
+    [1, ['node 3 will need snapshots, because the disk has failed: CASKADE_IO']],
+    [7, []],
+  ])('deletes the backlog if its disk fails, and names a replica that is behind (at %i)', (position, reasons) => {
+    const { backlog, storage, replica, lines, report, trim } = setUp()
+    trim(2)
+    report(2, 7)
+    report(3, position)
+    vi.spyOn(storage, 'sync').mockImplementation(() => {
+      throw new StoreError('CASKADE_IO', 'on purpose')
+    })
+    expect([backlog.copyBeforeTrim(4, true), lines, backlog.bytes, backlog.baseOf(replica)]).toEqual([
+      true,
+      reasons,
+      0,
+      2,
+    ])
+  })
+
+  test.each([new StoreError('CASKADE_CORRUPTION', 'an entry'), new TypeError('a bug')])('rethrows %s', (error) => {
+    const { backlog, storage } = setUp()
+    vi.spyOn(storage, 'append').mockImplementation(() => {
+      throw error
+    })
+    expect(() => backlog.copyBeforeTrim(4, true)).toThrow(error)
+  })
+})
+
+describe('reading', () => {
+  test.each([
+    [0, 1, 0, '1 1'],
+    [0, 86, 0, '1 1'],
+    [0, 87, 0, '1 1 1 1'],
+    [3, 44, 1, '1 2 2'],
+    [4, 999, 1, '2 2'],
+    [5, 999, 2, '2'],
+    [5, 0, 2, ''],
+    [4, 0, 1, ''],
+  ])(
+    'after entry %i, %i bytes give the preceding term %i and the terms "%s"',
+    (prevIndex, bytesMax, prevTerm, terms) => {
+      const { backlog, replica, trim } = setUp()
+      trim(4)
+      trim(6)
+      const entries = entriesOf(prevIndex, terms.split(' ').filter(Boolean).map(Number))
+      expect(backlog.entriesAfter(replica, prevIndex, bytesMax)).toEqual({ prevTerm, entries })
+    },
+  )
+
+  test('an unreadable chunk is dropped with all earlier ones', () => {
+    const { backlog, storage, replica, lines, trim } = setUp()
+    trim(6)
+    storage.damage(0.5)
+    expect([backlog.entriesAfter(replica, 0, 999), backlog.baseOf(replica), lines]).toEqual([
+      undefined,
+      4,
+      ['entries of partition 1 cannot be read: CASKADE_CORRUPTION'],
+    ])
+  })
+
+  test.each([
+    ['0/0-2/1 2/1-4/1 4/1-6/2', 0],
+    ['0/0-2/1 4/1-6/2', 4],
+    ['0/0-4/3 4/1-6/2', 4],
+    ['0/0-2/1 2/1-4/1', 6],
+    ['2/1-4/1 4/1-6/1', 6],
+    ['7/2-8/2', 6],
+  ])('after a restart, the chunks %s extend a journal with the base 6 back to %i', (stored, base) => {
+    const storage = new ModelBacklog()
+    for (const [before, last] of stored.split(' ').map((each) => each.split('-').map(idOf)))
+      storage.append({ partition: 1, before: before!, last: last!, entries: [] })
+    const { backlog, replica } = setUp(storage)
+    replica.journal.trimUpTo(6)
+    expect([backlog.isLoading, backlog.isLoading, backlog.baseOf(replica)]).toEqual([false, false, base])
+  })
+})
+
+describe('releasing', () => {
+  test('drops the chunks that all replicas have, at most once per retry period, and asks for their positions', () => {
+    const { backlog, replica, lines, now, report, trim, chunks, release } = setUp()
+    trim(6)
+    report(2, 7)
+    const keptAt = (position: number) => {
+      report(3, position)
+      release()
+      return [chunks(), backlog.baseOf(replica), lines.splice(0).length]
+    }
+    expect([keptAt(1), keptAt(2), keptAt(5)]).toEqual([
+      ['0/0-2/1 2/1-4/1 4/1-6/2', 0, 2],
+      ['2/1-4/1 4/1-6/2', 2, 2],
+      ['4/1-6/2', 4, 2],
+    ])
+    report(3, 6)
+    now.monotonicMs += 199
+    backlog.release()
+    expect([chunks(), keptAt(6)]).toEqual(['4/1-6/2', ['', 6, 0]])
+  })
+
+  test.each([
+    [7, 1, ['later entries of partition 1 are missing']],
+    [7, 2, []],
+    [0, 1, []],
+  ])(
+    'drops chunks that no longer reach the journal, and says so if a replica needs them (case %#)',
+    (commit, position, reasons) => {
+      const { replica, lines, report, trim, chunks, release } = setUp()
+      trim(2)
+      for (const member of [2, 3]) report(member, position)
+      replica.journal.trimUpTo(4)
+      replica.commit = commit
+      release()
+      expect([chunks(), lines]).toEqual(['', reasons])
+    },
+  )
+
+  test('gives up the slowest replica if the backlog stays full, and everything if it cannot be shortened', () => {
+    const { storage, lines, report, trim, chunks, release } = setUp()
+    trim(6)
+    report(2, 3)
+    storage.bytesMax = 6
+    release()
+    expect(lines[0]).toMatch(/^node 3 will need snapshots/)
+    vi.spyOn(storage, 'dropBefore').mockImplementation(() => {
+      throw new StoreError('CASKADE_IO', 'on purpose')
+    })
+    release()
+    expect(chunks()).toBe('')
+  })
+})
+
+test('a node reports its applied entries only once they are fsynced in its log', () => {
+  const script = scriptedFollower([1], 1, { partitions: [1, 3] })
+  script.receive(1, append(1, '1/1', [1, 1], { commit: 2 }))
+  expect(script.receive(3, { kind: 'positionsRequest' })).toEqual([
+    'fsync',
+    'to 3: positionsResponse applied=[0 2 0 1]',
+  ])
+})
+
+test.each([
+  ['from its applied index', 3, 'append t1 after=3/1 entries=[4/1 5/1 6/1] commit=6 last=6'],
+  [
+    'from the oldest kept entry if it may have later ones',
+    1,
+    'append t1 after=2/1 entries=[3/1 4/1 5/1 6/1] commit=6 last=6',
+  ],
+])('a leader sends trimmed entries from the backlog: %s', (_, applied, text) => {
+  const script = scriptedLeader({ protocol: 8 })
+  script.write(...'bcdef')
+  script.receive(2, appendAck(1, 6, 6))
+  script.receive(3, appendAck(1, 2, 1))
+  script.node.distrustJournal()
+  script.turn()
+  script.receive(2, { kind: 'positionsResponse', applied: [0, 6] })
+  script.receive(3, { kind: 'positionsResponse', applied: [0, 2] })
+  script.run(300)
+  expect([script.node.held.backlogBytes, script.receive(3, appendReject(1, 5, applied))]).toEqual([
+    4,
+    [`to 3: ${text}`],
+  ])
+  expect(script.receive(3, appendReject(1, 2, 1))).toEqual(['to 3: snapshotChunk t1 id=1.0 from=6/1 last=6'])
+})

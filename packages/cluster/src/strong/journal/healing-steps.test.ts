@@ -1,0 +1,269 @@
+import { describe, expect, test, vi } from 'vitest'
+import {
+  append,
+  appendAck,
+  block,
+  chunk,
+  config,
+  fetchEntries,
+  prepare,
+  settled,
+  writesOf,
+} from '../../testing/scripted-messages.js'
+import { type ScriptedNode, scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
+
+describe('corruption in the store', () => {
+  test.each([
+    [5, 'lossy damaged'],
+    [6, 'damaged'],
+    [8, 'ranges=[..]'],
+  ] as const)('with protocol %i is removed only after all partitions are durably marked as %s', (protocol, flags) => {
+    const script = scriptedFollower([1], 1, { protocol, partitions: [1, 2] })
+    const discard = vi.spyOn(script.store, 'discardDamaged')
+    script.storage.syncsImmediately = false
+    expect(script.corrupt('k1')).toEqual([
+      'damaged',
+      `state t1 commit=1 last=1 ${flags}`,
+      `state p2:t1 commit=1 last=1 ${flags}`,
+      'fsync',
+    ])
+    expect([script.run(50), discard.mock.calls.length, script.node.damagedPartitions]).toEqual([[], 0, 2])
+    script.storage.completeSync()
+    script.turn()
+    expect([discard.mock.calls.map(([checksAll]) => checksAll), script.node.isHealing]).toEqual([[false], true])
+    script.run(4999)
+    expect(discard).toHaveBeenCalledTimes(1)
+    script.run(1)
+    expect(discard).toHaveBeenCalledTimes(2)
+    script.completeSyncs()
+    expect([script.node.isHealing, script.corrupt('k1')[0]]).toEqual([false, 'damaged'])
+    script.storage.completeSync()
+    script.turn()
+    // Before protocol 8, a second corruption during the recovery makes the store verify all its files.
+    expect(discard.mock.calls.map(([checksAll]) => checksAll)).toEqual([false, false, protocol < 8])
+  })
+
+  test.each([
+    [6, []],
+    [8, ['log 2/1', 'log 3/1', 'to 1: appendAck t1 match=2 applied=1', 'to 1: blockAck number=1']],
+  ] as const)('with protocol %i lets entries pass or not while it is removed, but no snapshot', (protocol, lines) => {
+    const script = scriptedFollower([1], 1, { protocol })
+    script.storage.syncsImmediately = false
+    script.corrupt('k1')
+    expect(script.receive(1, append(1, '1/1', [1]), block(1, '3/1'), chunk(1, '9/1', 0))).toEqual(lines)
+  })
+
+  test('that was found in this turn is already reported in a promise', () => {
+    const script = scriptedFollower([1], 1, { protocol: 6 })
+    script.store.damage = 'a record'
+    expect(script.receive(3, prepare(2)).at(-1)).toBe('to 3: prepareAck t2 last=1/1 damaged')
+  })
+
+  test('stays while the node is the only replica in any configuration of a partition', () => {
+    const script = scriptedFollower([1], 1)
+    let term = 0
+    const willHeal = (...owners: number[][]): boolean => {
+      script.adopt(
+        owners.map((each) => config(++term, 3, each)),
+        [],
+        2,
+      )
+      return script.store.willHeal
+    }
+    expect([willHeal([3]), willHeal([2, 3]), willHeal([2], [2, 3]), script.corrupt('k1'), script.turn()]).toEqual([
+      true,
+      true,
+      false,
+      ['only copy damaged'],
+      [],
+    ])
+    expect([willHeal([2, 3]), script.node.damagedPartitions]).toEqual([true, 2])
+  })
+
+  test('is still removed if the node becomes the only replica meanwhile, but the next one is not', () => {
+    const script = scriptedFollower([1], 1)
+    script.storage.syncsImmediately = false
+    script.corrupt('k1')
+    script.adopt([config(1, 3, [2])], [], 2)
+    expect(script.node.isHealing).toBe(true)
+    script.completeSyncs()
+    script.completeSyncs()
+    expect([script.store.damage, script.store.willHeal]).toEqual([undefined, false])
+  })
+
+  test('makes a leader commit its pending write, serve nothing more, and step down', () => {
+    const script = scriptedLeader({ protocol: 6 })
+    script.hidden.add('block')
+    script.write('a')
+    script.corrupt('b')
+    expect([script.put('c'), script.node.hasAbandonedTerm(1, 1)]).toEqual([false, false])
+    expect(script.receive(2, appendAck(1, 2, 1)).slice(0, 2)).toEqual(['apply 2/1', 'answer 1 ok'])
+    expect(script.run(20)).toEqual(['20 to 2: leaseRelease t1', '20 to 3: leaseRelease t1'])
+  })
+
+  test('makes a replica with half a snapshot delete its records', () => {
+    const script = scriptedFollower([], 0, { protocol: 6 })
+    script.receive(1, chunk(1, '9/1', 0, { writes: writesOf('a=1') }))
+    script.node.distrust([1])
+    expect([script.turn(), script.node.held]).toEqual([['fsync', 'remove a', 'fsync store', 'state t1'], {}])
+  })
+})
+
+describe('a partition counts as damaged', () => {
+  function discarded(): ScriptedNode {
+    const script = scriptedFollower([1], 1, { protocol: 6, partitions: [1, 2] })
+    script.node.distrust([1, 2])
+    script.receive(1, append(1, '1/1'), append(1, '1/1', [], { partition: 2 }))
+    return script
+  }
+
+  test('until its log is intact again, and the node reports the last recovery', () => {
+    const script = discarded()
+    expect([script.run(25), script.node.damagedPartitions]).toEqual([[], 2])
+    script.receive(1, append(1, '0/0', [1], { followerBoot: 1 }))
+    expect([script.run(25), script.node.damagedPartitions]).toEqual([[], 1])
+    script.adopt([settled(2, 1, [1, 3])], [], 2)
+    expect([script.run(50), script.node.damagedPartitions]).toEqual([['25 healed'], 0])
+  })
+
+  test.each<[string, 6 | 8, (script: ScriptedNode) => void, number]>([
+    ['with damaged records', 6, (script) => script.node.distrust([1]), 1],
+    ['with damaged ranges', 8, (script) => script.node.distrust([1]), 1],
+    [
+      'with a lossy log during a snapshot',
+      6,
+      (script) => script.losePower().concat(script.receive(1, chunk(1, '9/1', 0))),
+      1,
+    ],
+    ['but not with only a lossy log', 6, (script) => script.losePower(), 0],
+    ['but not with only half a snapshot', 6, (script) => script.receive(1, chunk(1, '9/1', 0)), 0],
+  ])('after a restart %s', (_, protocol, steps, count) => {
+    const script = scriptedFollower([], 0, { protocol })
+    script.receive(1, append(1, '0/0', protocol === 8 ? [1] : []))
+    steps(script)
+    script.start()
+    expect(script.node.damagedPartitions).toBe(count)
+  })
+
+  test.each([
+    [[1, 2, 3], 1],
+    [[1, 3], 0],
+  ])('during a snapshot that will need a repair only at a voting replica (%j)', (owners, count) => {
+    const script = scriptedFollower([], 0, { protocol: 8 })
+    script.adopt([settled(2, 1, owners)], [2])
+    script.receive(1, chunk(2, '9/1', 0))
+    script.node.distrust([1])
+    script.run(25)
+    expect(script.node.damagedPartitions).toBe(count)
+  })
+})
+
+describe('an unreadable entry', () => {
+  /** Returns a restarted follower, which has cached nothing. Its journal is 1/1 to 3/1, committed up to 2. */
+  function withUnreadable(number: number): ScriptedNode {
+    const script = scriptedFollower([1, 1, 1], 2, { protocol: 6 })
+    script.receive(3, prepare(2))
+    script.start()
+    const { journal } = [...script.storage.stored()][0]!
+    script.storage.corrupt((journal.offsetOf(number) + 0.5) / script.storage.lsn)
+    return script
+  }
+
+  test.each([1, 2])('that is applied (%i) is trimmed, and the corrupt log is dropped', (number) => {
+    const script = withUnreadable(number)
+    expect(script.receive(3, fetchEntries(2, '0/0'))).toEqual([
+      'fsync store',
+      'state t2 synced=2/1 commit=2 last=3',
+      'log 3/1',
+      'fsync',
+      'trim',
+    ])
+    expect(script.receive(3, fetchEntries(2, `${number - 1}/${Math.min(number - 1, 1)}`))).toContain(
+      `to 3: fetchEntriesResponse t2${number > 1 ? ' after=1' : ''}`,
+    )
+    script.run(50)
+    expect([script.storage.isDamaged, script.node.ownCopies[0]]).toMatchObject([
+      false,
+      { whole: true, damaged: false, last: { number: 3 } },
+    ])
+  })
+
+  test('that is not applied is truncated, and leaves the journal damaged', () => {
+    const script = withUnreadable(3)
+    expect(script.receive(3, fetchEntries(2, '2/1'))).toEqual([
+      'state t2 commit=2 last=3 lossy damaged',
+      'fsync store',
+      'state t2 synced=2/1 commit=2 last=2 lossy damaged',
+      'fsync',
+      'trim',
+    ])
+    script.run(50)
+    expect([script.storage.isDamaged, script.node.ownCopies[0]]).toMatchObject([
+      false,
+      { whole: false, damaged: true, last: { number: 2 } },
+    ])
+  })
+})
+
+test('before protocol 8, a corrupt log makes all partitions with other replicas damaged, and a leader steps down at once', () => {
+  const script = scriptedLeader({ protocol: 6 })
+  script.adopt([config(1, 1, [1])], [], 2)
+  script.write('a')
+  script.node.distrustJournal()
+  expect(script.turn().slice(0, 3)).toEqual(['state t1 commit=1 last=2 lossy damaged', 'fsync', 'fsync store'])
+  expect(script.node.ownCopies).toMatchObject([
+    { damaged: true, leads: false },
+    { damaged: false, leads: true },
+  ])
+})
+
+test('a node that cannot log its distrust says so', () => {
+  const script = scriptedFollower([1], 1)
+  script.storage.isFull = true
+  expect([script.node.distrust([1]), script.node.distrustJournal(), script.node.damagedPartitions]).toEqual([
+    false,
+    false,
+    0,
+  ])
+})
+
+describe('the checkpoint of a last copy', () => {
+  const conflict = (partition: number) => append(2, '1/2', [], { partition })
+
+  function deposed(): ScriptedNode {
+    const script = scriptedFollower([1, 1], 1, { partitions: [1, 2, 3] })
+    script.receive(3, prepare(2, 1), prepare(2, 2), prepare(2, 3))
+    return script
+  }
+
+  test('serves each partition that has applied nothing since', () => {
+    const script = deposed()
+    const saves = (partition: number): boolean => script.receive(3, conflict(partition)).includes('records saved')
+    expect([saves(1), saves(2)]).toEqual([true, false])
+    script.receive(3, append(2, '2/1', [], { commit: 2, partition: 3 }))
+    expect(saves(3)).toBe(true)
+  })
+
+  test('is retried after a pause if it fails, and the node says why it waits', () => {
+    const script = deposed()
+    const { lastCopySaver } = script.node
+    script.store.keepFailure = 'no space'
+    expect([lastCopySaver.blockedReason, script.receive(3, conflict(1))]).toEqual([undefined, ['records not saved']])
+    script.run(999)
+    expect(script.receive(3, conflict(1))).toEqual([])
+    script.run(1)
+    expect(script.receive(3, conflict(1))).toEqual(['records not saved'])
+    script.run(2000)
+    expect(lastCopySaver.blockedReason).toBe('it must save its records before they are replaced, and cannot: no space')
+    script.run(25)
+    expect(lastCopySaver.blockedReason).toBeUndefined()
+    script.store.keepFailure = undefined
+    expect([script.receive(3, conflict(1))[0], lastCopySaver.blockedReason]).toEqual(['records saved', undefined])
+  })
+
+  test('is not awaited if the store takes none', () => {
+    const script = deposed()
+    Object.assign(script.store, { keep: undefined })
+    expect(script.receive(3, conflict(1))[0]).toBe('has lost overwritten')
+  })
+})

@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest'
+import { defaultStrongConfig, journalSizesFor } from './strong-deps.js'
+
+const mebibyte = 2 ** 20
+
+test.each([
+  [100_000, 64],
+  [4096, 64],
+  [2048, 32],
+  [1024, 16],
+  [100, 16],
+])('a disk of %i MiB keeps %i MiB of the journal', (disk, kept) => {
+  expect(journalSizesFor(disk * mebibyte)).toEqual({ keptBytes: kept * mebibyte, checkpointBytes: kept * mebibyte })
+})
+
+test('the defaults are those of docs/cluster/strong.md', () => {
+  expect(defaultStrongConfig).toMatchObject({
+    durability: 'process',
+    leaseMs: 500,
+    retryMs: 50,
+    messageBytes: mebibyte,
+    passBytesPerSecond: 16 * mebibyte,
+  })
+})
