@@ -18,8 +18,23 @@ if (fixture.hasBacklog) {
 const configs = await configsOf(fixture, directory)
 const recopy = fixture.hasOutages && { recopyAfterSeconds: 1 }
 const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy })))
-// The parent's only message asks for an outage of the last node.
-process.once('message', () => nodes.pop()!.close())
+
+/** Stores what the release's repairs store, with its own code: a hidden value, and a checkpoint of the strong records. */
+async function beginRepairs(): Promise<void> {
+  const load = (path: string) => import(pathToFileURL(join(server, '../../packages/cluster/dist', path)).href)
+  const { HiddenValues } = await load('multi-master/convergence/hidden-values.js')
+  const { KeptRecords } = await load('runtime/kept-records.js')
+  const { node } = nodes[0]!.partitions!
+  const store = node.replicaStore!
+  for (let partition = 0; partition < node.topology!.partitions; partition++)
+    for (const { key, record } of store.scan(partition, undefined, 100))
+      if (Buffer.from(key).includes('cart:siblings')) new HiddenValues({ store }).add(partition, key, record)
+  await node.syncState()
+  await new KeptRecords(node.records).add(Date.now())
+  process.send!('done')
+}
+
+process.once('message', (message) => (message === 'begin repairs' ? beginRepairs() : nodes.pop()!.close()))
 process.once('SIGTERM', () => Promise.all(nodes.map((node) => node.close())).then(() => process.exit()))
 process.once('disconnect', () => process.exit())
 process.send!({ resp: nodes[0]!.resp.port, http: nodes[0]!.http.port })

@@ -20,6 +20,10 @@ export interface Fixture {
   readonly hasOutages?: boolean
   /** The last node is stopped, and the writes that it has missed are in the backlogs of the others. */
   readonly hasBacklog?: boolean
+  /** The replication factor, if it is not the default. With five replicas, the nodes are in three zones. */
+  readonly replicas?: 1 | 5
+  /** The first node has a hidden multi-master value, and saved records in `lost/`. */
+  readonly hasRepairs?: boolean
   readonly end: 'stopped' | 'killed'
 }
 
@@ -44,6 +48,14 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '5cd73eea', store: 'lsm', nodes: 3 },
   { release: '5cd73eea', store: 'lsm', nodes: 4, hasOutages: true },
   { release: '5cd73eea', store: 'lsm', nodes: 3, hasBacklog: true },
+  { release: '78dd70a2', store: 'lsm', nodes: 1 },
+  { release: '78dd70a2', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: '78dd70a2', store: 'bitcask', nodes: 1 },
+  { release: '78dd70a2', store: 'lsm', nodes: 3 },
+  { release: '78dd70a2', store: 'lsm', nodes: 4, hasOutages: true },
+  { release: '78dd70a2', store: 'lsm', nodes: 3, hasBacklog: true },
+  { release: '78dd70a2', store: 'lsm', nodes: 2, replicas: 1 },
+  { release: '78dd70a2', store: 'lsm', nodes: 5, replicas: 5, hasRepairs: true },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */
@@ -54,13 +66,23 @@ export const hasFeatures = (fixture: Fixture): boolean => releasedProtocolOf(fix
 /** HyperLogLogs, eviction settings and active times of consumers; with history, also timelines. */
 export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 7
 export const hasHistory = (fixture: Fixture): boolean =>
-  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages && !fixture.hasBacklog
+  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages && !fixture.hasBacklog && !fixture.replicas
 
 export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
     ...kind,
     end,
-    name: `${kind.release}-${kind.nodes > 1 ? 'cluster' : kind.store}${kind.isEncrypted ? '-encrypted' : ''}${kind.hasOutages ? '-outages' : ''}${kind.hasBacklog ? '-backlog' : ''}-${end}`,
+    name: [
+      kind.release,
+      kind.nodes > 1 ? 'cluster' : kind.store,
+      kind.isEncrypted && 'encrypted',
+      kind.hasOutages && 'outages',
+      kind.hasBacklog && 'backlog',
+      kind.replicas && `replicas-${kind.replicas}`,
+      end,
+    ]
+      .filter(Boolean)
+      .join('-'),
   })),
 )
 
@@ -76,7 +98,7 @@ const firstPeerPort = 7401
 
 /** The settings of the nodes of a fixture in `directory`. */
 export async function configsOf(fixture: Fixture, directory: string): Promise<Partial<NodeConfig>[]> {
-  const { store, nodes, isEncrypted } = fixture
+  const { store, nodes, isEncrypted, replicas } = fixture
   const ports = await freePorts(nodes)
   return ports.map((peerPort, i) => ({
     dataDir: join(directory, `node-${i + 1}`),
@@ -96,6 +118,8 @@ export async function configsOf(fixture: Fixture, directory: string): Promise<Pa
         clusterSecret: { secrets: ['the secret of the nodes of a fixture'], tls: 'required' as const },
       }),
       machine: `machine-${i + 1}`,
+      ...(replicas && { replicas }),
+      ...(replicas === 5 && { zone: `zone-${(i % 3) + 1}` }),
       requestTimeoutMs: 30_000,
       advertise: `127.0.0.1:${firstPeerPort + i}`,
       join: i === 0 ? [] : [`127.0.0.1:${firstPeerPort}`],

@@ -62,6 +62,7 @@ async function write(fixture: Fixture, directory: string): Promise<void> {
     )
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
   if (fixture.hasBacklog) await fillBacklogs(child, ports)
+  if (fixture.hasRepairs) await Promise.all([once(child, 'message'), child.send('begin repairs')])
   // The end comes while transactions are under way.
   let moved = 0
   for (const first of [0, 1, 2, 5]) transfer(ports, first, () => moved++).catch(() => {})
@@ -128,5 +129,8 @@ async function clusterOf({ http }: Ports): Promise<ClusterReport> {
 
 async function isComplete(fixture: Fixture, ports: Ports): Promise<boolean> {
   const { spareNodes, nodes } = await clusterOf(ports)
-  return spareNodes === 1 && nodes.every(({ leads }) => leads >= Math.floor(16 / fixture.nodes))
+  return (
+    spareNodes === Math.floor((fixture.replicas ?? 3) / 2) &&
+    nodes.every(({ leads }) => leads >= Math.floor(16 / fixture.nodes))
+  )
 }

@@ -59,7 +59,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 9 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 10 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, pollOptions)
     await findsEverything(others.at(-1) ?? first!)
@@ -73,7 +73,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
     expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
     await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 9, done: true })
+    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 10, done: true })
   })
 })
 
@@ -112,3 +112,31 @@ test.each(fixtures.filter(({ hasBacklog }) => hasBacklog))('$name catches its la
     await Promise.all(nodes.map((node) => node.close()))
   }
 })
+
+test.each(fixtures.filter(({ hasRepairs }) => hasRepairs))(
+  '$name keeps its replicas and zones, and ends its repairs',
+  async (fixture) => {
+    using directory = new TemporaryDirectory()
+    unpack(fixture, directory.path)
+    // The replication factor must come from the stored topology.
+    const configs = (await configsOf(fixture, directory.path)).map((config) => ({ ...config, replicas: undefined }))
+    const nodes = await Promise.all(configs.slice(0, 4).map((config) => startNode(config)))
+    try {
+      const { node } = nodes[0]!.partitions!
+      const hidden = () => node.replicaStore!.scanMeta('hidden/', undefined, 10).length
+      expect(node.topology).toMatchObject({
+        settings: { replicas: 5 },
+        buckets: [{ n: 5, r: 3, w: 3 }],
+      })
+      expect(new Set(node.topology!.members.map(({ zone }) => zone))).toEqual(new Set(['zone-1', 'zone-2', 'zone-3']))
+      // A hidden value is restored or dropped once all other replicas answer.
+      expect(hidden()).toBe(1)
+      nodes.push(await startNode(configs[4]!))
+      await expect.poll(hidden, pollOptions).toBe(0)
+      const status = async () => (await fetch(`http://127.0.0.1:${nodes[0]!.http.port}/api/v1/cluster`)).text()
+      await expect.poll(status, pollOptions).toMatch(/node-1\/lost\/records-20240101T/)
+    } finally {
+      await Promise.all(nodes.map((node) => node.close()))
+    }
+  },
+)

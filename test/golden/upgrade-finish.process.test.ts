@@ -26,7 +26,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   const first = nodes[0]!
   const allAnswer = (protocol: number, at = first) =>
     vi.waitFor(async () => {
-      const all = nodes.map(() => ({ highest: 9 }))
+      const all = nodes.map(() => ({ highest: 10 }))
       expect(await ask(at, 'upgrade')).toMatchObject([200, { protocol, nodes: all }])
     }, pollOptions)
   const refusal = (text: string) => [
@@ -51,10 +51,10 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     nodes.push(await startNode(configs[3]!))
     await raise()
   })
-  expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(refusal('node 4 has not said that it speaks protocol 9'))
+  expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(refusal('node 4 has not said that it speaks protocol 10'))
   await allAnswer(5)
 
-  expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 9, done: true, waiting: [] }])
-  for (const node of nodes) await allAnswer(9, node)
+  expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 10, done: true, waiting: [] }])
+  for (const node of nodes) await allAnswer(10, node)
   await vi.waitFor(async () => expect(await push()).toMatch(/^:/), pollOptions)
 })

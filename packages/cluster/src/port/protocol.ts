@@ -8,7 +8,7 @@ import type { Topology } from './topology.js'
 
 /** The range of protocols that this release supports. It includes those of the previous release. */
 export const lowestProtocol = 5
-export const highestProtocol = 9
+export const highestProtocol = 10
 
 /** The protocol of a topology without a `protocol` field. */
 export const implicitProtocol = 5
@@ -168,6 +168,8 @@ export const gates = {
     protocol: 9,
     text: 'Damaged multi-master records are fetched from an intact replica while another one is dead.',
   },
+  /** Member stores use manifest version 6, which releases without this protocol refuse to open. */
+  manifestV6: { protocol: 10 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -45,12 +45,12 @@ describe.each(backends)('$name', (backend) => {
     expect([...(await backend.open(cut, options)).scan()]).toHaveLength(2)
   })
 
-  test.each([3, 4, 5] as const)(
+  test.each([3, 4, 5, 6] as const)(
     'version %i survives a power cut and never falls, and an unknown version is refused',
     async (version) => {
       const disk = new PowerCutStorage({ mapped: true })
       const store = await backend.open(disk, options)
-      await expect(store.raiseFormat(6 as 5)).rejects.toThrow('up to 5, not 6')
+      await expect(store.raiseFormat(7 as 6)).rejects.toThrow('up to 6, not 7')
       await store.raiseFormat(version)
       await store.raiseFormat()
       const cut = disk.crashClone(0, 1)
