@@ -94,7 +94,9 @@ if (sample.length > 0) {
   const tests = nearestTests(root, new Set(sample.map(({ compiled }) => compiled)), values.tests)
   const testCount = new Set(Object.values(tests).flat()).size
   if (testCount === 0) exitWith('No quick or slow test file was found. Name some with --tests.', 2)
-  progress(`${sample.length} of ${mutants.length} mutants, seed ${seed}. Running ${testCount} test files without any.`)
+  progress(
+    `${sample.length} of ${mutants.length} mutants, seed ${seed}. Test files that first run without any: ${testCount}.`,
+  )
   const directory = mkdtempSync(join(tmpdir(), 'caskade-mutate-'))
   try {
     copyCheckout(root, join(directory, 'checkout'))

@@ -54,8 +54,10 @@ export function reportText(
       return `${file}:${line}: ${verdict}\n  - ${oneLine(original)}\n  + ${oneLine(replacement)}\n`
     })
   const tried =
-    results.length < total ? `A random sample of ${results.length} of ${total} (--seed ${seed})` : `All ${total}`
+    results.length < total
+      ? `A random sample of ${results.length} of ${total} mutants (--seed ${seed})`
+      : `All ${total} mutants`
   const percent = results.length === 0 ? 0 : Math.floor((100 * (killed + timeout)) / results.length)
   const totals = `${killed + timeout} killed (${percent} %, ${timeout} by timeout), ${survived} survived, ${uncovered} not covered`
-  return `${survivors.join('')}${tried} mutants: ${totals}.\n`
+  return `${survivors.join('')}${tried}: ${totals}.\n`
 }

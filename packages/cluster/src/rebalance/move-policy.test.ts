@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import type { Topology } from '../port/topology.js'
-import { driverOf, type MoveView, nextMoveStep } from './move-policy.js'
+import { bucketOf, digits, moveOf, type Sketch, sketch } from '../testing/topology-sketch.js'
+import { awaitsOutReplica, driverOf, lostMembersOf, type MoveView, nextMoveStep } from './move-policy.js'
 
 const nodes = Array.from({ length: 4 }, (_, i) => ({ id: `000000000000000${i}`, host: `h${i}`, zone: '', address: '' }))
 const rest: Topology = {
@@ -105,4 +106,78 @@ test('the driver is the first member that is up and alive', () => {
   expect(driverOf(rest, () => true)).toBe(1)
   expect(driverOf(rest, (member) => member > 2)).toBe(3)
   expect(driverOf(rest, () => false)).toBeUndefined()
+})
+
+type Situation = Sketch & { dead?: string; ready?: string; factor?: number }
+const aliveIn =
+  ({ dead = '' }: Situation) =>
+  (member: number) =>
+    !digits(dead).includes(member)
+const out = { members: { 3: { state: 'out' as const } }, dead: '3' }
+const changing = (ownersMin: number, copiesMin: number) => [
+  bucketOf(3, 3, 3, { change: { n: 3, r: 2, w: 2, ownersMin, copiesMin } }),
+]
+
+test.each<[string, Situation, boolean]>([
+  ['a majority bucket', { ...out, buckets: [bucketOf(3, 2, 2)] }, false],
+  ['a second bucket with r = 1', { ...out, buckets: [bucketOf(3, 2, 2), bucketOf(3, 1, 3)] }, true],
+  ['w = 1', { ...out, buckets: [bucketOf(3, 3, 1)] }, true],
+  ['a bucket that it has no replica of', { ...out, buckets: [bucketOf(2, 2, 1)] }, false],
+  ['a deleted bucket', { ...out, buckets: [bucketOf(3, 3, 1, { name: '5' })] }, false],
+  ['another dead replica', { ...out, dead: '23', buckets: [bucketOf(3, 2, 2)] }, true],
+  ['dead replicas that are not out', { ...out, dead: '12', buckets: [bucketOf(3, 2, 2)] }, false],
+  ['an earlier w of 1', { ...out, buckets: changing(3, 1) }, true],
+  ['an earlier r of 1', { ...out, buckets: changing(3, 3) }, true],
+  ['earlier majorities', { ...out, buckets: changing(3, 2) }, false],
+])('a move waits for a member that is out, with %s', (_, situation, expected) => {
+  expect(awaitsOutReplica(sketch(situation), 0, aliveIn(situation))).toBe(expected)
+})
+
+const two = { rows: ['1:123', '1:125'], target: ['124', '124'], epoch: 6 }
+const [old0, new0, old1, new1] = [0, 1].flatMap((i) => [moveOf('124', 'readOld', i), moveOf('124', 'readNew', i)])
+const awaited = { ...out, buckets: [bucketOf(3, 3, 1)] }
+
+test.each<[string, Situation, string | undefined, readyAt?: number]>([
+  ['an abort comes first', { ...two, moves: [new0!, moveOf('134', 'readNew', 1)], ready: '12345' }, 'abort 1'],
+  ['then a finish', { ...two, moves: [old0!, new1!], ready: '12345' }, 'finish 1', 6],
+  ['then an advance', { ...two, moves: [new0!, old1!], ready: '124' }, 'advance 1', 6],
+  ['then a start', { ...two, moves: [old0!], ready: '12' }, 'start 1'],
+  ['the fewest living replicas start first', { ...two, dead: '5' }, 'start 1,0'],
+  ['the pace is rounded up', { ...two, settings: { replicas: 3, movesMax: 3 }, factor: 4 }, 'start 0'],
+  [
+    'a move beyond the limit starts no other',
+    {
+      rows: Array(4).fill('1:123'),
+      target: Array(4).fill('124'),
+      moves: [old0!, old1!],
+      settings: { replicas: 3, movesMax: 1 },
+    },
+    undefined,
+  ],
+  [
+    'a move that waits counts for the limit',
+    { ...two, moves: [old0!], dead: '3', settings: { replicas: 3, movesMax: 1 } },
+    undefined,
+  ],
+  ['none starts while a bucket changes', { ...two, buckets: changing(3, 2) }, undefined],
+  ['nor for an awaited replica', { ...two, ...awaited }, 'start 1'],
+  [
+    'which also holds a move that is ready',
+    { ...two, ...awaited, moves: [old0!, old1!], ready: '124' },
+    'advance 1',
+    6,
+  ],
+])('%s', (_, situation, expected, readyAt) => {
+  const view = { isAlive: aliveIn(situation), ready: () => new Set(digits(situation.ready ?? '')) }
+  const [step, partitions] = expected?.split(' ') ?? []
+  expect(nextMoveStep(sketch(situation), view, situation.factor)).toEqual(
+    expected && { type: 'moves', step, partitions: partitions!.split(',').map(Number), readyAt },
+  )
+})
+
+test('lost members are dead and have no place, and a removed member never drives', () => {
+  const members = { 1: { state: 'removed' }, 2: { state: 'leaving' }, 3: { state: 'drained' } } as const
+  const topology = sketch({ members })
+  expect([...lostMembersOf(topology, aliveIn({ dead: '34' }))]).toEqual([3])
+  expect(['', '45', '2345'].map((dead) => driverOf(topology, aliveIn({ dead })))).toEqual([4, 2, undefined])
 })
