@@ -35,10 +35,12 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
     setupFiles: [
       'test/dist/failures/kept-failures.js',
       'test/dist/failures/broken-invariants.js',
+      'test/dist/failures/leaks.js',
       'test/dist/property-seed.js',
       'test/dist/patient-waits.js',
       'test/dist/equal-bytes.js',
       'test/dist/overwritten-reads.js',
+      'test/dist/short-writes.js',
     ],
     // Node loads compiled modules itself, which takes half as long.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js)/] } },

@@ -126,7 +126,7 @@ const serverRows = [
   ['cli'],
   ['test-cluster', 'index.ts'],
   ['node.ts'],
-  ['open-ports.ts'],
+  ['open-ports.ts', 'held-counts.ts', 'invariant-stop.ts'],
   ['resp', 'http'],
   ['admin'],
   ['redis'],

@@ -24,9 +24,11 @@ import { httpLimits } from './config/http-limits.js'
 import { isLoopback } from './config/loopback.js'
 import { bindRefusal, clientBufferBytes, type NodeConfig, resolveNodeConfig } from './config/node-config.js'
 import { checkSentinelPorts, hasSentinelPort } from './config/sentinel-ports.js'
+import { heldByNode, heldByRequests } from './held-counts.js'
 import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
 import { StartProbes } from './http/start-probes.js'
+import { stopOnBrokenInvariant } from './invariant-stop.js'
 import { createLog, type Logger, limitRepeats } from './log.js'
 import { isNode } from './node-flags.js'
 import { openPorts } from './open-ports.js'
@@ -148,16 +150,21 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   checkSentinelPorts(config)
   if (!isNode) await (await import('./tls/other-runtimes.js')).checkTlsOfRuntime(config)
   const warnings = new RecentWarnings()
-  const {
-    log,
-    reopen: reopenLog,
-    close: closeLog,
-  } = createLog({
+  const { log, ...logFile } = createLog({
     level: config.logLevel,
     file: config.logFile,
     hidesData: config.encryption !== undefined,
     onLine: (line) => warnings.add(line),
   })
+  let started: Node | undefined
+  const endInvariantWatch = stopOnBrokenInvariant(log, async () => {
+    started?.hurry()
+    await started?.halt()
+  })
+  function closeLog(): void {
+    endInvariantWatch()
+    logFile.close()
+  }
   const startedAt = config.clock()
 
   const directory = resolve(config.dataDir)
@@ -397,7 +404,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       log.info({ event: 'stopped' })
       closeLog()
     }
-    return {
+    started = {
       config,
       store,
       log,
@@ -426,7 +433,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
         closed ??= halt()
         return closed
       },
-      reopenLog,
+      reopenLog: logFile.reopen,
       reloadCertificate: () => certificate?.reload(),
       hurry() {
         hurried.abort()
@@ -434,6 +441,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
           server.close(0).catch((error: unknown) => log.error({ event: 'close-failed', err: error }))
       },
     }
+    heldByNode.set(started, () => heldByRequests(router))
+    return started
   } catch (error) {
     // Release the data directory's lock and any open ports.
     await halt()

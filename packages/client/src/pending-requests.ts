@@ -1,4 +1,5 @@
 import { CaskadeError } from '@caskade/engine'
+import { leakCheck } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { closed } from './errors.js'
 import type { CallOptions } from './options.js'
@@ -132,6 +133,7 @@ export class PendingRequests {
 
   /** Rejects new requests, and resolves when the pending ones have finished. Call it only once. */
   close(): Promise<void> {
+    void leakCheck.expectZero?.('the client', () => ({ pendingBytes: this.#bytes, signals: this.#bySignal.size }))
     return new Promise((resolve) => {
       this.#onIdle = resolve
       if (this.#all.size === 0) resolve()

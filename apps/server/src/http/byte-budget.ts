@@ -1,3 +1,5 @@
+import { invariant } from '@caskade/engine/internal'
+
 /** Bytes that the node keeps in memory for one client. */
 export interface Reservation {
   bytes: number
@@ -7,6 +9,8 @@ export interface Reservation {
    * Frees the bytes by aborting the request or closing the connection. `undefined` if the request must not be aborted.
    */
   abort: (() => void) | undefined
+  /** Set by the budget. An aborted reservation holds no bytes, although its owner may not have stopped yet. */
+  isAborted?: true
 }
 
 /**
@@ -37,6 +41,7 @@ export class ByteBudget {
 
   reserve(reservation: Reservation, bytes: number): void {
     if (reservation.bytes === 0) {
+      if (reservation.isAborted) return
       reservation.sinceMs = this.#now()
       this.#reservations.add(reservation)
     }
@@ -48,6 +53,12 @@ export class ByteBudget {
   /** Returns bytes to the budget. Does nothing for an aborted reservation, whose bytes have already been released. */
   release(reservation: Reservation, bytes: number = reservation.bytes): void {
     if (!this.#reservations.has(reservation)) return
+    invariant(
+      bytes <= reservation.bytes,
+      'a release of %s bytes must not exceed the %s reserved',
+      bytes,
+      reservation.bytes,
+    )
     reservation.bytes -= bytes
     this.#used -= bytes
     if (reservation.bytes === 0) this.#reservations.delete(reservation)
@@ -65,6 +76,7 @@ export class ByteBudget {
     }
     if (worst?.abort === undefined) return false
     this.release(worst)
+    worst.isAborted = true
     this.abortedCount++
     worst.abort()
     return true

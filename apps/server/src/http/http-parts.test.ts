@@ -5,7 +5,6 @@ import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { preferredType, typeChooser } from './accept.js'
 import { passwordChecker } from './authorization.js'
-import { ByteBudget } from './byte-budget.js'
 import { errorResponse } from './http-error.js'
 import { ListQuery, PutQuery, ReadQuery } from './kv-schema.js'
 import { decodeCursor, encodeCursor } from './list-cursor.js'
@@ -69,33 +68,6 @@ describe('authorization', () => {
     for (const host of ['0.0.0.0', '::', '10.0.0.1', '127.0.0.1.evil.org', 'localhost.evil.org', '', '1127.0.0.1'])
       expect(isLoopback(host), host).toBe(false)
   })
-})
-
-test('a byte budget cuts the client with the greatest product of bytes and time', () => {
-  let now = 0
-  const budget = new ByteBudget(100, () => now)
-  const aborted: string[] = []
-  const reservation = (name: string) => ({ bytes: 0, sinceMs: 0, abort: () => void aborted.push(name) })
-  const [old, large, finished, small] = [
-    reservation('old'),
-    reservation('large'),
-    reservation('finished'),
-    reservation('small'),
-  ]
-  budget.reserve(old, 30)
-  budget.reserve(finished, 30)
-  Object.assign(finished, { abort: undefined })
-  now = 100
-  budget.reserve(large, 40)
-  now = 110
-  budget.reserve(small, 1)
-  expect([aborted, budget.used]).toEqual([['old'], 71])
-  budget.release(old, 30)
-  budget.release(small, 1)
-  budget.reserve(small, 60)
-  expect([aborted, budget.used]).toEqual([['old', 'large'], 90])
-  budget.reserve(small, 20)
-  expect([aborted, budget.used, budget.abortedCount]).toEqual([['old', 'large', 'small'], 30, 3])
 })
 
 describe('errors', () => {

@@ -3,6 +3,7 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 import { promisify } from 'node:util'
+import { leakCheck } from '@caskade/engine/internal'
 import { HttpCounters } from '../admin/metrics/http-counters.js'
 import { type HttpLimits, httpLimits } from '../config/http-limits.js'
 import { listenBacklog } from '../config/listen-backlog.js'
@@ -158,5 +159,10 @@ export class HttpPort {
     this.#closed ??= Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))))
     await this.#closed
     clearTimeout(drainTimer)
+    void leakCheck.expectZero?.('the HTTP port', () => ({
+      bodyBytes: this.bodyBudget.used,
+      responseBytes: this.responseBudget.used,
+      streams: this.openStreams.size,
+    }))
   }
 }

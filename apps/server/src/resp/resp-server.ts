@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls'
 import { addressText, type ClientAddresses } from '@caskade/cluster'
 import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@caskade/engine'
-import { type Cancel, every, type PageCacheStats } from '@caskade/engine/internal'
+import { type Cancel, every, invariant, leakCheck, type PageCacheStats } from '@caskade/engine/internal'
 import type { CommandStats } from '../admin/port-stats.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
@@ -373,6 +373,11 @@ export class RespServer {
     }
     await closed.finally(router.runtime.after(drainMs, killAll, true))
     this.#largeRunner.close()
+    void leakCheck.expectZero?.('the Redis port', () => ({
+      clientBytes: this.#node.clientBytes,
+      sessions: this.#node.sessions.size,
+      blockedClients: this.#node.waiters.blocked.size,
+    }))
   }
 
   /**
@@ -424,6 +429,8 @@ export class RespServer {
   }
 
   #sweep(): void {
+    const { clientBytes } = this.#node
+    invariant(clientBytes >= 0, 'the memory of Redis clients must not be negative, but is %s bytes', clientBytes)
     const now = this.#node.monotonic()
     for (const connection of this.#connections.values()) connection.sweep(now)
     this.#node.counters.sampleRate(now)

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
 import { type ClusterClock, clockOffsetMaxMs } from '@caskade/cluster/internal'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
-import { every } from '@caskade/engine/internal'
+import { every, InvariantError } from '@caskade/engine/internal'
 import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
@@ -281,7 +281,8 @@ async function openPartitions(
       },
       event: (name, details) => peerLog(warningEvents.includes(name) ? 'warn' : 'info', details, name),
       removed: () => partitions.departure.emit('removed'),
-      failed: (error) => endMember(log, error),
+      // `stopOnBrokenInvariant` reports a broken invariant.
+      failed: (error) => error instanceof InvariantError || endMember(log, error),
     },
   })
   return partitions

@@ -2,8 +2,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { foundTogether } from '@caskade/cluster'
 import { versionMax, wallMsOf } from '@caskade/engine'
+import { leakCheck } from '@caskade/engine/internal'
 import { notReadyReason } from '../admin/cluster-readiness.js'
 import type { NodeConfig } from '../config/node-config.js'
+import { heldByNode } from '../held-counts.js'
 import { createDirectory, removeDirectory } from './directories.js'
 import { Network } from './network.js'
 import { resolveOptions, type TestClusterOptions, type TestNodeConfig } from './options.js'
@@ -252,9 +254,18 @@ export class TestCluster implements AsyncDisposable {
   /** Stops all nodes immediately and removes their data. Repeated calls return the same promise. */
   close(): Promise<void> {
     this.#closed ??= this.#added
+      .then(() => this.#checkLeaks())
       .then(() => Promise.all(this.#nodes.map((node) => node.halt())))
       .then(() => removeDirectory(this.directory))
     return this.#closed
+  }
+
+  /** Does nothing outside of Caskade's own tests. Locks and leases may remain while a node is down or cut off. */
+  async #checkLeaks(): Promise<void> {
+    const { expectZero } = leakCheck
+    if (expectZero === undefined || this.#largestGroup().length < this.#nodes.length) return
+    if (this.#nodes.some(({ server }) => server.partitions?.node.isClosed)) return
+    await Promise.all(this.#nodes.map(({ number, server }) => expectZero(`node ${number}`, heldByNode.get(server)!)))
   }
 
   /** Calls `close` at the end of an `await using` block. */

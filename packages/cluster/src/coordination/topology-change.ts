@@ -22,6 +22,7 @@ import { applyConfigSteps, type ConfigStep } from './partition-config-changes.js
 import { applyPrefixStep, isDeleted, type PrefixStep } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
 import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
+import { checkTopologyChange } from './topology-invariants.js'
 import { topologyLimits } from './topology-limits.js'
 import { voterCandidates } from './voter-policy.js'
 
@@ -80,15 +81,10 @@ export function changeTopology(topology: Topology, change: TopologyChange, id: C
     const next = removeDeparted(
       change.type === 'setVoters' ? promoted : renewVoters(promoted, change.type === 'giveUp'),
     )
-    return {
-      status: 'changed',
-      topology: {
-        ...next,
-        epoch: topology.epoch + 1,
-        previousVoters: topology.voters,
-        recentChanges: [...topology.recentChanges, id].slice(-topologyLimits.recentChanges),
-      },
-    }
+    const recentChanges = [...topology.recentChanges, id].slice(-topologyLimits.recentChanges)
+    const result = { ...next, epoch: topology.epoch + 1, previousVoters: topology.voters, recentChanges }
+    checkTopologyChange(topology, result, change.type === 'giveUp')
+    return { status: 'changed', topology: result }
   } catch (error) {
     if (!(error instanceof ChangeRefusal)) throw error
     return { status: 'refused', code: error.code, message: error.message }

@@ -213,7 +213,7 @@ export interface RunningNodeSink {
   waits?(reason: string): void
   /** Called with each topology that the node adopts, in epoch order. The first call may come before `open` resolves. */
   adopted?(topology: Topology): void
-  /** Reports a fatal error. The node can accept no more writes, and its process must exit. */
+  /** Reports a fatal error, such as a broken invariant. The node can accept no more writes, and its process must exit. */
   failed(error: unknown): void
   /**
    * Reports that the cluster has removed this node, so its process should exit. If absent, `failed` is called instead.

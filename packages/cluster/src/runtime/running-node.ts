@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
-import { envOf, realRuntime, until } from '@caskade/engine/internal'
+import { envOf, type InvariantError, onBrokenInvariant, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
 import { dropIdentity, storedIdentity, storedPromise, storePromise, wasWiped } from '../node/identity-store.js'
@@ -119,6 +119,9 @@ export class RunningNode extends NodeRequests {
   #replaces: MemberNumber | undefined
   #stopClockPolling: (() => void) | undefined
   readonly #stalls = new StallTracker()
+  /** Whether an invariant has broken in this process. The node then sends, receives and logs nothing more. */
+  #isBroken = false
+  readonly #endInvariantWatch = onBrokenInvariant((error) => this.#stop(error))
 
   /**
    * Starts a node. Resolves when it is running standalone, or has founded, joined or reopened its cluster. Founding and
@@ -526,11 +529,13 @@ export class RunningNode extends NodeRequests {
       }),
       sink: {
         send: (to, frame) => {
+          if (this.#isBroken) return
           this.framesSent++
           this.bytesSent += frame.length
           transport.send(to, frame)
         },
         sendBulk: (to, frame) => {
+          if (this.#isBroken) return
           this.bytesSent += frame.length
           if (frame.length <= frameBytesMaxOf(protocolOf(this.topology ?? {}))) transport.sendBulk(to, frame)
           else this.#longRecordCheck.report((reason) => sink.event('record-not-copied', { reason }))
@@ -720,7 +725,7 @@ export class RunningNode extends NodeRequests {
   }
 
   #receive(from: NodeId, frame: Uint8Array): void {
-    if (this.isClosed || this.givenUp?.refuses(from, frame, this.topology) === true) return
+    if (this.isClosed || this.#isBroken || this.givenUp?.refuses(from, frame, this.topology) === true) return
     this.submittedAt = undefined
     const reason = this.aloneReason
     if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
@@ -754,6 +759,14 @@ export class RunningNode extends NodeRequests {
     return never
   }
 
+  /** `sink.failed` is called on a new stack, so that no `catch` block around the broken invariant gets its exception. */
+  #stop(error: InvariantError): void {
+    this.#isBroken = true
+    this.#endInvariantWatch()
+    this.#turns.close()
+    queueMicrotask(() => this.#options.sink.failed(error))
+  }
+
   /**
    * Stops the node, and closes its connections and stores, including `records`. Call `handOver` first to avoid a
    * failover.
@@ -761,8 +774,11 @@ export class RunningNode extends NodeRequests {
   async close(): Promise<void> {
     if (this.isClosed) return
     await this.#leavingStandalone
-    this.core?.announceStop(this.now)
-    this.core?.tick(this.now)
+    this.#endInvariantWatch()
+    if (!this.#isBroken) {
+      this.core?.announceStop(this.now)
+      this.core?.tick(this.now)
+    }
     this.progress.closed()
     this.#turns.close()
     this.#stopClockPolling?.()

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { receiveInto } from '@caskade/cluster'
+import { invariant } from '@caskade/engine/internal'
 import type { DelegationReason } from '../../admin/metrics/http-counters.js'
 import type { Reservation } from '../byte-budget.js'
 import type { DirectCall, DirectRoute } from '../direct-route.js'
@@ -201,6 +202,14 @@ export class SocketConnection {
   }
 
   #finish(direct: DirectRoute, { keepsAlive }: ParsedRequest, reply: DirectCall): void {
+    const held = this.#received.bytes + this.#unsent.bytes
+    const pending = this.#pending?.length ?? 0
+    invariant(
+      held <= pending,
+      'after a response, a connection must hold only its %s bytes of input, not %s',
+      pending,
+      held,
+    )
     const elapsedMs = direct.recordSent(reply)
     if (keepsAlive && !reply.closes) {
       // After a slow request, restart the socket's idle timeout, so that the client gets its full keep-alive time. The

@@ -130,6 +130,11 @@ export class LeasedWork<Result extends object> {
     })
   }
 
+  /** Number of tasks that have begun and not finished. */
+  get running(): number {
+    return [...this.#entries.values()].filter(({ running, result }) => running && result === undefined).length
+  }
+
   /** Whether the work is still running here, and its lease has not expired. */
   isValid(id: string): boolean {
     const work = this.#entries.get(id)

@@ -129,6 +129,10 @@ export class RangeJobs implements SubtaskHost {
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
 
+  get runningSubtasks(): number {
+    return this.#subtasks.running
+  }
+
   // Coordinator side: splitting a job into subtasks for the leaders, and polling for their results
 
   /**
