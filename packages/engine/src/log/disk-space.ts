@@ -70,6 +70,7 @@ export class DiskSpace {
   readonly #consumer: SpaceConsumer
   readonly #onEvent: (event: StoreEvent) => void
   #reserveBytes = 0
+  #lackedDescriptor = false
   /**
    * If free space runs short while a background job is about to free some, puts are still accepted for a limited number
    * of bytes. This is the store's `writtenBytes` at the start of that grace period, or `undefined` if there is none.
@@ -137,8 +138,15 @@ export class DiskSpace {
       this.#storage.createSegment(path, bytes).close()
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
+      this.#lackedDescriptor = error.code === 'CASKADE_EXHAUSTED'
       this.#onEvent({ level: 'warn', name: 'no-reserve', details: { message: error.message } })
     }
+  }
+
+  /** Lets `reserve` create the file again if it has failed for lack of a file descriptor. Call it periodically. */
+  retryReserve(): void {
+    if (this.#lackedDescriptor) this.#reserveBytes = 0
+    this.#lackedDescriptor = false
   }
 
   /**

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { CaskadeError } from '../errors.js'
 import type { SegmentFile } from '../io/storage.js'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
@@ -26,5 +27,20 @@ test('a sync seals a segment that is slow to sync, if there is something to writ
   store.putSync(Buffer.from('b'), Buffer.from('2'))
   await sync()
   expect(tables).toEqual([0, 0, 1])
+  await store.close()
+})
+
+test('a reserve file that could not be created for lack of a descriptor is created a second later', async () => {
+  const disk = new PowerCutStorage({ mapped: true })
+  const { createSegment } = disk
+  disk.createSegment = (path, ...sizes) => {
+    if (path.endsWith('RESERVE')) throw new CaskadeError('CASKADE_EXHAUSTED', 'too many open files')
+    return createSegment.call(disk, path, ...sizes)
+  }
+  const store = await openInline(disk)
+  disk.createSegment = createSegment
+  expect(disk.list('/store')).not.toContain('RESERVE')
+  disk.passSecond()
+  expect(disk.list('/store')).toContain('RESERVE')
   await store.close()
 })

@@ -217,6 +217,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.clock.persistNow()
       this.#clockFile.flush(durability !== 'os')
       this.#warnIfClockBehind()
+      this.#space.retryReserve()
       this.restoreReserve()
       if (this.readOnlyReason === undefined) this.reclaim()
     })
