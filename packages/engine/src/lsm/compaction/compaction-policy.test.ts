@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
+import { rounds } from '../../testing/rounds.js'
 import { noRangeTombstones } from '../range/range-tombstones.js'
+import { checkCompaction } from './compaction-invariants.js'
 import {
   chooseCompaction,
   chooseCovered,
@@ -326,6 +328,7 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
           1,
         )
         if (choice === undefined) return void expect(compactionDebt(levels, options)).toBe(0)
+        checkCompaction(levels, choice)
         const inputs = new Set(choice.inputs)
         const inputLevels = levels.map((tables) => tables.filter(({ number }) => inputs.has(number)))
         const left = levels.map((tables) => tables.filter(({ number }) => !inputs.has(number)))
@@ -367,6 +370,6 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
         levels[choice.outputLevel]!.sort((a, b) => compareBytes(a.smallestKey, b.smallestKey))
       }
     }),
-    { numRuns: 200 },
+    { numRuns: rounds(200, 40) },
   )
 })

@@ -3,7 +3,7 @@ import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
 import { simulatedCompactions, simulatedRewrites } from '../../testing/simulated-rewrites.js'
 import { defaultPolicy } from './compaction-policy.js'
-import { memtableBytesMaxFor, sizesFor } from './growth-policy.js'
+import { memtableBytesMaxFor, policyFor, sizesFor } from './growth-policy.js'
 
 const MiB = 2 ** 20
 const defaults = { memtableBytes: 64 * MiB, memtableBytesMax: memtableBytesMaxFor(8192 * MiB), policy: defaultPolicy }
@@ -70,4 +70,29 @@ test('with staggersFlushes, only the first segment of the full size is smaller',
   while (capacities.length < 4) await store.put(Buffer.from('key'), Buffer.alloc(100_000))
   expect(capacities).toEqual([1, 2, 3, 3])
   await store.close()
+})
+
+test.each([
+  [0, 100, 10, 1],
+  [39, 100, 10, 1],
+  [40, 100, 20, 2],
+  [999, 39, 30, 3],
+  [999, 0, 10, 1],
+])(
+  '%i bytes of tables and a memtableBytesMax of %i scale the memtable to %i bytes',
+  (tables, max, memtableBytes, factor) => {
+    const policy = { level0Tables: 4, baseBytes: 7, growth: 4 }
+    expect(sizesFor(tables, { memtableBytes: 10, memtableBytesMax: max, policy })).toEqual({
+      memtableBytes,
+      policy: { ...policy, baseBytes: 7 * factor },
+    })
+  },
+)
+
+test.each([
+  [1, 4],
+  [64, 256],
+  [128, 256],
+])('a memtable of %i MiB has the default policy with a baseBytes of %i MiB', (memtable, base) => {
+  expect(policyFor(memtable * MiB)).toEqual({ level0Tables: 4, baseBytes: base * MiB, growth: 4 })
 })

@@ -23,3 +23,22 @@ test.each([100, 10, 0.5])('level 0 stays bounded if compactions manage only %f M
 test('writers keep 20 MiB a second while no compaction can run', () => {
   expect(delayPerMiB({ memtables: 1, level0Tables: 500, isCompacting: false })).toBe(50)
 })
+
+test.each([
+  [1, 8, true, 0],
+  [2, 0, false, 3],
+  [4, 0, false, 27],
+  [9, 0, false, 5000],
+  [0, 9, false, 2],
+  [2, 20, true, 24],
+  [0, 32, true, 48],
+  [0, 34, false, 50],
+  [0, 36, true, 100],
+  [0, 40, true, 200],
+  [0, 99, true, 5000],
+])(
+  '%i memtables, %i level 0 tables and isCompacting %s delay a MiB by %i ms',
+  (memtables, level0Tables, isCompacting, ms) => {
+    expect(delayPerMiB({ memtables, level0Tables, isCompacting })).toBe(ms)
+  },
+)
