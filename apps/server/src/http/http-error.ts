@@ -46,6 +46,7 @@ export const errorStatus = {
   CASKADE_UNAVAILABLE: 503,
   CASKADE_READ_ONLY: 503,
   CASKADE_CLOSED: 503,
+  CASKADE_EXHAUSTED: 503,
   CASKADE_DISK_FULL: 507,
 } as const satisfies Record<RequestErrorCode, number>
 

@@ -49,6 +49,7 @@ export type RequestErrorCode =
   | 'CASKADE_READ_ONLY'
   | 'CASKADE_CLOSED'
   | 'CASKADE_DISK_FULL'
+  | 'CASKADE_EXHAUSTED'
 
 /** A request failure with a code, independent of the port (Redis or HTTP) that received the request. */
 export class RequestError extends Error {

@@ -11,6 +11,8 @@ const errorPrefixes: Partial<Record<RequestErrorCode, string>> = {
   CASKADE_UNAVAILABLE: 'TRYAGAIN',
   CASKADE_UNCERTAIN: 'UNCERTAIN',
   CASKADE_DISK_FULL: 'MISCONF',
+  // The reply names the code, because clients take any other `MISCONF` for a full disk or a read-only store.
+  CASKADE_EXHAUSTED: 'MISCONF CASKADE_EXHAUSTED',
   CASKADE_WRONG_BUCKET_KIND: 'WRONGBUCKET',
   CASKADE_INVALID_KEY: 'ERR invalid key:',
 }
@@ -37,6 +39,8 @@ export function failureMessage(node: EventLog, command: string, error: unknown):
     switch (error.code) {
       case 'CASKADE_DISK_FULL':
         return `MISCONF The disk is full: only reads and deletes work. Free space, then try again. (${error.message})`
+      case 'CASKADE_EXHAUSTED':
+        return `MISCONF CASKADE_EXHAUSTED The node is out of file descriptors or threads. Try again later. (${error.message})`
       case 'CASKADE_READ_ONLY':
         return (
           'MISCONF The store is read-only: only reads work. See the log for the cause, then restart the server. ' +

@@ -19,6 +19,10 @@ const errorsByOutcome = {
   ],
   'too long': ['CASKADE_TOO_LARGE', tooLongMessage],
   refused: ['CASKADE_DISK_FULL', "the disk of the partition's leader is full: nothing was written there"],
+  exhausted: [
+    'CASKADE_EXHAUSTED',
+    "the partition's leader is out of file descriptors or threads: nothing was written there, so try again later",
+  ],
 } as const
 
 /**

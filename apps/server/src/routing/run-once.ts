@@ -62,7 +62,8 @@ export async function runOnce(
     const response = await partitions
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {
-        if (!hasCode(error, 'CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_DISK_FULL')) throw error
+        if (!hasCode(error, 'CASKADE_UNCERTAIN', 'CASKADE_UNAVAILABLE', 'CASKADE_DISK_FULL', 'CASKADE_EXHAUSTED'))
+          throw error
         return runtime.sleep(50)
       })
     if (response === undefined) continue

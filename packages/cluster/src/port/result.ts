@@ -19,7 +19,7 @@ export interface ResultValue {
  * - CASKADE_CONDITION: the precondition failed. The write was not applied.
  * - CASKADE_TOO_MANY_SIBLINGS: the write would leave more than `siblingsMax` values, and was not applied.
  * - CASKADE_OVERLOADED: too many requests are in flight. The request had no effect.
- * - CASKADE_DISK_FULL, CASKADE_READ_ONLY: no replica could store the write. It was not applied.
+ * - CASKADE_DISK_FULL, CASKADE_EXHAUSTED, CASKADE_READ_ONLY: no replica could store the write. It was not applied.
  * - CASKADE_BAD_REQUEST: unknown bucket, invalid r or w, or a context that is malformed or belongs to another key. The
  *   request had no effect.
  */
@@ -30,6 +30,7 @@ export type ResultCode =
   | 'CASKADE_TOO_MANY_SIBLINGS'
   | 'CASKADE_OVERLOADED'
   | 'CASKADE_DISK_FULL'
+  | 'CASKADE_EXHAUSTED'
   | 'CASKADE_READ_ONLY'
   | 'CASKADE_BAD_REQUEST'
 

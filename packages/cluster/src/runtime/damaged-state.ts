@@ -7,7 +7,8 @@ import { type Runtime, sleepUnless } from '@caskade/engine/internal'
 import { storedIdentity, wasWiped } from '../node/identity-store.js'
 import { canRunWithout } from '../node/node-info.js'
 import type { ReplicaStore } from '../store/replica-store.js'
-import { StoreError, storeErrorCode } from '../store/store-error.js'
+import { StoreError } from '../store/store-error.js'
+import { treatmentOf } from '../store/store-error-policy.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import type { ClusterFinderOptions } from './cluster-finder.js'
 import { discoverNodes } from './join-list.js'
@@ -68,7 +69,7 @@ export async function checkState(
       return await stores.engine.healing.forgetRepair()
     reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)
   } catch (error) {
-    if (storeErrorCode(error) !== 'CASKADE_CORRUPTION') throw error
+    if (treatmentOf(error) !== 'heal') throw error
     reason = (error as Error).message
   }
   if (reason !== undefined) throw new DamagedStateError(directory, reason)

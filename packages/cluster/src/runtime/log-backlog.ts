@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { openRecordLog, type RecordLog, type RecordLogOptions } from '@caskade/engine'
-import type { Runtime } from '@caskade/engine/internal'
-import { StoreError } from '../store/store-error.js'
+import { InvariantError, type Runtime } from '@caskade/engine/internal'
+import { StoreError, storeErrorCode } from '../store/store-error.js'
 import { type BacklogChunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
 import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
 import { ByteReader } from '../wire/byte-reader.js'
@@ -57,7 +57,7 @@ export class LogBacklog implements BacklogStorage {
   #openTasks = 0
   /** Number of calls of `clear` that have not taken effect yet. */
   #clears = 0
-  #failure: StoreError | undefined
+  #failure: Error | undefined
   #isClosed = false
 
   constructor(options: LogBacklogOptions, openLog: typeof openRecordLog = openRecordLog) {
@@ -80,7 +80,9 @@ export class LogBacklog implements BacklogStorage {
     this.#tasks = this.#tasks
       .then(task)
       .catch((error: unknown) => {
-        this.#failure = new StoreError('CASKADE_IO', String(error))
+        // A member can do without its backlog, so it survives even a failed fsync here: the backlog is then dropped.
+        this.#failure =
+          error instanceof InvariantError ? error : new StoreError(storeErrorCode(error) ?? 'CASKADE_IO', String(error))
       })
       .then(() => {
         this.#openTasks--

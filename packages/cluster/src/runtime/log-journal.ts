@@ -1,4 +1,5 @@
-import { isPassing, type RecordLog } from '@caskade/engine'
+import type { RecordLog } from '@caskade/engine'
+import { isShortage } from '../store/store-error-policy.js'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
 import {
   journalVersions,
@@ -268,7 +269,7 @@ export class LogJournal implements JournalStorage {
     try {
       this.#recordSequence()
     } catch (error) {
-      if (!isPassing(error)) throw error
+      if (!isShortage(error)) throw error
     }
   }
 

@@ -1,8 +1,9 @@
-import type { CaskadeError, Store, StoreEvent, StoreStats } from '@caskade/engine'
+import type { Store, StoreEvent, StoreStats } from '@caskade/engine'
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import type { ReplicaScrubProgress } from '../multi-master/convergence/replica-scrub.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
+import { treatmentOf } from '../store/store-error-policy.js'
 import { combinedStats } from './combined-stats.js'
 import type { MemberMarkerWriter } from './member-marker.js'
 import type { StrongDisk } from './open-strong-disk.js'
@@ -221,7 +222,7 @@ export class MemberFiles {
     const failed = (error: unknown) => {
       event('damage-not-removed', { message: String(error) })
       this.#cancelHealingLog = undefined
-      if (!this.#isClosed) this.#healLog(where, healAgainMs)
+      if (!this.#isClosed && treatmentOf(error) !== 'stop') this.#healLog(where, healAgainMs)
     }
     this.#cancelHealingLog = this.#deps.runtime.after(afterMs, () => heal().catch(failed))
   }
@@ -250,7 +251,7 @@ export class MemberFiles {
       this.#lastingDamage = undefined
       event('damage-healed', {})
     } catch (error) {
-      if ((error as CaskadeError).code === 'CASKADE_CORRUPTION') this.#lastingDamage = (error as Error).message
+      if (treatmentOf(error) === 'heal') this.#lastingDamage = (error as Error).message
       event('damage-not-removed', { message: String(error) })
     } finally {
       this.#cancelHealing = undefined

@@ -11,7 +11,8 @@ import {
   replicaKeyBytesMax,
   type SkipBudget,
 } from './replica-store.js'
-import { StoreError, storeErrorCode } from './store-error.js'
+import { StoreError } from './store-error.js'
+import { treatmentOf } from './store-error-policy.js'
 
 /**
  * Two reserved partition numbers: one for the node's metadata, and one for the clean-shutdown marker. Real partition
@@ -150,7 +151,7 @@ export class EngineReplicaStore implements ReplicaStore {
     } catch (error) {
       // Make the engine measure the free disk space again, so that `refusesValues` is up to date. Another store or
       // program may have filled the disk since the last measurement.
-      if (storeErrorCode(error) === 'CASKADE_DISK_FULL') this.#fullError?.(true)
+      if (treatmentOf(error) === 'full') this.#fullError?.(true)
       throw error
     }
     this.#lsn++
@@ -216,7 +217,7 @@ export class EngineReplicaStore implements ReplicaStore {
     try {
       return this.#store.prepareScan()
     } catch (error) {
-      if (storeErrorCode(error) === undefined) throw error
+      if (treatmentOf(error) === 'stop') throw error
       // The engine found corruption in its log while sorting recent writes for the scan. Report the sorting as done:
       // the scan will fail too, and its caller handles the error.
       return true
@@ -325,7 +326,7 @@ export class EngineReplicaStore implements ReplicaStore {
     try {
       return this.get(partition, key)
     } catch (error) {
-      if (storeErrorCode(error) !== 'CASKADE_CORRUPTION') throw error
+      if (treatmentOf(error) !== 'heal') throw error
       return undefined
     }
   }

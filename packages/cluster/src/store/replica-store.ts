@@ -3,8 +3,9 @@
  * visible immediately. Durability is separate: `ticket` is the LSN of the newest write, and all writes up to
  * `durableTicket` are durable. A crash can only lose the newest writes: if a write survives, so do all earlier writes.
  *
- * Every call may throw an error with a code (see `storeErrorCode`). Reads: CASKADE_CORRUPTION, CASKADE_IO. Writes and
- * removals: CASKADE_DISK_FULL, CASKADE_READ_ONLY, CASKADE_IO. A write that throws has had no effect.
+ * Every call may throw an error with a code (see `treatmentOf`). Reads: CASKADE_CORRUPTION, CASKADE_IO. Writes and
+ * removals: CASKADE_DISK_FULL, CASKADE_EXHAUSTED, CASKADE_READ_ONLY, CASKADE_IO. A write that throws has had no
+ * effect.
  *
  * A disk fills up in three stages. First `refusesValues` is set. Then `put` throws. The other writes, which free space
  * or keep the cluster running, fail only when the reserved space is exhausted too.

@@ -1,5 +1,4 @@
-/** The errors that a `ReplicaStore` may throw. The codes are the same as the engine's. */
-export type StoreErrorCode = 'CASKADE_CORRUPTION' | 'CASKADE_IO' | 'CASKADE_DISK_FULL' | 'CASKADE_READ_ONLY'
+import { type StoreErrorCode, treatmentOf } from './store-error-policy.js'
 
 /** A store error that does not come from the engine, but uses the same codes. */
 export class StoreError extends Error {
@@ -12,18 +11,9 @@ export class StoreError extends Error {
   }
 }
 
-const codes: ReadonlySet<unknown> = new Set<StoreErrorCode>([
-  'CASKADE_CORRUPTION',
-  'CASKADE_IO',
-  'CASKADE_DISK_FULL',
-  'CASKADE_READ_ONLY',
-])
-
-/** Returns the code of a store error, or `undefined` for any other error, which is a bug and must be rethrown. */
-export function storeErrorCode(error: unknown): StoreErrorCode | undefined {
-  const code = (error as { code?: unknown } | undefined)?.code
-  return codes.has(code) ? (code as StoreErrorCode) : undefined
-}
+/** Returns the code of a storage error that a member survives, or `undefined` for an error that must be rethrown. */
+export const storeErrorCode = (error: unknown): StoreErrorCode | undefined =>
+  treatmentOf(error) === 'stop' ? undefined : (error as { code: StoreErrorCode }).code
 
 /** Runs `work`, and returns the code of the store error that it throws, if any. Other errors are rethrown. */
 export function storeErrorOf(work: () => void): StoreErrorCode | undefined {

@@ -44,6 +44,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Free some space, or delete keys. Reads and deletes still work.',
   ],
   [
+    /^out-of-descriptors$|CASKADE_EXHAUSTED/,
+    'The process may open no more files.',
+    'Raise its limit (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.',
+  ],
+  [
     /^read-only$|CASKADE_READ_ONLY|may not be durable/,
     'A write to the disk has failed.',
     'Check the disk, then restart the node. Until then it may only answer reads.',
@@ -57,11 +62,6 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     /^space-not-reclaimed$/,
     'A compaction of deleted records has failed.',
     'It is tried again. Check the free space, and run "caskade check --cluster".',
-  ],
-  [
-    /^out-of-descriptors$/,
-    'The process may open no more files.',
-    'Raise its limit (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.',
   ],
   [
     /^copies-not-replaced$/,

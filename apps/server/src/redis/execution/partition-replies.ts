@@ -23,6 +23,8 @@ const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
   'too long': `-ERR ${tooLongMessage}\r\n`,
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
+  exhausted:
+    "-MISCONF CASKADE_EXHAUSTED The partition's leader is out of file descriptors or threads. The command has changed nothing.\r\n",
 }
 /** The error codes of commands that received no response from their leaders. */
 export const noReplyCodes = ['TRYAGAIN', 'UNCERTAIN']

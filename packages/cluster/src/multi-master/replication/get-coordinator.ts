@@ -224,7 +224,7 @@ export class GetCoordinator {
   #recordResponse(request: PendingRead, bit: number, status: number, record: Uint8Array | undefined): void {
     if (request.isRepairing) {
       if (status === replyStatus.ok) request.holders |= bit
-      else if (status === replyStatus.diskFull) request.diskFull |= bit
+      else if (status === replyStatus.diskFull || status === replyStatus.exhausted) request.diskFull |= bit
     } else if (status === replyStatus.ok) {
       request.responded |= bit
       if (record !== undefined) this.#merge(request, bit, record)

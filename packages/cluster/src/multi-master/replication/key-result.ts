@@ -116,6 +116,8 @@ export function writeError(status: number, partition: number): ErrorResult {
       )
     case replyStatus.diskFull:
       return refused('CASKADE_DISK_FULL', `the ${replicasText} have no disk space`, 'free some')
+    case replyStatus.exhausted:
+      return refused('CASKADE_EXHAUSTED', `the ${replicasText} are out of file descriptors or threads`, 'retry later')
     case replyStatus.readOnly:
       return refused('CASKADE_READ_ONLY', `the ${replicasText} are read-only after a failed sync`, 'restart them')
     case replyStatus.overloaded:

@@ -4,6 +4,7 @@ import type { NodeSink } from '../../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
+import { treatmentOf } from '../../store/store-error-policy.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
@@ -84,8 +85,10 @@ export class LocalReplica {
     try {
       this.record = this.#store.borrow(partition, key)
     } catch (error) {
+      if (treatmentOf(error) === 'stop') throw error
+      // Whatever kept the record from being read, callers must not take it for absent.
       this.observer?.damaged(partition)
-      return statusOf(error)
+      return replyStatus.damaged
     }
     return this.record === undefined ? replyStatus.absent : replyStatus.ok
   }

@@ -1,4 +1,4 @@
-import { storeErrorCode } from '../../store/store-error.js'
+import { type Treatment, treatmentOf } from '../../store/store-error-policy.js'
 
 /**
  * The outcome of a request to another node, as one byte. Data can have been written only if the status is `ok` or
@@ -24,6 +24,8 @@ export const replyStatus = {
   badContext: 11,
   tooLarge: 12,
   tooManySiblings: 13,
+  /** The receiver is out of file descriptors or threads. Older releases handle an unknown status like `unavailable`. */
+  exhausted: 14,
 } as const
 
 export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]
@@ -31,10 +33,17 @@ export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]
 export const isTopologyMismatch = (status: number): boolean =>
   status === replyStatus.stale || status === replyStatus.behind
 
+const statusByTreatment: Record<Exclude<Treatment, 'stop'>, ReplyStatus> = {
+  full: replyStatus.diskFull,
+  exhausted: replyStatus.exhausted,
+  'read-only': replyStatus.readOnly,
+  heal: replyStatus.damaged,
+  failed: replyStatus.damaged,
+}
+
 /** Converts a store error into a reply status. Other errors are rethrown. */
 export function statusOf(error: unknown): ReplyStatus {
-  const code = storeErrorCode(error)
-  if (code === undefined) throw error
-  if (code === 'CASKADE_DISK_FULL') return replyStatus.diskFull
-  return code === 'CASKADE_READ_ONLY' ? replyStatus.readOnly : replyStatus.damaged
+  const treatment = treatmentOf(error)
+  if (treatment === 'stop') throw error
+  return statusByTreatment[treatment]
 }

@@ -76,7 +76,12 @@ export class ForwardedCommand {
  * - `large`: the command has had no effect, and the forwarding node must run it in a worker thread.
  */
 const statuses = ['ok', 'elsewhere', 'uncertain', 'refused', 'too long', 'locked', 'large'] as const
-export type CommandStatus = (typeof statuses)[number]
+/**
+ * `exhausted` is like `refused`, but the leader is out of file descriptors or threads. It is sent as `refused` with
+ * `exhaustedReply` as the reply, which older releases ignore.
+ */
+export type CommandStatus = (typeof statuses)[number] | 'exhausted'
+const exhaustedReply = new ByteRange().set(Uint8Array.of(1))
 
 /** The leader's response to a forwarded command. */
 export class CommandResponse {
@@ -119,10 +124,12 @@ export function readCommand(reader: ByteReader, into: ForwardedCommand): Forward
   return into
 }
 
-export function writeResponse(writer: ByteWriter, { id, partition, status, version, reply }: CommandResponse): void {
+export function writeResponse(writer: ByteWriter, response: CommandResponse): void {
+  const { id, partition, status, version } = response
+  const reply = status === 'exhausted' ? exhaustedReply : response.reply
   writer.varint(id)
   writer.varint(partition)
-  writer.u8(status === 'ok' ? 0 : statuses.indexOf(status))
+  writer.u8(status === 'ok' ? 0 : statuses.indexOf(status === 'exhausted' ? 'refused' : status))
   writer.varint(version)
   writer.varint(reply.length)
   writer.slice(reply.bytes, reply.start, reply.end)
@@ -135,7 +142,11 @@ export function readResponse(reader: ByteReader, into: CommandResponse): Command
   if (status === undefined) throw new MalformedFrameError(reader.position, 'an unknown status of a command')
   into.status = status
   into.version = reader.varint()
-  into.reply.set(reader.source, reader.skip(reader.varint()), reader.position)
+  const reply = into.reply.set(reader.source, reader.skip(reader.varint()), reader.position)
+  if (status === 'refused' && reply.length > 0) {
+    if (reply.bytes[reply.start] === exhaustedReply.bytes[0]) into.status = 'exhausted'
+    reply.end = reply.start
+  }
   return into
 }
 

@@ -337,7 +337,8 @@ export class CommandRouter implements PendingCommandHost {
       return 'ran'
     }
     run.effect = view.effect
-    if (!this.#pendingCommands.end(run, 0)) return 'refused'
+    const refusal = this.#pendingCommands.end(run, 0)
+    if (refusal !== undefined) return refusal
     this.#bytes += run.memory
     const route = this.#routeAt(run.partition, false)
     route.leader = this.#self

@@ -40,8 +40,9 @@ export type PrefetchCommands = (
  *   such offloading is unsupported, the limit is 12 MiB: for its writes, and for a message with the command, its reply
  *   or the records that it reads in other partitions.
  * - `refused`: the command has written nothing, because the leader's disk is full.
+ * - `exhausted`: the command has written nothing, because the leader is out of file descriptors or threads.
  */
-export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused'
+export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | 'refused' | 'exhausted'
 
 /**
  * The result of `StrongPartitions.endHere`, for a command that the caller has executed directly because this node is
@@ -50,9 +51,10 @@ export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | '
  * - `ran`: the `Asker` is called in a later event loop turn, as after `submit`. An empty reply then means that the
  *   reply which the caller already has is valid.
  * - `submit`: the execution has had no effect, and the command must be submitted.
- * - `too long`, `refused`: the command has failed as described in `CommandOutcome`. The `Asker` is not called.
+ * - `too long`, `refused`, `exhausted`: the command has failed as described in `CommandOutcome`. The `Asker` is not
+ *   called.
  */
-export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused'
+export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused' | 'exhausted'
 
 /** The requester of commands, which receives their outcomes and replies. */
 export interface Asker {

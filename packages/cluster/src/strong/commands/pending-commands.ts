@@ -1,7 +1,7 @@
 import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { storeErrorCode } from '../../store/store-error.js'
+import { treatmentOf } from '../../store/store-error-policy.js'
 import type { ByteRange } from '../../wire/byte-range.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { type CommandView, diskLock } from '../journal/command-view.js'
@@ -200,9 +200,10 @@ export class PendingCommands {
       this.#hold(pending)
       return
     }
-    if (!this.#tryRun(store, pending) || this.#strong.isHealing) {
+    const failure = this.#tryRun(store, pending)
+    if (failure !== undefined || this.#strong.isHealing) {
       this.#strong.abort()
-      this.#reject(pending, this.#strong.isHealing ? 'elsewhere' : 'refused')
+      this.#reject(pending, this.#strong.isHealing ? 'elsewhere' : failure!)
       return
     }
     pending.lock = store.blockedBy
@@ -227,7 +228,8 @@ export class PendingCommands {
     }
     pending.keepReply()
     pending.effect = store.effect
-    if (!this.end(pending, reply.length)) this.#reject(pending, 'refused')
+    const refusal = this.end(pending, reply.length)
+    if (refusal !== undefined) this.#reject(pending, refusal)
   }
 
   #tooLong(store: CommandView, pending: PendingCommand): void {
@@ -237,41 +239,39 @@ export class PendingCommands {
     this.#finish(pending, 'large')
   }
 
-  /** Executes the command and sets its reply. Returns false after a store error. */
-  #tryRun(store: CommandView, pending: PendingCommand): boolean {
+  /** Executes the command and sets its reply. Returns the command's status after a store error. */
+  #tryRun(store: CommandView, pending: PendingCommand): Refusal | undefined {
     const { isStep, body, reply, partition, command } = pending
     try {
       const borrowed = isStep || command !== undefined ? undefined : this.#host.runInPlace?.(store, body, partition)
       if (borrowed !== undefined) pending.borrowReply(borrowed)
       else if (isStep) reply.set(this.#host.runStep!(store, body.view(), partition))
       else reply.set(this.#run(store, body.view(), partition))
-      return true
+      return undefined
     } catch (error) {
-      if (storeErrorCode(error) === undefined) throw error
-      return false
+      return refusalOf(error)
     }
   }
 
   /**
    * Submits the command's writes for replication, and holds the command until the commit. `bytes` is the size of the
-   * reply, if the reply is held here. Returns false, with nothing written, if the disk is full.
+   * reply, if the reply is held here. After a store error, nothing is written, and the command's status is returned.
    */
-  end(pending: PendingCommand | Command, bytes: number): boolean {
+  end(pending: PendingCommand | Command, bytes: number): Refusal | undefined {
     const replySlot = this.#freeReplySlots.pop() ?? this.#commands.length
     try {
       this.#strong.end(replySlot, pending.deadlineMs)
     } catch (error) {
-      if (storeErrorCode(error) === undefined) throw error
       this.#freeReplySlots.push(replySlot)
-      return false
+      return refusalOf(error)
     }
     this.#pendingBytes += overheadBytes + bytes
     this.#commands[replySlot] = pending
-    return true
+    return undefined
   }
 
   /** Answers a command that has had no effect. */
-  #reject(pending: PendingCommand, status: 'elsewhere' | 'locked' | 'refused' | 'too long'): void {
+  #reject(pending: PendingCommand, status: 'elsewhere' | 'locked' | 'too long' | Refusal): void {
     if (pending.command === undefined && status === 'elsewhere') this.#refusedOf(pending.from).add(routeNumber(pending))
     this.#finish(pending, status)
   }
@@ -462,4 +462,13 @@ export class PendingCommands {
       }
     })
   }
+}
+
+type Refusal = 'refused' | 'exhausted'
+
+/** Returns the status of a command that a store error has kept from writing. Other errors are rethrown. */
+function refusalOf(error: unknown): Refusal {
+  const treatment = treatmentOf(error)
+  if (treatment === 'stop') throw error
+  return treatment === 'exhausted' ? 'exhausted' : 'refused'
 }

@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../../port/identity.js'
-import { storeErrorCode } from '../../store/store-error.js'
+import { treatmentOf } from '../../store/store-error-policy.js'
 import { type Healing, isHealing } from './healing.js'
 import type { StrongDeps } from './strong-deps.js'
 
@@ -22,6 +22,8 @@ export class Refusals {
   readonly #deps: StrongDeps
   readonly #healing: Healing
   #isFull = false
+  /** The latest failure for lack of file descriptors or threads, and until when it counts as current. */
+  #exhausted: { readonly error: Error; readonly untilMs: number } | undefined
   /** When the disk of this node or of a follower was last known to refuse a write. */
   readonly #refusedAtMs = new Map<MemberNumber, number>()
 
@@ -48,13 +50,15 @@ export class Refusals {
   /**
    * If the disk is nearly full, returns the error with which to reject commands that put values. They must be rejected
    * before they enter a journal. An entry that no replica has space to apply would block all later entries, including
-   * deletions that would free space.
+   * deletions that would free space. The same applies while the node is out of file descriptors or threads.
    */
   fullError(): Error | undefined {
     const error = this.#deps.store.fullError()
     if (error !== undefined && !this.#isFull) this.#deps.sink.storageFailed(error)
     this.#isFull = error !== undefined
-    return error
+    if (this.#exhausted !== undefined && this.#deps.now.monotonicMs >= this.#exhausted.untilMs)
+      this.#exhausted = undefined
+    return error ?? this.#exhausted?.error
   }
 
   /**
@@ -82,16 +86,19 @@ export class Refusals {
   }
 
   onError(error: unknown): void {
-    if (storeErrorCode(error) === undefined) throw error
-    if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && (this.#dropDamagedEntries() || isHealing(this.#deps.store)))
-      return
+    const treatment = treatmentOf(error)
+    if (treatment === 'stop') throw error
+    if (treatment === 'heal' && (this.#dropDamagedEntries() || isHealing(this.#deps.store))) return
     const { self, now, sink, store, config } = this.#deps
-    if (storeErrorCode(error) === 'CASKADE_CORRUPTION' && store.damage !== undefined) {
+    if (treatment === 'heal' && store.damage !== undefined) {
       // This node is the only replica of some partition, so it does not remove the corruption. Its disk still accepts
       // writes, so pause only the store scans for snapshots and deletions.
       this.passesResumeAtMs = now.monotonicMs + config.chunkRetryMs
       return
     }
+    // The failed work is retried after `retryMs`, which renews this period as long as the shortage lasts.
+    if (treatment === 'exhausted')
+      this.#exhausted = { error: error as Error, untilMs: now.monotonicMs + 3 * config.retryMs }
     sink.storageFailed(error)
     this.#refusedAtMs.set(self, now.monotonicMs)
   }
