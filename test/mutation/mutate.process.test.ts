@@ -18,15 +18,15 @@ const mutate = (temporary: string, ...args: string[]) =>
 test('npm run mutate lists a survivor by its source line, and leaves nothing behind, also if interrupted', async () => {
   using temporary = new TemporaryDirectory()
   const before = readFileSync(compiled, 'utf8')
-  await using complete = mutate(temporary.path)
+  await using complete = mutate(temporary.path, '--sample', '2', '--seed', '28')
   await complete.ended
-  // The test of the format does not check the text of its error.
+  // The seed draws a condition, and a text. The test of the format does not check that text.
   const line =
     readFileSync(join(root, source), 'utf8')
       .split('\n')
       .findIndex((each) => each.includes('moves in ')) + 1
   expect(complete.output).toContain(`${source}:${line}: survived\n  - \`\${count} moves in`)
-  expect(complete.output).toMatch(/All \d+ mutants: \d+ killed .*, 1 survived, 0 not covered\.\n$/)
+  expect(complete.output).toMatch(/sample of 2 of \d+ mutants \(--seed 28\): 1 killed .*, 1 survived, 0 not covered\.\n$/)
   expect([complete.child.exitCode, readdirSync(temporary.path)]).toEqual([0, []])
 
   await using interrupted = mutate(temporary.path)
