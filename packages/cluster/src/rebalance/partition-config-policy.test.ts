@@ -485,3 +485,35 @@ test('an owner stays while too few of the others are level to commit without it'
   expect(replicasAfter([4, 5])).toEqual([])
   expect(replicasAfter([2, 4, 5])).toEqual([[1, 2, 3, 5]])
 })
+
+test.each([
+  ['keeps leadership if only a departing replica could take it', [1], [1, 2], false, [{ leader: 1, owners: [1] }]],
+  ['keeps leadership if the other desired replica is unfit too', [1, 3], [1, 2, 3], false, [{ owners: [1, 3] }]],
+  ['yields to a departing replica if its disk is stalled', [1], [1, 2, 4], true, [{ leader: 2 }]],
+  ['yields to a departing replica that can add a desired one', [1, 4], [1, 2], false, [{ leader: 2 }]],
+  ['yields to a desired replica', [1, 4], [1, 2, 4], false, [{ leader: 4 }]],
+  ['yields if it is departing itself', [3], [1, 2, 3], false, [{ leader: 2 }]],
+])('an unfit leader %s', (_, desired, owners, isStalled, expected) => {
+  const { topology } = new World({ seed: 1, members: 4, partitions: 1, replicas: 2 })
+  const isUnfit = (member: number) => member === 1 || member === 3
+  const steps = nextConfigSteps(
+    { ...topology, voters: [2], rows: [[{ term: 1, leader: 1, owners, settled: true }]], target: [desired] },
+    {
+      self: 1,
+      deadForMs: () => undefined,
+      isSettled: () => true,
+      betterLeader: () => undefined,
+      hasRestarted: () => false,
+      isCaughtUp: () => true,
+      refuses: () => false,
+      fitness: {
+        reasonsOf: (member) => (isUnfit(member) ? ['wrong-clock'] : []),
+        isStalled: (member) => isStalled && member === 1,
+        isWarming: () => false,
+        mayTakeOver: (member) => !isUnfit(member),
+        shouldYield: true,
+      },
+    },
+  )
+  expect(steps).toMatchObject(expected)
+})

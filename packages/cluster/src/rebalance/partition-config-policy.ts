@@ -310,6 +310,11 @@ function unfitLeaderSteps(
     const successors = owners.filter(
       (replica) => isAlive(view, replica) && fitness.mayTakeOver(replica) && isReady(replica),
     )
+    // If only replicas that are to be removed can take over, they would hand leadership back, and never be removed.
+    const desired = wanted[partition]!
+    const wouldReturn =
+      desired.includes(self) && desired.every((each) => owners.includes(each) && !successors.includes(each))
+    if (wouldReturn && !fitness.isStalled(self)) return []
     if (handled.has(partition) || successors.length === 0 || !canAgree(owners)) return []
     const leader = leastLoaded(wanted[partition]!, successors, counts)
     counts.set(leader, (counts.get(leader) ?? 0) + 1)
