@@ -100,11 +100,11 @@ function printLeftOut() {
   )
 }
 
-function simulate(seeds) {
+function simulate(seeds, options) {
   const program = join(root, 'test/dist/simulator/sim-main.js')
   const { status, stdout } = spawnSync(
     process.execPath,
-    ['--single-threaded-gc', program, '--seeds', seeds, '--json'],
+    ['--single-threaded-gc', program, '--seeds', seeds, '--json', ...options],
     {
       stdio: ['inherit', 'pipe', 'inherit'],
       encoding: 'utf8',
@@ -112,12 +112,17 @@ function simulate(seeds) {
   )
   process.stdout.write(stdout)
   if (status === 0) return checked(0)
-  const { failingSeeds = [] } = stdout === '' ? {} : JSON.parse(stdout)
+  const { failingSeeds = [], unreached = [] } = stdout === '' ? {} : JSON.parse(stdout)
+  if (failingSeeds.length === 0 && unreached.length > 0)
+    return checked(status, `no seed has reached ${unreached.join(', ')}: see docs/cluster/testing.md#situations`)
   return checked(status, `seeds ${failingSeeds.join(', ')}: \`npm run -s sim -- --seed SEED\` shows a run`)
 }
 
 const lint = () => checked(tool('biome', 'ci', '.'), '`npm run format` repairs most of it')
-const simulation = (first, last) => [`the simulator, seeds ${first} to ${last}`, () => simulate(`${first}..${last}`)]
+const simulation = (first, last, ...options) => [
+  `the simulator, seeds ${first} to ${last}`,
+  () => simulate(`${first}..${last}`, options),
+]
 const freshSeed = randomInt(1000, 2 ** 30)
 
 /** Each has a title, its work, and whether its failure ends the run. */
@@ -129,7 +134,7 @@ const steps = [
   checksSources && ['unused code', () => checked(tool('knip'), '`npm run knip` shows it')],
   [`unit and integration tests${selected ? `, with shard ${selected.shards.join(', ')}` : ''}`, runTests],
   // test/simulator/seeds.test.ts has the first two.
-  checksSources && simulation(3, ci ? 10 : rest ? 60 : 150),
+  checksSources && simulation(3, ci ? 10 : rest ? 60 : 150, '--all-situations'),
   selected && simulation(...selected.simulatorSeeds),
   selected && sampleStep(selected.sample),
   checksSources && hasFreshSeeds && simulation(freshSeed, freshSeed + 99),

@@ -87,14 +87,15 @@ export const caskadeCluster: MakeCluster = (plan) => clusterOf(CoordinatedNode, 
 /** `Node` may have a deliberate bug. */
 export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<MakeCluster> {
   const topology = topologyOf(plan)
-  const config = {
+  const configOf = (index: number) => ({
     ...defaultCoordinatedNodeConfig,
     node: {
       ...defaultCoordinatedNodeConfig.node,
       ...(plan.repair ?? repairConfig(plan.seed)),
+      pageRecordsMax: (plan.pageRecordsMax ?? Number.POSITIVE_INFINITY) * (index % 3 === 2 ? 4 : 1),
       recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
     },
-  }
+  })
   const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
   // The smallest cache has room for seven pages.
   const cacheBytes = [0, 8 << 20, 64 << 10, 8 << 20][plan.seed % 4]!
@@ -121,7 +122,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
         id: identity.id,
         ...locationOf(plan.locations, index),
         address,
-        config,
+        config: configOf(index),
         random,
         store,
         sink: server === undefined ? sink : sinkWith(server, sink),

@@ -225,6 +225,7 @@ export class Client {
     const listed = result.status === 'ok' ? result.values.flatMap(({ value }) => decodeValue(rule, value)) : []
     // Concurrent unions may contain the same elements.
     const values = rule === 'union' ? [...new Set(listed)] : listed
+    if (rule === 'siblings' && values.length > 1) this.#world.situations.add('two-siblings')
     if (operation.kind === 'get') operation.values = values
     // The answer to a write lists all values if there are others. If it is empty, the written value is the only one.
     else if (operation.kind === 'put' && values.length === 0) values.push(operation.value)

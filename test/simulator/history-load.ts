@@ -98,6 +98,7 @@ export class HistoryLoad {
       ({ history }) => history.read({ since: after.cursor, limit, waitMs }),
       (page, error) => {
         const { value: catalog } = this.#world.topology!.catalog!
+        if (page?.changes.length === limit && !page.isNewest) this.#world.situations.add('short-page.history')
         if (page !== undefined)
           return ended(this.#recordPage(catalog, after, page), page.isNewest ? page.latest : undefined)
         if (error?.code !== 'CASKADE_TOO_OLD') return ended(after)

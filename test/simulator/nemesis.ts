@@ -3,6 +3,7 @@ import { faultKinds } from './faults/all-faults.js'
 import { logDamaged } from './faults/disk.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
+import { crashTwoInChange, restartDuring } from './faults/targeted.js'
 import { bucketAltered } from './faults/topology.js'
 import { linkCut, zoneLost } from './faults/zones.js'
 import { outage } from './recopy-plans.js'
@@ -43,6 +44,8 @@ export class Nemesis {
         badBlocks,
         coldStart,
         logDamaged,
+        restartDuring,
+        crashTwoInChange,
         ...grayFaults,
       ].find(({ name }) => name === kind) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)

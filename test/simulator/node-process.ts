@@ -22,7 +22,9 @@ export interface NodeProcess {
   onDurable(now: Now): void
   tick(now: Now): void
   request(request: ClientRequest, now: Now): void
-  readonly node?: Pick<NonNullable<CoordinatedNode['node']>, 'disconnected' | 'repair'> | undefined
+  readonly node?:
+    | Pick<NonNullable<CoordinatedNode['node']>, 'disconnected' | 'repair' | 'scans' | 'hints' | 'local' | 'dead'>
+    | undefined
   /** As `node.disconnected`, and also tells the relay and the strong partitions. */
   disconnected?(id: NodeId, mayHaveArrived: boolean, now: Now): void
   readonly overview?: ClusterOverview | undefined

@@ -82,10 +82,16 @@ export interface Plan {
   readonly recopyAfterMs?: number
   /** Absent: the times are drawn from the seed. */
   readonly repair?: Partial<Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs' | 'hintBytesMax'>>
+  /** See `NodeConfig`. Every third node has four times as many, so that replies end at different keys. Absent: pages have their usual sizes. */
+  readonly pageRecordsMax?: number
+  /** A client lists the buckets through quorum scans. */
+  readonly hasListings?: boolean
   /** Nodes run the health verdict. Plans that aim at a bug leave it out, so that its messages do not shift their timing. */
   readonly hasHealth?: boolean
   /** When all faults end. */
   readonly healAtMs: number
+  /** Everything must work again this long after the faults. Absent: 15 seconds. */
+  readonly recoveryMs?: number
   /** The features that the seed has selected, for reports. */
   readonly features: readonly string[]
 }

@@ -13,6 +13,7 @@ import type { Plan } from './plan.js'
 import { withRecopy } from './recopy-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
+import { bucketMechanismsPlan, strongMechanismsPlan, withSituations } from './situation-plans.js'
 import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 import { statusPlan, withZones } from './zone-plans.js'
@@ -40,6 +41,7 @@ export interface SeedSummary {
   readonly features: readonly string[]
   readonly violations: readonly Violation[]
   readonly counts: Readonly<Record<string, number>>
+  readonly situations: RunResult['situations']
   readonly traceHash: string
 }
 
@@ -65,8 +67,11 @@ export function planOf(seed: number, options: SeedRunOptions): Plan {
   const isFree = nodes === undefined && faults === undefined && fidelity === 'model'
   if (isFree && isGray(seed)) return grayPlan(seed)
   if (isFree && checksStatus(seed)) return statusPlan(seed)
+  if (isFree && cluster === 'caskade' && seed % 20 === 5) return bucketMechanismsPlan(seed)
+  if (isFree && cluster === 'caskade' && seed % 20 === 6) return strongMechanismsPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
-  return { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
+  const plan = { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
+  return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan
 }
 
 /** These seeds have strong partitions and gray failures, in place of the other faults. */
@@ -99,6 +104,6 @@ export function runPlan(
 }
 
 export async function runSeed(seed: number, options: SeedRunOptions): Promise<SeedSummary> {
-  const { plan, violations, counts, traceHash } = await runPlan(planOf(seed, options), options)
-  return { seed, features: plan.features, violations, counts, traceHash }
+  const { plan, violations, counts, situations, traceHash } = await runPlan(planOf(seed, options), options)
+  return { seed, features: plan.features, violations, counts, situations, traceHash }
 }

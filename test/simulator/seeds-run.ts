@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import type { SeedRunOptions, SeedSummary } from './seed-run.js'
+import { allSituations, type Situation } from './situations.js'
 
 export interface SeedsReport {
   seeds: number
@@ -7,6 +8,8 @@ export interface SeedsReport {
   failingSeeds: number[]
   /** The sums of the counts of all runs. */
   counts: Record<string, number>
+  /** How many runs have reached each situation. */
+  situations: Record<Situation, number>
 }
 
 /** Most objects of a run live for a short time. With more room for them, fewer are copied. */
@@ -19,7 +22,8 @@ export async function seedsRun(
   options: SeedRunOptions,
   onSeed: (summary: SeedSummary) => void,
 ): Promise<SeedsReport> {
-  const report: SeedsReport = { seeds: 0, violations: 0, failingSeeds: [], counts: {} }
+  const situations = Object.fromEntries(allSituations.map((name) => [name, 0])) as SeedsReport['situations']
+  const report: SeedsReport = { seeds: 0, violations: 0, failingSeeds: [], counts: {}, situations }
   let next = 0
   const work = async () => {
     const worker = new Worker(new URL('./sim-worker.js', import.meta.url), { workerData: options, resourceLimits })
@@ -50,7 +54,8 @@ function ask(worker: Worker, seed: number): Promise<SeedSummary> {
   })
 }
 
-function tally(report: SeedsReport, { seed, violations, counts }: SeedSummary): void {
+function tally(report: SeedsReport, { seed, violations, counts, situations }: SeedSummary): void {
+  for (const name of situations) report.situations[name]++
   report.seeds++
   report.violations += violations.length
   if (violations.length > 0) report.failingSeeds.push(seed)

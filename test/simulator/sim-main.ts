@@ -5,7 +5,6 @@ import { shrinkPlan } from './plan-shrink.js'
 import { describeHistory, describePlan } from './run-report.js'
 import { checksStatus, isFidelity, isGray, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
 import { seedsRun } from './seeds-run.js'
-import { hasStrong } from './swarm-policy.js'
 
 const usage = `npm run -s sim -- [options]
 
@@ -23,6 +22,7 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --fidelity F     under the nodes: model (maps, the default), or engine (LSM stores on files that lose power)
   --threads N      seeds to run at the same time, default: one per core
   --no-shrink      do not look for the smallest history that fails like the first failing seed
+  --all-situations also exit with 1 if no run has reached one of the situations that the JSON line counts
   --json           only the JSON line; standard error says how many seeds have ended
 `
 
@@ -44,6 +44,7 @@ const { values } = (() => {
         fidelity: { type: 'string', default: 'model' },
         threads: { type: 'string', default: String(availableParallelism()) },
         'no-shrink': { type: 'boolean', default: false },
+        'all-situations': { type: 'boolean', default: false },
         json: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
       },
@@ -75,6 +76,7 @@ const { fidelity, only } = values
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
 const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
+const hasStrong = (seed: number) => planOf(seed, options).strong !== undefined
 const kinds = new Map<string, (seed: number) => boolean>([
   ['strong', hasStrong],
   ['collections', (seed) => planOf(seed, options).strong?.collections === true],
@@ -125,8 +127,9 @@ async function main(): Promise<void> {
   const report = await seedsRun(seeds, threads, options, printSeed)
   const [failing] = report.failingSeeds
   if (failing !== undefined && !values['no-shrink'] && !values.json) await printShrunk(failing)
-  console.log(JSON.stringify({ ...report, nodes }))
-  process.exitCode = report.violations === 0 ? 0 : 1
+  const unreached = Object.entries(report.situations).flatMap(([name, runs]) => (runs === 0 ? name : []))
+  console.log(JSON.stringify({ ...report, unreached, nodes }))
+  process.exitCode = report.violations > 0 || (values['all-situations'] && unreached.length > 0) ? 1 : 0
 }
 
 await main()

@@ -35,6 +35,8 @@ export interface Surroundings {
   readonly hasHealth: boolean
   /** The node's process has ended. */
   readonly ended: (node: SimulatedNode) => void
+  /** The node has finished a turn of its event loop. */
+  readonly turned: (node: SimulatedNode) => void
   /** Sends a frame to another node. */
   readonly send: (from: SimulatedNode, to: NodeId, frame: Uint8Array) => void
   /** The node has thrown an error, which is a violation. */
@@ -130,6 +132,11 @@ export class SimulatedNode {
     return this.#paused > 0
   }
 
+  /** The time that the node's process takes for the wall clock. */
+  get wallMs(): number {
+    return this.#now().wallMs
+  }
+
   /** The node's monotonic time `inMs` milliseconds from now. */
   monotonicMs(inMs = 0): number {
     return (this.#around.nowMs() + inMs) * this.clockSpeed + this.#monotonicOffsetMs
@@ -160,6 +167,11 @@ export class SimulatedNode {
       this.disk.crash()
       this.strongDisk.stop()
     })
+  }
+
+  /** Runs a task in the node's process, after any pause. It never runs if the node is down. */
+  use(task: (process: NodeProcess, now: Now) => void): void {
+    this.#input((process) => task(process, this.#now()))
   }
 
   /** It reads all its multi-master records, as it does when their store has reported a damaged block. */
@@ -493,6 +505,7 @@ export class SimulatedNode {
       this.#around.after(restartMs, () => this.start())
       return
     }
+    this.#around.turned(this)
     this.disk.work()
     this.strongDisk.work()
     this.#arm(Math.min(atMs, this.process.wakeAtMs))

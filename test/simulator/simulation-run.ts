@@ -10,12 +10,14 @@ import { CollectionLoad } from './collection-load.js'
 import { diskLost } from './faults/disk.js'
 import { HistoryLoad } from './history-load.js'
 import { IndexLoad } from './index-load.js'
+import { ListingLoad } from './listing-load.js'
 import { Nemesis } from './nemesis.js'
 import { OperationLog } from './operation-log.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { recordsScanned } from './repair-costs.js'
 import { failoverTime, messagesPerOperation, recordBytes } from './request-costs.js'
+import type { Situation } from './situations.js'
 import { StrongLoad } from './strong-load.js'
 import { Trace } from './trace.js'
 import { TransactionLoad } from './transaction-load.js'
@@ -40,6 +42,8 @@ export interface RunResult {
    * Numbers of faults by kind, of frames by what the network did with them, of events, and the counts of the checkers.
    */
   readonly counts: Readonly<Record<string, number>>
+  /** The situations that the run has reached. */
+  readonly situations: readonly Situation[]
   readonly traceHash: string
 }
 
@@ -78,6 +82,7 @@ class SimulationRun {
   #strong: StrongLoad | undefined
   #transactions: TransactionLoad | undefined
   #history: HistoryLoad | undefined
+  #listings: ListingLoad | undefined
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
   /** The first violation of each broken rule. */
@@ -141,6 +146,7 @@ class SimulationRun {
       topology: this.#world.topology,
       violations,
       counts,
+      situations: [],
       traceHash: this.#trace.hash,
     }
   }
@@ -169,11 +175,13 @@ class SimulationRun {
     this.#collections = plan.strong?.collections
       ? new CollectionLoad(world, partitions, plan.strong?.hasOnlyCached)
       : undefined
+    this.#listings = plan.hasListings ? new ListingLoad(world, plan, this.#log) : undefined
     const done = () => clients.every(({ isDone }) => isDone)
     await world.run(plan.healAtMs)
     nemesis.heal()
     await world.run(plan.healAtMs + 2000, done)
     for (const client of clients) client.stop()
+    this.#listings?.stop()
     strong?.stop()
     transactions?.stop()
     this.#history?.stop()
@@ -181,7 +189,7 @@ class SimulationRun {
     this.#collections?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
-    await world.run(world.nowMs + recoveryMs)
+    await world.run(world.nowMs + (plan.recoveryMs ?? recoveryMs))
     this.#requestMessages = world.requestMessages
     world.failures.push(...recordsScanned(plan, world))
     // Also while owners still change.
@@ -341,6 +349,7 @@ class SimulationRun {
     return {
       operations: this.#log.operations,
       ...after,
+      listings: this.#listings?.listings ?? [],
       topologies: world.topologies,
       changes: world.changes,
       finalTopologies: world.finalTopologies(),
@@ -379,6 +388,7 @@ class SimulationRun {
         ...prefixed('network', { ...world.network.counts }),
         ...prefixed('event', world.events),
       },
+      situations: world.situations.reached,
       traceHash: this.#trace.hash,
     }
   }

@@ -14,6 +14,7 @@ import type { NodeFactory } from './node-process.js'
 import { type Location, locationOf } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { SimulatedNode, type Surroundings } from './simulated-node.js'
+import { type Mechanism, Situations } from './situations.js'
 import { StrongDisk } from './strong-disk.js'
 import { StrongLog } from './strong-log.js'
 import { type Task, TaskQueue } from './task-queue.js'
@@ -26,6 +27,8 @@ export type Milestone =
   | { readonly type: 'acknowledged'; readonly bucket: Bucket; readonly key: string }
   /** The first node has taken over a new topology. */
   | { readonly type: 'new-epoch' }
+  /** A mechanism has begun a step that involves these nodes, and has not finished it. */
+  | { readonly type: 'mechanism'; readonly name: Mechanism; readonly nodes: readonly number[] }
 
 export interface WorldOptions {
   readonly seed: number
@@ -72,6 +75,7 @@ export class World {
   /** Numbers of events that nodes have reported, by name. */
   readonly events: Record<string, number> = {}
   readonly strongLog = new StrongLog()
+  readonly situations: Situations = new Situations(this)
   /** Called with each frame that is sent. */
   onFrame: ((frame: Uint8Array) => void) | undefined
   readonly topologies: TopologySighting[] = []
@@ -237,6 +241,7 @@ export class World {
         this.endedProcesses++
         for (const other of this.nodes) if (other !== node) this.#disconnect(other, node)
       },
+      turned: (node) => this.situations.onTurn(node),
       send: (from, to, frame) => this.#send(from, to, frame),
       failed: (node, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
@@ -257,6 +262,7 @@ export class World {
         const name = isOfBuckets ? 'bucket-writes-may-be-lost' : event
         if (name === 'writes-may-be-lost') this.#recordLoss(Number(details.partition))
         if (name === 'writes-may-be-lost' && 'after' in details) this.strongLog.uncertain.add(Number(details.partition))
+        this.situations.onEvent(node, name, details)
         this.events[name] = (this.events[name] ?? 0) + 1
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index}: ${name} ${JSON.stringify(details)}`)
       },
@@ -289,6 +295,7 @@ export class World {
     this.requestMessages += requestMessagesIn(frame)
     this.onFrame?.(frame)
     if (target === undefined) return
+    this.situations.onFrame(from, target, frame)
     const link = linkOf(from.index, target.index)
     const isRefused = this.options.reportsDisconnects && !target.isUp
     const atMs = isRefused ? undefined : this.network.arrival(link, this.#nowMs)

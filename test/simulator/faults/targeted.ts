@@ -1,5 +1,6 @@
 import type { SeededRandom } from '@caskade/engine/testing'
 import { defineFault } from '../fault.js'
+import { isChanging, type Mechanism, mechanisms } from '../situations.js'
 import type { Milestone, World } from '../world.js'
 
 /**
@@ -55,5 +56,66 @@ export const crashOnAdoption = defineFault<{ delayMs: number }>({
   begin: (world, { delayMs }) =>
     crashAt(world, delayMs, (milestone) =>
       milestone.type === 'new-epoch' ? world.nodes.map(({ index }) => index) : undefined,
+    ),
+})
+
+export interface RestartDuring {
+  readonly mechanism: Mechanism
+  /** So many steps of the mechanism pass first. */
+  readonly skipped: number
+  /** Chooses among the nodes of the step. */
+  readonly party: number
+  readonly how: 'crash' | 'kill' | 'stop'
+  readonly downMs: number
+}
+
+/** Restarts a node in the middle of a mechanism, once. Only the plans of `situation-plans.ts` have it. */
+export const restartDuring = defineFault<RestartDuring>({
+  name: 'restart-during',
+  durationMaxMs: 1,
+  draw: (random) => ({
+    mechanism: random.pick(mechanisms),
+    skipped: random.pick([0, 0, 1, 3]),
+    party: random.below(2),
+    how: random.pick(['crash', 'crash', 'kill', 'stop']),
+    downMs: random.pick([1, 100, 600]),
+  }),
+  begin(world, { mechanism, skipped, party, how, downMs }) {
+    let steps = 0
+    let isOver = false
+    const stopWatching = world.watch((milestone) => {
+      if (milestone.type !== 'mechanism' || milestone.name !== mechanism || steps++ < skipped) return
+      const node = world.nodes[milestone.nodes[party % milestone.nodes.length]!]!
+      world.after(0, () => {
+        if (isOver || !node.isUp) return
+        end()
+        world.trace.log(world.nowMs, `node ${node.index}: ${how} during ${mechanism}`)
+        world.situations.add(`restart.${mechanism}`)
+        node[how]()
+        world.after(downMs, () => node.start())
+      })
+    })
+    const stopLooking = world.situations.lookFor(mechanism)
+    const end = () => {
+      isOver = true
+      stopWatching()
+      stopLooking()
+    }
+    return end
+  },
+})
+
+/** Crashes two nodes when the topology next shows that replicas change. Only the plans of `situation-plans.ts` have it. */
+export const crashTwoInChange = defineFault<{ first: number; offset: number; delayMs: number }>({
+  name: 'crash-two-in-change',
+  durationMaxMs: 1,
+  draw: (random, { nodes }) => ({
+    first: random.below(nodes),
+    offset: random.between(1, nodes),
+    delayMs: drawDelay(random),
+  }),
+  begin: (world, { first, offset, delayMs }) =>
+    crashAt(world, delayMs, ({ type }) =>
+      type === 'new-epoch' && isChanging(world.topology!) ? [first, (first + offset) % world.nodes.length] : undefined,
     ),
 })

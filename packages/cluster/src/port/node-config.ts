@@ -26,6 +26,11 @@ export interface NodeConfig {
   readonly hintReplayBytesPerSecond: number
   /** Maximum interval between anti-entropy comparisons of a partition's live replicas. `Infinity` disables them. */
   readonly repairIntervalMs: number
+  /**
+   * Lowers the number of records in each page of a listing, a pull or a background scan. Tests set it, so that a few
+   * keys fill several pages.
+   */
+  readonly pageRecordsMax: number
   /** Rate limit for the data that this node fetches to repair its partitions and to take over new ones. */
   readonly repairBytesPerSecond: number
   /**
@@ -65,6 +70,7 @@ export const defaultNodeConfig: NodeConfig = {
   hintBytesMax: 256 << 20,
   hintReplayBytesPerSecond: 8 << 20,
   repairIntervalMs: 600_000,
+  pageRecordsMax: Number.POSITIVE_INFINITY,
   repairBytesPerSecond: 16 << 20,
   tombstoneGraceMs: 60_000,
   awayMaxMs: 7 * 24 * 3600 * 1000,

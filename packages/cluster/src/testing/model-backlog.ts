@@ -10,6 +10,8 @@ export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY
   /** If true, `open` and `read` throw an I/O error. */
   isFailing = false
+  /** Number of chunks that were read for replicas. */
+  reads = 0
   readonly #chunks = new Map<number, BacklogChunk>()
   readonly #damagedOffsets = new Set<number>()
   #end = 0
@@ -35,6 +37,7 @@ export class ModelBacklog implements BacklogStorage {
     this.open()
     if (this.#damagedOffsets.has(offset))
       throw new StoreError('CASKADE_CORRUPTION', `the chunk at ${offset} is damaged`)
+    this.reads++
     return this.#chunks.get(offset)!
   }
 

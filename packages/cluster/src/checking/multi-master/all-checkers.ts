@@ -4,6 +4,7 @@ import { convergence } from './convergence.js'
 import { expiredReads } from './expired-reads.js'
 import type { Finding, History } from './history.js'
 import { inventedValues } from './invented-values.js'
+import { listings } from './listings.js'
 import { liveness } from './liveness.js'
 import { lostWrites } from './lost-writes.js'
 import { repeatedValues } from './repeated-values.js'
@@ -26,6 +27,7 @@ const checkers = [
   repeatedValues,
   resurrections,
   expiredReads,
+  listings,
   convergence,
   topologies,
   agreement,

@@ -77,6 +77,16 @@ export interface Operation {
   unanswered: boolean
 }
 
+/** A complete listing of a bucket at the level `quorum`, as its client observed it over all pages. */
+export interface Listing {
+  readonly id: number
+  readonly bucket: Bucket
+  readonly beganAtMs: number
+  readonly endedAtMs: number
+  /** The listed keys in order, each with what a get would report. */
+  readonly entries: readonly Pick<Operation, 'key' | 'values' | 'timestampMs'>[]
+}
+
 /** One replica's record of a key at the end of the run. */
 export interface ReplicaCopy {
   readonly node: number
@@ -121,6 +131,7 @@ export interface History {
   readonly finalReads: readonly Operation[]
   /** Reads and writes issued after the faults have ended and the recovery period has passed. Each must succeed. */
   readonly probes: readonly Operation[]
+  readonly listings?: readonly Listing[]
   readonly copies: readonly ReplicaCopy[]
   readonly topologies: readonly TopologySighting[]
   readonly changes: readonly SeenChange[]

@@ -10,7 +10,7 @@ import { evaluateValue, hasSeen } from './removal-policy.js'
 import { otherReplicas, type ReplicaPoll } from './replica-poll.js'
 
 const hiddenPrefix = 'hidden/'
-const pageSize = 64
+const pageSizeMax = 64
 const checkEveryMs = 1000
 
 /**
@@ -48,6 +48,7 @@ export class HiddenValues {
     if (now.monotonicMs < this.wakeAtMs) return
     this.wakeAtMs = now.monotonicMs + checkEveryMs
     if (this.#pollsInFlight > 0) return
+    const pageSize = Math.min(pageSizeMax, this.#deps.config.pageRecordsMax)
     storeErrorOf(() => {
       const page = this.#deps.store.scanMeta(hiddenPrefix, this.#cursor, pageSize)
       if (page.length === 0 && this.#cursor === undefined) this.wakeAtMs = Number.POSITIVE_INFINITY

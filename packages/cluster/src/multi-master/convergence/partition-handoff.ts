@@ -6,7 +6,7 @@ import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.
 import { replyStatus } from '../replication/reply-status.js'
 import { keyPrefix } from '../replication/stored-key.js'
 
-const pageSize = 64
+const pageSizeMax = 64
 /** On a nearly full disk, the handoff of a partition adds at most this many bytes of hints at a time. */
 const fullDiskBytesMax = 512 << 10
 
@@ -49,6 +49,7 @@ export class PartitionHandoff {
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`
     if (scanId !== this.#scanId) [this.#cursor, this.#earlierBytes] = [undefined, this.#hints.bytes]
     this.#scanId = scanId
+    const pageSize = Math.min(pageSizeMax, config.pageRecordsMax)
     let page: readonly KeyedRecord[] = []
     const error = storeErrorOf(() => {
       page = store.scan(partition, this.#cursor, pageSize, keyPrefix(bucket.number))

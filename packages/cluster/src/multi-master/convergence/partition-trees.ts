@@ -6,7 +6,7 @@ import { bucketOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
 import { HashTree } from './hash-tree.js'
 
-const pageSize = 128
+const pageSizeMax = 128
 
 /**
  * The hash trees of one partition, one per replication factor, because buckets with different `n` have different
@@ -36,12 +36,14 @@ export class PartitionTrees implements RecordObserver {
   /** Partitions in which a read or scan has failed. These partitions have no hash tree. */
   readonly unreadable = new Set<number>()
   readonly #store: ReplicaStore
+  readonly #pageSize: number
   #routes: RoutingTable
   readonly #trees: (PartitionTree | undefined)[] = []
   readonly #building = new Set<number>()
   #isSorting = false
 
-  constructor(store: ReplicaStore, routes: RoutingTable) {
+  constructor(store: ReplicaStore, routes: RoutingTable, pageRecordsMax = pageSizeMax) {
+    this.#pageSize = Math.min(pageSizeMax, pageRecordsMax)
     this.#store = store
     this.#routes = routes
   }
@@ -116,9 +118,9 @@ export class PartitionTrees implements RecordObserver {
   #scan(partition: number): void {
     const tree = this.#trees[partition]!
     const error = storeErrorOf(() => {
-      const page = this.#store.scan(partition, tree.cursor, pageSize)
+      const page = this.#store.scan(partition, tree.cursor, this.#pageSize)
       for (const { key, record } of page) this.#toggleRecord(tree, key, record, 1)
-      tree.isReady = page.length < pageSize
+      tree.isReady = page.length < this.#pageSize
       if (tree.isReady) this.#building.delete(partition)
       else tree.cursor = page.at(-1)!.key
     })

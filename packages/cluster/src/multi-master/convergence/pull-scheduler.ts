@@ -151,20 +151,18 @@ export class PullScheduler {
       } else if (isUrgent(purpose)) this.#queued.fill.unshift(passAt(outcomes.length))
     }
     const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)
-    const pass = {
+    const passAt = (index: number): PassState => ({
+      n: from[index]!.n,
+      member: from[index]!.member,
       partition,
       replicaEpoch,
       purpose,
       onDone,
       findings,
+      isFirstSource: from[index]!.n !== from[index - 1]?.n,
       requestId: undefined,
       wakeAtMs: 0,
       deadlineMs: undefined,
-    }
-    const passAt = (index: number): PassState => ({
-      ...from[index]!,
-      ...pass,
-      isFirstSource: from[index]!.n !== from[index - 1]?.n,
     })
     // For a partition move or corruption recovery, query the replicas one at a time, so that later ones send only what
     // is still missing.
@@ -258,7 +256,7 @@ export class PullScheduler {
       // A resent request keeps its id, so that a slow response to the first attempt still counts.
       pass.requestId ??= this.#nextRequestId++ >>> 0
       pass.wakeAtMs = nowMs + responseTimeoutMs
-      const body = encodePullRequest({ ...pass.query, requestId: pass.requestId, partition, replicaEpoch, n })
+      const body = encodePullRequest({ requestId: pass.requestId, partition, replicaEpoch, n, ...pass.query })
       this.#send(routes.member(member)!.id, messageType.pull, body)
     }
   }
@@ -276,7 +274,7 @@ export class PullScheduler {
 
   /** Merges the records of a response, and starts searching the received and local records for resurrected values. */
   #applyResponse(pass: PassState, response: PullResponse, now: Now): void {
-    const { store, local, routes } = this.#deps
+    const { store, local, routes, config } = this.#deps
     const { partition, purpose, query } = pass
     const newKeys: Uint8Array[] = []
     // Resurrected values are found by comparing the local records with each replica's, one replica at a time. Keys
@@ -302,7 +300,7 @@ export class PullScheduler {
     const throughMs = purpose === 'repair' ? local.watermarks.fencedMs : Number.POSITIVE_INFINITY
     function* pages(): Generator<Uint8Array[], void> {
       for (let i = 0; i < newKeys.length; i += checkedKeysMax) yield newKeys.slice(i, i + checkedKeysMax)
-      if (shouldCompare) yield* unmatchedKeys(store, partition, query!, response, throughMs)
+      if (shouldCompare) yield* unmatchedKeys(store, partition, query!, response, throughMs, config.pageRecordsMax)
     }
     pass.deletionCheck = { pages: pages(), response, bucket: routes.bucketByNumber(query!.bucket)! }
     this.#checkDeletedValues(pass, now)

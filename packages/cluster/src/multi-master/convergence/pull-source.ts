@@ -29,7 +29,7 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
   }
   if (!trees.prepareScan()) return retryLater
   const error = storeErrorOf(() => {
-    response = { ...response, ...recordsFor(pull, store) }
+    response = { ...response, ...recordsFor(pull, store, deps.config.pageRecordsMax) }
   })
   if (error === undefined) return response
   trees.damaged(partition)
@@ -40,7 +40,11 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
  * Reads the requested records, up to the response size limit. Each bucket and each of its hash tree leaves is a
  * contiguous key range, so no other records are read.
  */
-function recordsFor({ partition, level, indexes, bucket, after }: PullRequest, store: ReplicaStore) {
+function recordsFor(
+  { partition, level, indexes, bucket, after }: PullRequest,
+  store: ReplicaStore,
+  recordsMax: number,
+) {
   const records: KeyedRecord[] = []
   let bytes = 0
   for (const index of indexes) {
@@ -50,7 +54,7 @@ function recordsFor({ partition, level, indexes, bucket, after }: PullRequest, s
       for (const each of page) {
         records.push(each)
         bytes += each.key.length + each.record.length
-        if (bytes >= responseBytesMax) return { records, hasMore: true }
+        if (bytes >= responseBytesMax || records.length >= recordsMax) return { records, hasMore: true }
       }
       isFull = page.length === pageSize
     }

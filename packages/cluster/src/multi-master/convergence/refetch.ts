@@ -177,10 +177,11 @@ export class Refetch {
    * restarts from the partition's beginning.
    */
   #discardPage(): void {
-    const { store, sink } = this.#deps
+    const { store, sink, config } = this.#deps
+    const pageSize = Math.min(discardPageSize, config.pageRecordsMax)
     const [partition, progress] = this.#discarding.entries().next().value!
     const error = storeErrorOf(() => {
-      const { ranges, last } = store.discardDamaged(partition, progress.after, discardPageSize)
+      const { ranges, last } = store.discardDamaged(partition, progress.after, pageSize)
       if (ranges > 0 && progress.ranges === 0) this.#reportSoleReplicaLoss(partition)
       progress.ranges += ranges
       progress.after = last

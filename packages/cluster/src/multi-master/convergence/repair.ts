@@ -52,7 +52,7 @@ export class Repair implements ColdReceiver {
     const { watermarks } = deps.local
     this.#deps = deps
     this.#send = send
-    this.trees = new PartitionTrees(deps.store, deps.routes)
+    this.trees = new PartitionTrees(deps.store, deps.routes, deps.config.pageRecordsMax)
     const random = deps.random()
     this.poll = new ReplicaPoll(deps, messenger, random)
     this.#hidden = new HiddenValues(deps, this.poll)

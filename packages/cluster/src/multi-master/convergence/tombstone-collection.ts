@@ -5,7 +5,7 @@ import { keyPrefix, leafOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
 import type { PartitionTrees } from './partition-trees.js'
 
-const pageSize = 128
+const pageSizeMax = 128
 
 /**
  * Purges tombstones and expired records once all replicas are known to have them, that is, once the partition's
@@ -66,6 +66,7 @@ export class TombstoneCollection {
    */
   *#scan(partition: number, bucket: number, leaves: readonly number[], times: CollectableTimes): Generator<void> {
     const { store, local } = this.#deps
+    const pageSize = Math.min(pageSizeMax, this.#deps.config.pageRecordsMax)
     let last: Uint8Array | undefined
     for (const leaf of leaves)
       while (last === undefined || leafOfKey(last) <= leaf) {

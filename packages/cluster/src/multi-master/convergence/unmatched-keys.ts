@@ -5,7 +5,7 @@ import { decodeRecord } from '../record/record-format.js'
 import { keyPrefix } from '../replication/stored-key.js'
 import type { PullQuery, PullResponse } from './repair-format.js'
 
-const pageSize = 128
+const pageSizeMax = 128
 
 /**
  * Finds local values that may be resurrected, by comparing the local records with those that another replica sent for
@@ -22,7 +22,9 @@ export function* unmatchedKeys(
   { indexes, bucket, after }: PullQuery,
   { records, hasMore }: PullResponse,
   throughMs: number,
+  pageRecordsMax: number,
 ): Generator<Uint8Array[], void> {
+  const pageSize = Math.min(pageSizeMax, pageRecordsMax)
   const last = hasMore ? records.at(-1)!.key : undefined
   const isBeyond = (key: Uint8Array): boolean => last !== undefined && Buffer.compare(key, last) > 0
   let keys: Uint8Array[] = []

@@ -96,7 +96,7 @@ export function handleCompare(
  * tombstone: a crash could undo that deletion, so the scan must not treat the key as absent.
  */
 function visitRange(
-  { routes, store, local }: MultiMasterDeps,
+  { routes, store, local, config }: MultiMasterDeps,
   range: ScanRange & Pick<CompareRequest, 'last'>,
   workFactor: number,
   wallMs: number,
@@ -112,6 +112,7 @@ function visitRange(
   const prefix = keyPrefix(range.bucket)
   const refused: number[] = []
   const skips = newSkipBudget()
+  const recordsMax = workFactor * Math.min(scannedMax, config.pageRecordsMax)
   let scanned = 0
   let scannedBytes = 0
 
@@ -121,7 +122,7 @@ function visitRange(
     const visitor: RecordVisitor = (key, record) => {
       if (until !== undefined && compareBytes(key, until) > 0) return false
       scannedBytes += record.length
-      const canContinue = ++scanned < workFactor * scannedMax && scannedBytes < workFactor * scannedBytesMax
+      const canContinue = ++scanned < recordsMax && scannedBytes < workFactor * scannedBytesMax
       if (compareClientKey(key, gte) < 0 || (lt !== undefined && compareClientKey(key, lt) >= 0)) return canContinue
       if (local.lsnOf(partition, key) > store.durableTicket) return visit(partition, key, record, 0) && canContinue
       if (!hasVisibleSibling(record, wallMs)) return canContinue

@@ -15,7 +15,7 @@ const intervalMs = 100
 /** Maximum number of unacknowledged hints in flight. */
 const windowMax = 512
 /** Hints are read in small pages, because each may be large. */
-const pageSize = 16
+const pageSizeMax = 16
 /** Timeout after which an unacknowledged hint is resent. */
 const ackTimeoutMs = 2000
 
@@ -66,6 +66,7 @@ export class HintReplay {
   }
 
   #replay(target: MemberNumber, inFlight: ReadonlySet<string>, now: Now): void {
+    const pageSize = Math.min(pageSizeMax, this.#deps.config.pageRecordsMax)
     for (let read = 0; read < windowMax; read += pageSize) {
       const page = this.#hints.page(target, this.#cursors.get(target), pageSize)
       for (const hint of page) {

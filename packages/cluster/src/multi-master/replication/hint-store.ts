@@ -7,7 +7,7 @@ import type { MultiMasterDeps } from './multi-master-deps.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 
 const prefix = 'hint/'
-const pageSize = 256
+const pageSizeMax = 256
 
 export interface Hint {
   readonly name: string
@@ -36,6 +36,7 @@ export class HintStore {
 
   constructor(deps: MultiMasterDeps) {
     this.#deps = deps
+    const pageSize = Math.min(pageSizeMax, deps.config.pageRecordsMax)
     let page: Hint[] = []
     do {
       page = deps.store.scanMeta(prefix, page.at(-1)?.name, pageSize).map(hintOf)
