@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { canReachQuorum, countBits, intersectsReadQuorums, isQuorum, majority } from './quorum.js'
+import { canReachQuorum, countBits, intersectsReadQuorums, isQuorum, majority, responsesNeeded } from './quorum.js'
 
 test('a quorum needs enough members of each set', () => {
   expect([0b0001, 0b0101, 0b1001].map((responded) => isQuorum([0b0111], responded, 2))).toEqual([false, true, false])
@@ -48,4 +48,28 @@ test('a quorum is reachable until too many have failed', () => {
   expect(canReachQuorum([0b111], 0b011, 2)).toBe(false)
   expect(canReachQuorum([0b0111, 0b1110], 0b1001, 2)).toBe(true)
   expect(canReachQuorum([0b0111, 0b1110], 0b1010, 2)).toBe(false)
+})
+
+test.each([
+  [1, [1], 1],
+  [2, [1, 2], 2],
+  [3, [1, 2, 3], 2],
+  [4, [1, 3, 3, 4], 3],
+  [5, [1, 4, 3, 4, 5], 3],
+])('with n = %i, reads with r from 1 to n query %j replicas, and a majority is %i', (n, needed, most) => {
+  expect([needed.map((_, i) => responsesNeeded(n, i + 1)), majority(n)]).toEqual([needed, most])
+})
+
+test.each([
+  [[0b0111], 0b0011, 2, true],
+  [[0b0111], 0b1001, 2, false],
+  [[0b0111], 0b0001, 3, true],
+  [[0b0111], 0b0011, 1, false],
+  [[0b0011], 0b0001, 3, true],
+  [[0b0011], 0b0100, 3, false],
+  [[0b0111, 0b1110], 0b0110, 2, true],
+  [[0b0111, 0b1110], 0b0011, 2, false],
+  [[0b0111, 0b1110], 0b1100, 2, false],
+])('in the sets %j, the holders %i meet every read of %i: %s', (sets, holders, r, expected) => {
+  expect(intersectsReadQuorums(sets, holders, r)).toBe(expected)
 })

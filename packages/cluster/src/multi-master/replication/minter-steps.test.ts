@@ -1,0 +1,317 @@
+import { describe, expect, test } from 'vitest'
+import type { Bucket } from '../../port/topology.js'
+import { keyOf, ReplicaRig, type RigOptions, type StatusName, statusName, writeOf } from '../../testing/replica-rig.js'
+import { defaultBucket, siblingsBucket, text } from '../../testing/small-cluster.js'
+import type { ClientWrite } from '../../wire/replication-messages.js'
+import { Minter } from './minter.js'
+
+const minted = 'A2 | A2=v@1000'
+const copy = (member: number, record = minted) => `${member} replicate k ${record}`
+const hint = (member: number) => `${member} k ${minted}`
+const sloppy = { sloppy: true }
+
+/** Writes have the id 7 and the deadline 2000. */
+class Rig extends ReplicaRig {
+  readonly minter = new Minter(this.deps, this.messenger, this.hints)
+
+  start(write: Partial<ClientWrite> = {}, bucket: Bucket = siblingsBucket, origin = 1, name = 'k'): string {
+    const route = this.deps.routes.writeRoute(0, bucket)
+    return statusName(this.minter.start(origin, 7, bucket, route, keyOf(name, bucket), writeOf(write), 2000, this.now))
+  }
+
+  /** Ends the turn, in which the own record becomes durable. */
+  turn(): string[] {
+    const sent = this.sent()
+    this.minter.onDurable(this.now)
+    return sent
+  }
+
+  replied(member: number, status: StatusName = 'ok', record?: string): string[] {
+    this.minter.onReply(member, this.reply(status, record), this.now)
+    return this.turn()
+  }
+
+  wake(nowMs: number): string[] {
+    this.minter.onTimer(this.at(nowMs))
+    return this.turn()
+  }
+
+  get wakeTimes(): number[] {
+    return [...this.minter.table.pending.values()].map(({ wakeAtMs }) => wakeAtMs)
+  }
+
+  get unresponsive(): number[] {
+    return [1, 2, 3, 4, 5].filter((member) => this.deps.peers.of(member)!.isUnresponsive)
+  }
+}
+
+function started(write: Partial<ClientWrite> = {}, options: RigOptions = {}, bucket?: Bucket): Rig {
+  const rig = new Rig(options)
+  expect(rig.start(write, bucket)).toBe('ok')
+  rig.turn()
+  return rig
+}
+
+test('a write is answered with both siblings after w replicas have it, and forgotten after all have it', () => {
+  const rig = new Rig().put({ k: 'B1 | B1=x@5' })
+  const record = 'A2 B1 | A2=v@1000 B1=x@5'
+  expect([rig.start(), rig.turn(), rig.answers]).toEqual(['ok', [copy(2, record), copy(3, record)], []])
+  expect([rig.replied(4), rig.answers, rig.wakeTimes]).toEqual([[], [], [1200]])
+  rig.at(1050)
+  expect([rig.replied(3), rig.answers, rig.wakeTimes]).toEqual([[], ['7 ok v x'], [1250]])
+  expect([rig.replied(2), rig.answers, rig.wakeTimes]).toEqual([[], ['7 ok v x'], []])
+  expect([rig.replied(2), rig.stored(), rig.storedHints()]).toEqual([[], { k: record }, []])
+})
+
+test('the own replica counts only once its record is durable', () => {
+  const rig = new Rig()
+  rig.epoch.raise()
+  rig.store.sync()
+  rig.store.slow = true
+  rig.start()
+  expect([rig.turn(), rig.replied(2), rig.answers]).toEqual([[copy(2), copy(3)], [], []])
+  rig.store.becomeDurable()
+  expect([rig.turn(), rig.answers]).toEqual([[], ['7 ok']])
+})
+
+test.each<[string, (rig: Rig) => unknown, Partial<ClientWrite>, string]>([
+  ['on a node that is no replica', (rig) => rig.adopt({ claim: [[2, 3, 4]] }), {}, 'stale'],
+  ['on a nearly full disk', (rig) => Object.assign(rig.store, { shortage: 'margin' }), {}, 'diskFull'],
+  [
+    'that deletes on a nearly full disk',
+    (rig) => Object.assign(rig.store, { shortage: 'margin' }),
+    { tombstone: true },
+    'ok',
+  ],
+  ['with a false condition', () => {}, { ifVersion: 5 }, 'condition'],
+  ['with one dead replica', (rig) => rig.verdicts.set(1, 'dead').set(2, 'dead').set(3, 'suspect'), {}, 'ok'],
+  ['of all with one dead replica', (rig) => rig.verdicts.set(3, 'dead'), { w: 3 }, 'unavailable'],
+  ['with two dead replicas', (rig) => rig.verdicts.set(2, 'dead').set(3, 'dead'), {}, 'unavailable'],
+  ['with a fallback for one of them', (rig) => rig.verdicts.set(2, 'dead').set(3, 'dead').set(4, 'dead'), sloppy, 'ok'],
+  [
+    'with too few fallbacks',
+    (rig) => rig.verdicts.set(2, 'dead').set(3, 'dead').set(4, 'dead'),
+    { ...sloppy, w: 3 },
+    'unavailable',
+  ],
+  ['with two fallbacks', (rig) => rig.verdicts.set(2, 'dead').set(3, 'dead'), { ...sloppy, w: 3 }, 'ok'],
+])('a write %s is stored only if it is accepted', (_, prepare, write, status) => {
+  const rig = new Rig()
+  prepare(rig)
+  const accepted = Number(status === 'ok')
+  expect([rig.start(write), Object.keys(rig.stored()).length, rig.wakeTimes.length]).toEqual([
+    status,
+    accepted,
+    accepted,
+  ])
+})
+
+test('a full table evicts only a write that was answered, and keeps its hint', () => {
+  const rig = started({}, { config: { requestsInFlightMax: 2 } })
+  rig.start({}, siblingsBucket, 1, 'second')
+  rig.turn()
+  expect(rig.start()).toBe('overloaded')
+  rig.replied(2)
+  expect([rig.start(), rig.answers, rig.storedHints()]).toEqual(['ok', ['7 ok'], ['3 second A3 | A3=v@1000.1']])
+})
+
+test('silent replicas get hints and resends at doubling intervals, until the write ends as uncertain', () => {
+  const rig = started()
+  const both = [copy(2), copy(3)]
+  expect([rig.wake(1199), rig.storedHints(), rig.unresponsive]).toEqual([[], [], []])
+  expect([rig.wake(1200), rig.storedHints(), rig.unresponsive, rig.wakeTimes]).toEqual([
+    both,
+    [hint(2), hint(3)],
+    [2, 3],
+    [1400],
+  ])
+  expect([rig.wake(1400), rig.wakeTimes, rig.wake(1800), rig.wakeTimes]).toEqual([both, [1800], both, [2000]])
+  expect([rig.answers.length, rig.wake(2000), rig.answers, rig.wakeTimes]).toEqual([0, [], ['7 CASKADE_UNCERTAIN'], []])
+})
+
+test('only the replica that has not acknowledged gets the resend and the hint', () => {
+  const rig = started({ w: 3 })
+  rig.replied(2)
+  expect([rig.wake(1200), rig.storedHints()]).toEqual([[copy(3)], [hint(3)]])
+})
+
+test.each([
+  [999, [hint(3)]],
+  [1000, []],
+])('after the answer, repaired through %i, the hints are %j', (repairedMs, hints) => {
+  const rig = started()
+  rig.replied(2)
+  rig.watermarks.repairedMs[0] = repairedMs
+  expect([rig.wake(1200), rig.storedHints(), rig.answers, rig.wakeTimes]).toEqual([[], hints, ['7 ok'], []])
+})
+
+test('a dead replica gets a hint at once, and is not awaited', () => {
+  const rig = new Rig()
+  rig.verdicts.set(2, 'suspect').set(3, 'dead')
+  rig.start()
+  expect([rig.turn(), rig.storedHints()]).toEqual([[copy(2)], [hint(3)]])
+  expect([rig.replied(2), rig.answers, rig.wakeTimes]).toEqual([[], ['7 ok'], []])
+})
+
+test('a replica whose hint did not fit is still awaited', () => {
+  const rig = started({}, { config: { hintBytesMax: 0 } })
+  rig.replied(3, 'diskFull')
+  expect([rig.replied(2), rig.answers, rig.wakeTimes]).toEqual([[], ['7 ok'], [1200]])
+})
+
+test('an acknowledgement at the deadline is too late', () => {
+  const rig = started()
+  rig.at(2000)
+  expect([rig.replied(2), rig.answers, rig.storedHints()]).toEqual([[], ['7 CASKADE_UNCERTAIN'], [hint(3)]])
+})
+
+test.each<[StatusName, string[], string[], number[]]>([
+  ['diskFull', ['7 CASKADE_UNCERTAIN'], [hint(2), hint(3)], []],
+  ['overloaded', [], [hint(2), hint(3)], [1200]],
+  ['stale', [], [], [1020]],
+  ['behind', [], [], [1020]],
+])('if both other replicas reply %s, the answers are %j', (status, ...expected) => {
+  const rig = started()
+  expect([rig.replied(2, status), rig.answers.length, rig.replied(3, status)]).toEqual([[], 0, []])
+  expect([rig.answers, rig.storedHints(), rig.wakeTimes]).toEqual(expected)
+})
+
+test('a disconnect wakes only a write that awaits that replica, and marks nobody as unresponsive', () => {
+  const rig = started({ w: 3 })
+  rig.replied(2)
+  for (const member of [2, 4]) rig.minter.onDisconnected(member, rig.at(1010))
+  expect(rig.wakeTimes).toEqual([1200])
+  rig.minter.onDisconnected(3, rig.now)
+  expect([rig.wake(1010), rig.unresponsive, rig.wakeTimes]).toEqual([[copy(3)], [], [1210]])
+})
+
+describe('an eventual write', () => {
+  const standIn = (fallback: number, replica: number) => `${fallback} hint for ${replica} k ${minted}`
+
+  test.each([
+    [{ 2: 'dead', 3: 'dead' }, [standIn(4, 2), standIn(5, 3)], []],
+    [{ 2: 'suspect' }, [copy(2), copy(3), standIn(4, 2)], []],
+    [{ 2: 'dead', 4: 'suspect' }, [copy(3), standIn(5, 2)], []],
+    [{ 2: 'dead', 4: 'dead', 5: 'suspect' }, [copy(3), standIn(5, 2)], []],
+    [{ 2: 'dead', 3: 'dead', 5: 'dead' }, [standIn(4, 2)], [hint(3)]],
+  ] as const)('with %j sends %j', (verdicts, sent, hints) => {
+    const rig = new Rig()
+    for (const [member, verdict] of Object.entries(verdicts)) rig.verdicts.set(Number(member), verdict)
+    rig.start(sloppy)
+    expect([rig.turn(), rig.storedHints()]).toEqual([sent, hints])
+  })
+
+  test('counts each fallback for its replica, and resends only to the silent one', () => {
+    const rig = started({ ...sloppy, w: 3 })
+    expect([rig.replied(2, 'diskFull'), rig.replied(3, 'diskFull')]).toEqual([[standIn(4, 2)], [standIn(5, 3)]])
+    expect([rig.replied(4), rig.replied(2), rig.answers]).toEqual([[], [], []])
+    expect([rig.wake(1200), rig.unresponsive]).toEqual([
+      [copy(3), standIn(5, 3)],
+      [2, 3, 4, 5],
+    ])
+    expect([rig.replied(5), rig.answers, rig.wakeTimes]).toEqual([[], ['7 ok'], []])
+  })
+})
+
+describe('a write that loses under lww', () => {
+  const later = 'A2 B1 | B1=x@1500'
+
+  test('is minted once more, above all later records, and needs a new quorum', () => {
+    const rig = started({ w: 3, ifVersion: 0 }, {}, defaultBucket)
+    const again = 'A3 B1 C1 | A3=v@1500.1'
+    expect([rig.replied(2, 'ok', later), rig.replied(3, 'ok', 'A2 C1 | C1=y@1400')]).toEqual([
+      [],
+      [copy(2, again), copy(3, again)],
+    ])
+    rig.minter.onReply(3, rig.reply('ok', undefined, { id: 1 }), rig.now)
+    expect([rig.replied(2, 'ok', 'A3 B2 | B2=z@1600'), rig.answers]).toEqual([[], []])
+    expect([rig.replied(3), rig.answers, rig.stored(defaultBucket)]).toEqual([[], ['7 ok'], { k: again }])
+  })
+
+  test.each<[string, Partial<ClientWrite>, boolean, boolean]>([
+    ['a deletion', { tombstone: true }, false, true],
+    ['a conditional deletion', { tombstone: true, ifVersion: 0 }, false, false],
+    ['a put on a full disk', {}, true, false],
+  ])('as %s is minted again, or else uncertain', (_, write, full, isMinted) => {
+    const rig = started(write, {}, defaultBucket)
+    rig.store.full = full
+    const expected = isMinted ? [2, []] : [0, ['7 CASKADE_UNCERTAIN']]
+    expect([rig.replied(2, 'ok', later).length, rig.answers]).toEqual(expected)
+  })
+
+  test('is uncertain if its node is no minter any more', () => {
+    const rig = started({}, {}, defaultBucket)
+    rig.adopt({ claim: [[2, 3, 4]], changedAt: [2] })
+    rig.minter.onTopology(rig.now)
+    expect([rig.turn(), rig.replied(2, 'ok', later), rig.answers.length]).toEqual([[copy(2), copy(3), copy(4)], [], 0])
+    expect([rig.replied(3), rig.answers]).toEqual([[], ['7 CASKADE_UNCERTAIN']])
+  })
+})
+
+test('a change of replicas restarts the count, except after the answer', () => {
+  const rig = started({ w: 3 })
+  rig.replied(2)
+  rig.adopt({})
+  rig.minter.onTopology(rig.now)
+  expect(rig.turn()).toEqual([])
+  rig.adopt({ claim: [[1, 2, 4]], changedAt: [3] })
+  for (let i = 0; i < 2; i++) rig.minter.onTopology(rig.now)
+  expect([rig.turn(), rig.replied(4), rig.answers.length]).toEqual([[copy(2), copy(4)], [], 0])
+  expect([rig.replied(2), rig.answers]).toEqual([[], ['7 ok']])
+  rig.start()
+  rig.turn()
+  rig.replied(2)
+  rig.adopt({ claim: [[1, 2, 5]], changedAt: [4] })
+  rig.minter.onTopology(rig.now)
+  expect(rig.turn()).toEqual([])
+})
+
+test('after a change of replicas, a node that cannot read its record does not count itself', () => {
+  const rig = started()
+  rig.watermarks.incomplete.add(0)
+  rig.adopt({ changedAt: [2] })
+  rig.minter.onTopology(rig.now)
+  rig.turn()
+  expect([rig.replied(2), rig.answers.length, rig.replied(3), rig.answers]).toEqual([[], 0, [], ['7 ok']])
+})
+
+describe('a forwarded write', () => {
+  const forward = (rig: Rig, write: Partial<ClientWrite> = {}, replicaEpoch = 1) => {
+    const message = { requester: 2, id: 9, replicaEpoch, partition: 0, key: keyOf('k') }
+    rig.minter.onForward(4, message, 150, writeOf(write), rig.now)
+    return rig.turn()
+  }
+
+  test('is answered without its large value, or as uncertain at its deadline', () => {
+    const rig = new Rig()
+    forward(rig, { value: text('x'.repeat(600)) })
+    expect(rig.replied(2)).toEqual(['4 reply 9 ok A2 | A2=@1000'])
+    rig.replied(3)
+    forward(rig)
+    expect([rig.wakeTimes, rig.wake(1150), rig.answers]).toEqual([[1150], ['4 reply 9 uncertain'], []])
+  })
+
+  test('is refused with another replica epoch, a false condition, or over 5 seconds after its deadline', () => {
+    const rig = new Rig()
+    expect([forward(rig, {}, 2), forward(rig, { ifVersion: 5 })]).toEqual([
+      ['4 reply 9 behind'],
+      ['4 reply 9 condition'],
+    ])
+    rig.wallMs = 7001
+    expect([forward(rig), rig.stored()]).toEqual([['4 reply 9 unavailable'], {}])
+    rig.wallMs = 7000
+    expect(forward(rig)).toHaveLength(2)
+  })
+
+  test.each([
+    [1149, [copy(2), copy(3)], [1150]],
+    [1150, ['4 reply 9 unavailable'], []],
+  ])('whose record is loaded at %i sends %j', (atMs, sent, wakeTimes) => {
+    const rig = new Rig()
+    const load = rig.coolDown()
+    expect([forward(rig, {}, 0), forward(rig)]).toEqual([['4 reply 9 stale'], []])
+    rig.at(atMs)
+    load()
+    expect([rig.turn(), rig.wakeTimes]).toEqual([sent, wakeTimes])
+  })
+})
