@@ -2,8 +2,8 @@ import { describe, expect, test, vi } from 'vitest'
 import { StoreError } from '../../store/store-error.js'
 import { ModelBacklog } from '../../testing/model-backlog.js'
 import { modelReplica } from '../../testing/model-replica.js'
-import { append, appendAck, appendReject, entriesOf, idOf } from '../../testing/scripted-messages.js'
-import { scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
+import { append, appendAck, appendReject, entriesOf, idOf, resumePoint } from '../../testing/scripted-messages.js'
+import { type ScriptedNode, scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
 import { idText } from '../../testing/transcript.js'
 import { Backlog } from './backlog.js'
 import { defaultStrongConfig, type StrongDeps } from './strong-deps.js'
@@ -28,7 +28,8 @@ function setUp(storage = new ModelBacklog()) {
     sink: { backlogDropped: (reason: string) => lines.push(reason) },
   } as unknown as StrongDeps
   const replica = Object.assign(modelReplica([1, 1, 1, 1, 2, 2, 2, 2], 7), { lastSynced: idOf('7/2') })
-  const backlog = Object.assign(new Backlog(deps, [undefined, replica], storage), { isEnabled: true })
+  const replicas = [undefined, replica]
+  const backlog = Object.assign(new Backlog(deps, replicas, storage), { isEnabled: true })
   const report = (member: number, number: number): void =>
     backlog.positions.receive(member, { kind: 'positionsResponse', applied: [0, number] })
   /** Copies, fsyncs and trims the entries up to `number`. */
@@ -45,7 +46,7 @@ function setUp(storage = new ModelBacklog()) {
     now.monotonicMs += 200
     backlog.release()
   }
-  return { backlog, storage, journalStorage, store, replica, lines, dead, now, report, trim, chunks, release }
+  return { replicas, backlog, storage, journalStorage, store, replica, lines, dead, now, report, trim, chunks, release }
 }
 
 describe('copying', () => {
@@ -95,6 +96,23 @@ describe('copying', () => {
       [false, 7, Number.POSITIVE_INFINITY],
       [true, 7, Number.POSITIVE_INFINITY],
     ])
+  })
+
+  test('that has begun does not wait for a later request for positions', () => {
+    const { backlog, storage } = setUp()
+    backlog.copyBeforeTrim(8, true)
+    backlog.prepare()
+    expect([backlog.copyBeforeTrim(8, true), storage.bytes]).toEqual([false, 4])
+  })
+
+  test('takes at most eight messages of entries in one turn', () => {
+    const { backlog, storage, replicas, journalStorage } = setUp()
+    replicas[1] = modelReplica(Array(700).fill(1), 700)
+    backlog.copyBeforeTrim(700, false)
+    journalStorage.written = 1e6
+    backlog.copyBeforeTrim(700, false)
+    // The entries have 43 to 45 bytes, and 22,016 bytes are eight messages.
+    expect(storage.bytes).toBe(494)
   })
 
   test('does not pause between turns if it is urgent, and can be cancelled', () => {
@@ -266,6 +284,38 @@ describe('releasing', () => {
     },
   )
 
+  test('keeps the log from the oldest chunk of any partition, and forgets a partition without chunks', () => {
+    const storage = new ModelBacklog()
+    const stored = [
+      [1, '0/0', '2/1'],
+      [2, '0/0', '2/1'],
+      [1, '2/1', '4/1'],
+      [9, '0/0', '2/1'],
+    ] as const
+    for (const [partition, before, last] of stored)
+      storage.append({ partition, before: idOf(before), last: idOf(last), entries: entriesOf(0, [1]) })
+    const { backlog, replicas, replica, lines, release } = setUp(storage)
+    replicas.push(Object.assign(modelReplica([1, 1], 2), { partition: 2 }))
+    const keptAt = (...applied: number[]): number[] => {
+      for (const member of [2, 3])
+        backlog.positions.receive(member, { kind: 'positionsResponse', applied: [0, ...applied] })
+      release()
+      return storage.stored().map(({ offset }) => offset)
+    }
+    expect([keptAt(1, 1), keptAt(2, 1), keptAt(2, 2)]).toEqual([
+      [0, 1, 2, 3],
+      [1, 2, 3],
+      [2, 3],
+    ])
+    replicas[2]!.journal.reset(idOf('9/1'))
+    lines.length = 0
+    expect([keptAt(2, 1), lines, backlog.baseOf(replica)]).toEqual([
+      [2, 3],
+      ['to 2: positionsRequest', 'to 3: positionsRequest'],
+      0,
+    ])
+  })
+
   test('gives up the slowest replica if the backlog stays full, and everything if it cannot be shortened', () => {
     const { storage, lines, report, trim, chunks, release } = setUp()
     trim(6)
@@ -290,26 +340,51 @@ test('a node reports its applied entries only once they are fsynced in its log',
   ])
 })
 
-test.each([
-  ['from its applied index', 3, 'append t1 after=3/1 entries=[4/1 5/1 6/1] commit=6 last=6'],
-  [
-    'from the oldest kept entry if it may have later ones',
-    1,
-    'append t1 after=2/1 entries=[3/1 4/1 5/1 6/1] commit=6 last=6',
-  ],
-])('a leader sends trimmed entries from the backlog: %s', (_, applied, text) => {
-  const script = scriptedLeader({ protocol: 8 })
-  script.write(...'bcdef')
-  script.receive(2, appendAck(1, 6, 6))
-  script.receive(3, appendAck(1, 2, 1))
-  script.node.distrustJournal()
-  script.turn()
-  script.receive(2, { kind: 'positionsResponse', applied: [0, 6] })
-  script.receive(3, { kind: 'positionsResponse', applied: [0, 2] })
-  script.run(300)
-  expect([script.node.held.backlogBytes, script.receive(3, appendReject(1, 5, applied))]).toEqual([
-    4,
-    [`to 3: ${text}`],
-  ])
-  expect(script.receive(3, appendReject(1, 2, 1))).toEqual(['to 3: snapshotChunk t1 id=1.0 from=6/1 last=6'])
+describe('a leader that has the entries 3/1 to 6/1 only in its backlog', () => {
+  function trimmed(): ScriptedNode {
+    const script = scriptedLeader({ protocol: 8 })
+    script.write(...'bcdef')
+    script.receive(2, appendAck(1, 6, 6))
+    script.receive(3, appendAck(1, 2, 1))
+    script.node.distrustJournal()
+    script.turn()
+    script.receive(2, { kind: 'positionsResponse', applied: [0, 6] })
+    script.receive(3, { kind: 'positionsResponse', applied: [0, 2] })
+    script.run(300)
+    expect(script.node.held.backlogBytes).toBe(4)
+    return script
+  }
+  const snapshot = 'snapshotChunk t1 id=1.0 from=6/1 last=6'
+
+  test.each([
+    [
+      'those after the applied index',
+      appendReject(1, 5, 3),
+      'append t1 after=3/1 entries=[4/1 5/1 6/1] commit=6 last=6',
+    ],
+    [
+      'all of them if the follower may have the earlier ones',
+      appendReject(1, 5, 1),
+      'append t1 after=2/1 entries=[3/1 4/1 5/1 6/1] commit=6 last=6',
+    ],
+    ['a snapshot if the follower lacks the earlier ones', appendReject(1, 2, 1), snapshot],
+    ['a snapshot if the follower has a part of one', appendReject(1, 5, 0, resumePoint('', 'a', 1, '1/1')), snapshot],
+  ])('sends %s', (_, reject, text) => {
+    expect(trimmed().receive(3, reject)).toEqual([`to 3: ${text}`])
+  })
+
+  test('sends nothing while the backlog is loading', () => {
+    const script = trimmed()
+    vi.spyOn(script.node.backlog, 'isLoading', 'get').mockReturnValue(true)
+    expect([script.receive(3, appendReject(1, 2, 1)), script.receive(2, appendAck(1, 6, 6))]).toEqual([[], []])
+  })
+
+  test('sends a snapshot if the backlog cannot be read', () => {
+    const script = trimmed()
+    script.storage.backlog.damage(0)
+    expect(script.receive(3, appendReject(1, 5, 3))).toEqual([
+      'backlog dropped: entries of partition 1 cannot be read: CASKADE_CORRUPTION',
+    ])
+    expect(script.run(20)).toEqual([`20 to 3: ${snapshot}`])
+  })
 })

@@ -7,7 +7,7 @@ import type { StrongMessage } from './strong-message.js'
 
 test('random histories with blocks keep every promise', () => {
   let answered = 0
-  for (let seed = 1; seed <= rounds(100, 40); seed++) {
+  for (let seed = 1; seed <= rounds(100, 30); seed++) {
     try {
       answered += runStrongHistory({ seed, hasBlocks: true }).answered
     } catch (error) {

@@ -53,6 +53,24 @@ describe('corruption in the store', () => {
     expect(script.receive(1, append(1, '1/1', [1]), block(1, '3/1'), chunk(1, '9/1', 0))).toEqual(lines)
   })
 
+  test('with protocol 8 is removed before a replica with a damaged journal discards its records', () => {
+    const script = scriptedFollower([1], 1, { protocol: 8 })
+    script.storage.damage(0, 1)
+    script.start()
+    script.storage.syncsImmediately = false
+    script.corrupt('k1')
+    expect([script.receive(1, append(1, '1/1')), script.node.status(1)!.partial]).toEqual([[], false])
+  })
+
+  test('during a deletion makes that begin again', () => {
+    const script = scriptedFollower([1, 1, 1], 3, { protocol: 6, passBytesPerSecond: 1000 })
+    expect(script.adopt([settled(2, 1, [1, 3])]).at(-1)).toBe('remove k1')
+    script.node.distrust([1])
+    expect([script.turn(), script.node.held]).toEqual([['fsync'], { storePassReaders: 1 }])
+    script.run(200)
+    expect([script.store.contents(1), script.node.status(1)!.partial, script.node.held]).toEqual([{}, false, {}])
+  })
+
   test('that was found in this turn is already reported in a promise', () => {
     const script = scriptedFollower([1], 1, { protocol: 6 })
     script.store.damage = 'a record'
@@ -186,6 +204,11 @@ describe('an unreadable entry', () => {
       false,
       { whole: true, damaged: false, last: { number: 3 } },
     ])
+  })
+
+  test('is also dropped if a reader of the change history finds it', () => {
+    const script = withUnreadable(1)
+    expect([script.node.entriesFrom([1], 0, 999), script.turn().at(-1)]).toEqual([undefined, 'trim'])
   })
 
   test('that is not applied is truncated, and leaves the journal damaged', () => {

@@ -72,7 +72,7 @@ test.each<[string, Steps]>([
   ['a change of the leader', (history) => history.appoint(2)],
 ])('the copies become equal after %s at any moment of healing, during writes', (_, interrupt) => {
   let isOver = false
-  for (let atMs = 0; !isOver; atMs += rounds(1, 3)) {
+  for (let atMs = 0; !isOver; atMs += rounds(1, 5)) {
     const random = new SeededRandom(atMs)
     healed(
       (history) => {

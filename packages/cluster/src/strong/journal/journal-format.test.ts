@@ -1,16 +1,23 @@
 import { hybridTimeOf } from '@caskade/engine'
 import { expect, test } from 'vitest'
+import { blockEntry, resumePoint } from '../../testing/scripted-messages.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { Entry } from './entry.js'
 import {
+  blockHeaderBytes,
+  isBlock,
+  partEnd,
   readEntry,
   replayRecord,
+  sealPart,
+  writeBlockHeader,
   writeEntry,
   writePowerLoss,
   writeReserved,
   writeState,
   writeStoreSequence,
+  writeTimeFloor,
   writeVersion,
 } from './journal-format.js'
 import { JournalReplay } from './journal-replay.js'
@@ -108,4 +115,73 @@ test('records of format version 1 are read', () => {
     last: 300,
     entry: { ...entry(), writes: new Uint8Array(entry().writes) },
   })
+})
+
+function readerOf(hex: string): ByteReader {
+  const reader = new ByteReader()
+  reader.reset(Buffer.from(hex, 'hex'))
+  return reader
+}
+
+function replayOf(...hexes: string[]): JournalReplay {
+  const replay = new JournalReplay({ read: entry })
+  for (const [offset, hex] of hexes.entries()) replayRecord(readerOf(hex), offset, replay)
+  return replay
+}
+
+test.each([
+  [{ hasIntactLog: false }, '00', ''],
+  [{ partial: true }, '03', ''],
+  [{ damaged: true }, '05', ''],
+  [{ hasIntactLog: false, damaged: true }, '04', ''],
+  [{ partial: true, resume: { ...resumePoint('', '', 3, '4/2'), upTo: Uint8Array.of(97) } }, '03', '030402000161'],
+])('a state with %j has the flags %s', (changes, flags, rest) => {
+  const hex = `000704${flags}${records.state.slice(8)}${rest}`
+  expect(written((writer) => writeState(writer, 7, { ...state, ...changes }))).toBe(hex)
+  expect([...replayOf(hex).result()][0]!.state).toEqual({ ...state, ...changes })
+})
+
+test('the records of the whole node are replayed, and later ones replace earlier ones', () => {
+  const later = [written((writer) => writeTimeFloor(writer, 300)), written((writer) => writePowerLoss(writer, false))]
+  expect(later).toEqual(['07ac02', '0400'])
+  expect({ ...replayOf(records.down, '0503', `${records.store}8407`, ...later) }).toEqual({
+    version: 3,
+    storeSequence: 1000,
+    syncedSequence: 900,
+    reservedTime: 0,
+    timeFloorMs: 300,
+    hadPowerLoss: false,
+  })
+})
+
+test('a record of an unknown type, or another record in place of an entry, is malformed', () => {
+  expect(() => replayOf('09')).toThrow('an unknown record of the journal, of type 9')
+  expect(() => readEntry(readerOf(records.state))).toThrow('not an entry of the journal')
+})
+
+test('a block has a header and padded parts, of which an entry follows one of the same term', () => {
+  const header = written(writeBlockHeader)
+  const parts = ['0401', '03aabbcc'].map((hex) =>
+    written((writer) => {
+      writer.u32(0)
+      writer.bytes(Buffer.from(hex, 'hex'))
+      sealPart(writer)
+    }),
+  )
+  expect([header, ...parts]).toEqual(['06000000', '0200000004010000', '0400000003aabbcc'])
+  const block = Buffer.concat([Buffer.from(header + parts.join(''), 'hex'), blockEntry(7, 300, entry())])
+  expect([isBlock(block, 0), isBlock(block, 8)]).toEqual([true, false])
+  const found: string[] = []
+  const reader = new ByteReader()
+  for (let at = blockHeaderBytes; at < block.length; ) {
+    reader.reset(block, at)
+    at = partEnd(reader)
+    found.push(block.toString('hex', reader.position, reader.end))
+  }
+  expect([found.slice(0, 2), found.length]).toEqual([['0401', '03aabbcc'], 3])
+  expect(readEntry(readerOf(found[2]!))).toEqual({ ...entry(), writes: new Uint8Array(entry().writes) })
+  const { partition, commit, journal } = [...replayOf(found[2]!).result()][0]!
+  expect([partition, commit, journal.base, journal.termAt(299), journal.last, journal.lastTerm]).toEqual([
+    7, 0, 299, 3, 300, 3,
+  ])
 })

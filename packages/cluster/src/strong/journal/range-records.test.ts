@@ -95,6 +95,15 @@ describe('a response to a range request', () => {
     expect([messageText(response), response.readBytes]).toEqual([`rangeResponse id=7 range=${text}`, 35 * records])
   })
 
+  test('ends at the last deleted key that a long step has passed', () => {
+    const { deps, store } = setUp()
+    const passed = [undefined, storedKeyOf('c')]
+    const scan = { next: () => ({ value: undefined, done: false }), passedKey: () => passed.shift() }
+    store.records.borrowRange = () => ({ [Symbol.iterator]: () => scan }) as never
+    const request = { kind: 'rangeRequest', id: 7, range: range('a', 'z'), partitions: [] } as const
+    expect(messageText(respondToRangeRequest(deps, [], request))).toBe('rangeResponse id=7 range=a..c+')
+  })
+
   test('has a copy for each requested partition, which is empty for an unknown one', () => {
     const replicas = [undefined, modelReplica([1], 1), modelReplica([1], 1)]
     const { copies } = respondToRangeRequest(setUp().deps, replicas, {
@@ -188,6 +197,14 @@ describe('a patch', () => {
     patchRange(deps, range('l', 'm'), [{ replica, copy: copyOf(writesOf('')), replaces: true }])
     const versions = ['k1', 'k3'].map((key) => store.records.getEntry(storedKeyOf(key))!.version)
     expect([versions, storage.committedLsn, replica.maybeAppliedIndex]).toEqual([[6, startTime + 3], 1, 4])
+  })
+
+  test('deletes a key that a replayed entry has deleted', () => {
+    const { deps, lines } = setUp()
+    const replica = modelReplica([1, 1, 2], 4)
+    replica.journal.append({ term: 2, time: startTime + 4, writes: writesOf('-a') }, 9)
+    patchRange(deps, range('a', 'b'), [{ replica, copy: copyOf(a('1', 0, 0, 5)), replaces: false }])
+    expect(lines).toEqual(['store -a'])
   })
 
   test('ends where the scan of the local store ends', () => {

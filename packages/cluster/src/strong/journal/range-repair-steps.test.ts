@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import {
   append,
   appendAck,
+  appendReject,
   chunk,
   config,
   idOf,
@@ -171,6 +172,16 @@ describe('a follower that has lost a key', () => {
     expect([script.receive(1, response(1)), script.run(25), script.node.held]).toEqual([[], ['25 healed'], {}])
   })
 
+  test.each([
+    [16_384, true],
+    [16_385, false],
+  ])('replays %i entries onto the records of a lagging replica: %s', (count, replays) => {
+    const script = damagedFollower({ checkpointBytes: 1e6 })
+    const entries = Array(count).fill({ term: 1, time: startTime + 5, writes: writesOf('') })
+    script.receive(1, append(1, '4/1', [], { entries, commit: 4 + count }))
+    expect(repairLines(script.receive(1, response(1)))).toEqual([replays ? 'store k2=1' : asks(3, 2)])
+  })
+
   test('without entries deletes what the corruption has resurrected, and asks nobody', () => {
     const script = scriptedFollower([], 0, { protocol: 8 })
     expect(repairLines(script.corrupt('k2'))).toEqual(['store -k2'])
@@ -269,6 +280,16 @@ describe('a leader that has lost a key', () => {
     expect(
       repairLines(script.receive(3, suspect(2, 'k2=y', { promisedTerm: 2, applied: 1, newest: idOf('1/1') }))),
     ).toEqual(['store k2=y', 'has lost damaged'])
+  })
+
+  test('sends a learner entries, but no snapshot before its repair is done', () => {
+    const script = damagedLeader()
+    const toLearner = (lines: string[]): string[] => lines.filter((line) => line.includes('to 4'))
+    expect(toLearner(script.adopt([settled(1, 1), config(2, 2)], [4]))).toEqual([
+      'to 4: append t2 after=4/1 entries=[5/2] commit=5 last=5',
+    ])
+    expect(toLearner(script.receive(4, appendReject(2, 4)))).toEqual([])
+    expect(toLearner(script.receive(1, response(1)))).toEqual(['to 4: snapshotChunk t2 id=1.0 from=5/2 last=5'])
   })
 
   test('asks a replica for its promise before it sends entries there', () => {

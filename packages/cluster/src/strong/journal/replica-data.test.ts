@@ -92,6 +92,19 @@ describe('a checkpoint', () => {
     expect([...script.storage.stored()][0]!.state.applied).toEqual({ number: 0, term: 0 })
   })
 
+  test('trims nothing, and moves no entry, if corruption is found meanwhile, until the next one has finished', () => {
+    const script = scriptedFollower([1, 1], 1, { protocol: 8, keptBytes: 0 })
+    script.givenUp.add(1).add(3)
+    script.storage.syncsImmediately = false
+    script.node.distrustJournal()
+    script.turn()
+    script.node.distrustJournal()
+    const state = 'state t1 synced=1/1 commit=1 last=2'
+    expect(diskLines(script, ...script.completeSyncs())).toEqual([state, 'fsync'])
+    expect(diskLines(script, ...script.completeSyncs())).toEqual(['fsync store', state, 'log 2/1', 'fsync'])
+    expect([diskLines(script, ...script.completeSyncs()), script.node.damagedPartitions]).toEqual([['trim'], 0])
+  })
+
   test('trims a corrupt log entirely, however short it is', () => {
     const script = scriptedFollower([1, 1], 1, { protocol: 8 })
     expect([script.node.distrustJournal(), script.node.damagedPartitions]).toEqual([true, 1])

@@ -152,6 +152,14 @@ test('a resumed snapshot skips the received keys, and extends their range only w
   ])
 })
 
+test('a resumed snapshot skips the received keys also in a scan that reads them for another reader', () => {
+  const { passes, scan, drain } = setUp({ resume: resumePoint('', 'e', 2, '2/1') })
+  passes.join({ partition: 2, isReady: true, visit: () => {}, end: () => {} })
+  drain()
+  scan(8)
+  expect(drain()).toEqual(['1 resume=(,e,2,2/1) writes=[f=1 g=1]', '2 resume=(,g,2,2/1) end=2/1'])
+})
+
 test('a snapshot that joins a running scan has a range that wraps around', () => {
   const prepare = (_: Replica, passes: StorePasses): void => {
     passes.join({ partition: 2, isReady: true, visit: () => {}, end: () => {} })

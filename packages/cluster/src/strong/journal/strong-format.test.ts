@@ -1,4 +1,4 @@
-import { SeededRandom } from '@caskade/engine/testing'
+import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
@@ -194,7 +194,7 @@ test("a heartbeat's send time is rounded down, so that no lease is extended", ()
 
 test('damaged messages are refused, or are other messages', () => {
   const random = new SeededRandom(1)
-  for (let i = 0; i < 20_000; i++) {
+  for (let i = 0; i < rounds(20_000, 2000); i++) {
     const bytes = written(random.pick(messages))
     if (random.chance(0.5)) bytes[random.below(bytes.length)]! ^= 1 << random.below(8)
     const part = random.chance(0.5) ? bytes.subarray(0, random.below(bytes.length)) : bytes

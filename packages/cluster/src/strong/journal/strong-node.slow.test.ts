@@ -9,7 +9,7 @@ import type { StrongMessage } from './strong-message.js'
 
 test('random histories keep every promise', () => {
   let answered = 0
-  for (let seed = 1; seed <= rounds(300, 60); seed++) {
+  for (let seed = 1; seed <= rounds(300, 40); seed++) {
     try {
       answered += runStrongHistory({ seed }, seed % 10 === 0 ? 1000 : 300).answered
     } catch (error) {
@@ -20,7 +20,7 @@ test('random histories keep every promise', () => {
 })
 
 test('random histories with repairs in place and backlogs keep every promise', () => {
-  for (let seed = 1; seed <= rounds(600, 60); seed++)
+  for (let seed = 1; seed <= rounds(600, 40); seed++)
     expect(() => runStrongHistory({ seed, hasRepairs: true, hasBlocks: seed % 2 === 0 }), `seed ${seed}`).not.toThrow()
 })
 

@@ -380,6 +380,10 @@ test('an idle node renews its reservation of timestamps before half of it is use
   expect([script.run(4925), script.run(25)]).toEqual([[], ['25 fsync']])
 })
 
+test("a leader's view knows the partition of any key", () => {
+  expect(scriptedLeader().node.view.partitionOf(Uint8Array.of(0, 7, 97), 1, 3)).toBe(7)
+})
+
 test('a node ignores messages that claim to come from itself', () => {
   const script = scriptedLeader()
   expect([script.receive(1, prepare(2), append(2, '1/1'), heartbeat()), script.put('a')]).toEqual([[], true])
