@@ -169,6 +169,7 @@ describe('chooseCompaction around quarantined tables', () => {
       mergeOf([1, 2], 1, false, ''),
     ],
     ['takes level 0 if the runs are blocked', { ...level0(2), ...run(501), ...large() }, without(61), newRun(1, 2)],
+    ['still waits for the trigger of level 0', { ...level0(1), ...run(501), ...large() }, without(61), undefined],
     ['takes the runs if level 0 is blocked', { ...level0(3), ...run(750), ...large() }, without(3), intoLast(50, 61)],
     ['takes no runs within their share', { ...level0(2), ...run(500), ...large() }, without(2), moveOf([2], 1)],
     ['clears the level below the table', { ...all, ...small }, without(10), mergeOf([20, 30], 3)],
