@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { BitcaskOptions } from '../bitcask/bitcask-store.js'
 import type { Storage } from '../io/storage.js'
+import type { StoreRunners } from '../log/log-store.js'
 import { policyFor } from '../lsm/compaction/growth-policy.js'
 import type { LsmOptions } from '../lsm/lsm-store.js'
 import { reserveName } from '../manifest/file-names.js'
@@ -10,6 +11,7 @@ import type { Store, StoreEvent } from '../store.js'
 import { encryptedOn } from './encrypted-disk.js'
 import { FaultStorage } from './fault-storage.js'
 import { openInlineBitcask } from './inline-bitcask.js'
+import { InlineJobs } from './inline-jobs.js'
 import { openInline, storeDirectory } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'
@@ -320,8 +322,7 @@ describe.each(both)('%s', (_, open) => {
       const store = await open(sessions.disk, { isServer: true }, (run) => setImmediate(() => isAwaited && run()))
       isAwaited = false
       for (let i = 0; i < 100; i++) sessions.put(store, someKey(sessions))
-      const { runners } = store as unknown as { runners: Record<'compactor', { pump(): void }> }
-      runners.compactor.pump = () => {}
+      inlineRunnerOf(store, 'compactor').pump = () => {}
       isAwaited = true
       await store.close()
       expect(sessions.disk.list(storeDirectory).length).toBeLessThanOrEqual(21)
@@ -441,9 +442,8 @@ describe('lsm', () => {
         for (const i of [1, 5, 9]) sessions.put(store, keyOf(i), 100)
       })
     const store = await lsm(sessions.disk)
-    const { runners } = store as unknown as { runners: Record<'flusher' | 'compactor', { pump(): void }> }
-    const hold = (name: keyof typeof runners) => {
-      const runner = runners[name]
+    const hold = (name: 'flusher' | 'compactor') => {
+      const runner = inlineRunnerOf(store, name)
       const { pump } = runner
       runner.pump = () => {}
       return () => {
@@ -512,3 +512,12 @@ describe('lsm', () => {
     await expectMerged()
   })
 })
+
+/** Returns the runner underneath one of the store's guarded runners. No job runs while its `pump` is replaced. */
+function inlineRunnerOf(store: object, name: keyof StoreRunners): InlineJobs {
+  const wait = vi.spyOn(InlineJobs.prototype, 'wait').mockImplementation(() => {})
+  ;(store as { runners: StoreRunners }).runners[name].wait(0)
+  const [runner] = wait.mock.contexts
+  wait.mockRestore()
+  return runner as InlineJobs
+}
