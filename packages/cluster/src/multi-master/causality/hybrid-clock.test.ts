@@ -65,3 +65,20 @@ test('a write is stamped after the one it replaces even beyond the skew bound, w
   expect(clock).toMatchObject({ ms: 1000, logical: 2, refused: 3 })
   expect(after(1400, 0)).toEqual([1400, 1])
 })
+
+test('a clock is raised only forwards, and a stamp after a full logical part moves to the next millisecond', () => {
+  const clock = new HybridClock(0)
+  clock.observe(10, 3, 10)
+  const states = [9, 10, 11].map((ms) => clock.raise(ms) ?? `${clock.ms}.${clock.logical}`)
+  expect(states).toEqual(['10.3', '10.3', '11.0'])
+  const overwritten = [
+    [5, 0],
+    [11, 2],
+    [20, 0xfffe],
+    [20, 0xffff],
+  ]
+  const stamps = overwritten.map(
+    ([ms, logical]) => clock.tick(1, ms, logical) ?? `${clock.stampMs}.${clock.stampLogical}`,
+  )
+  expect(stamps).toEqual(['11.1', '11.3', '20.65535', '21.0'])
+})

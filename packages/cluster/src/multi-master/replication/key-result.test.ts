@@ -51,6 +51,7 @@ test.each<[StatusName, string, RegExp]>([
   ['tooManySiblings', 'TOO_MANY_SIBLINGS', /siblings.*nothing was written: read them/],
   ['diskFull', 'DISK_FULL', /partition 7 have no disk space; nothing was written: free/],
   ['readOnly', 'READ_ONLY', /partition 7 are read-only.*nothing was written: restart/],
+  ['exhausted', 'EXHAUSTED', /partition 7 are out of file descriptors.*nothing was written: retry later/],
   ['overloaded', 'OVERLOADED', /^too many requests.*nothing was written: retry/],
   ['unavailable', 'UNAVAILABLE', /partition 7 can be reached; nothing was written: retry/],
   ['damaged', 'UNAVAILABLE', /nothing was written/],
