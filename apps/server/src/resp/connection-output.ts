@@ -43,7 +43,7 @@ export class ConnectionOutput implements ReplySender {
     this.#session = session
     this.#node = session.node
     this.#socket = socket
-    this.#writer = new SocketWriter(socket)
+    this.#writer = new SocketWriter(socket, () => this.recountUnsent())
     this.#out = out
     this.#meter = meter
     this.#onUnblock = onUnblock

@@ -181,8 +181,6 @@ export class RespConnection implements SessionLink {
    */
   sweep(now: number): void {
     const { limits, counters } = this.#node
-    // Recount the unsent bytes, because the socket can empty a small write queue without emitting 'drain'.
-    this.#output.recountUnsent()
     this.#meter.shrink()
     if (this.session.authenticated) this.#authenticatedAt = now
     if (this.#waiting || this.#ended) return

@@ -9,10 +9,16 @@ import { joinedChunkBytes, pushChunk } from '@caskade/engine/internal'
 export class SocketWriter {
   readonly #socket: Writable
   readonly #held: Buffer[] = []
+  readonly #afterWrite: () => void
   #heldBytes = 0
 
-  constructor(socket: Writable) {
+  /** `onWritten` is called whenever the kernel has accepted a queued write. */
+  constructor(socket: Writable, onWritten?: () => void) {
     this.#socket = socket
+    this.#afterWrite = () => {
+      this.flush()
+      onWritten?.()
+    }
   }
 
   /** Whether the kernel has accepted all written bytes. */
@@ -24,7 +30,7 @@ export class SocketWriter {
   write(bytes: Buffer): void {
     if (bytes.length >= joinedChunkBytes || this.#socket.writableLength === 0) {
       this.flush()
-      this.#socket.write(bytes, this.flush)
+      this.#socket.write(bytes, this.#afterWrite)
       return
     }
     pushChunk(this.#held, bytes)
@@ -37,6 +43,6 @@ export class SocketWriter {
     if (this.#heldBytes === 0) return
     const bytes = Buffer.concat(this.#held.splice(0), this.#heldBytes)
     this.#heldBytes = 0
-    if (this.#socket.writable) this.#socket.write(bytes, this.flush)
+    if (this.#socket.writable) this.#socket.write(bytes, this.#afterWrite)
   }
 }

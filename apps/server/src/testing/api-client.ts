@@ -1,4 +1,4 @@
-import { connect } from 'node:net'
+import { RespClient } from '@caskade/loadgen/testing'
 import type { Node } from '../node.js'
 
 const json = { 'content-type': 'application/json' }
@@ -40,18 +40,8 @@ export function clientOf(node: Node) {
   return { node, url, ask, put, get, batch, write, transact }
 }
 
-/** Sends one Redis command on a new connection, and resolves to the first chunk of the raw reply, as latin1 text. */
-export function redis(port: number, ...args: (string | Buffer)[]): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(port, '127.0.0.1')
-    socket.on('error', reject)
-    socket.once('data', (chunk) => {
-      socket.destroy()
-      resolve(chunk.toString('latin1'))
-    })
-    const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`)]
-    for (const arg of args)
-      parts.push(Buffer.from(`$${Buffer.byteLength(arg)}\r\n`), Buffer.from(arg), Buffer.from('\r\n'))
-    socket.write(Buffer.concat(parts))
-  })
+/** Sends one Redis command on a new connection, and resolves to the raw reply, as latin1 text. */
+export async function redis(port: number, ...args: (string | Buffer)[]): Promise<string> {
+  const client = await RespClient.connect(port)
+  return client.call(...args).finally(() => client.close())
 }

@@ -54,6 +54,8 @@ export class RawHttpClient {
   async responses(count: number): Promise<number[]> {
     while (this.statuses.length < count && !this.socket.closed)
       await new Promise<void>((resolve) => (this.#onChange = resolve))
+    // After a short write, the node sends the rest of the response in the next event loop turn.
+    for (let turn = 0; turn < 3; turn++) await nextTurn()
     return this.statuses
   }
 
