@@ -22,7 +22,7 @@ export default defineConfig({
   plugins: [{ name: 'forks', configureVitest: ({ project }) => void Object.assign(project.config, { pool: 'forks' }) }],
   test: {
     ...test,
-    setupFiles: [...test.setupFiles, 'test/dist/mutation/skipped-bugs.js'],
+    setupFiles: [...test.setupFiles, 'test/dist/mutation/bug-skip.js'],
     sequence: { sequencer: NearestFirst },
     reporters: [
       {

@@ -23,7 +23,8 @@ function sampleChecker(): Checker {
   const rejected: CheckResult = { status: CheckStatus.CompileError, reason: 'not in the sample' }
   return {
     init: async () => {},
-    group: async (mutants) => [mutants.toSorted((a, b) => rankOf(a) - rankOf(b)).map(({ id }) => id)],
+    // Stryker orders the results of one group by id, so each mutant needs its own.
+    group: async (mutants) => mutants.toSorted((a, b) => rankOf(a) - rankOf(b)).map(({ id }) => [id]),
     check: async (mutants) =>
       Object.fromEntries(
         mutants.map((each) => [each.id, ranks.has(idOf(each)) ? { status: CheckStatus.Passed } : rejected]),
