@@ -24,6 +24,7 @@ It works on a copy of the checkout. The mutants run in random order, so those th
   --sample N       tries at most this many mutants
   --seed N         repeats the order of an earlier run of the same source
   --tests WORDS    in place of the nearest tests, runs the quick and slow test files with WORDS in their paths; repeatable
+  --test-seconds N of the tests that reach a mutant, runs the quickest that together take this long; default 20
   --concurrency N  test processes, at least 2; default 2
   --json           prints only one JSON object, with each mutant's result
 
@@ -42,7 +43,16 @@ function parse() {
   const text = { type: 'string' } as const
   const flag = { type: 'boolean', default: false } as const
   const tests = { type: 'string', multiple: true } as const
-  const options = { minutes: text, sample: text, seed: text, concurrency: text, tests, json: flag, help: flag }
+  const options = {
+    minutes: text,
+    sample: text,
+    seed: text,
+    concurrency: text,
+    'test-seconds': text,
+    tests,
+    json: flag,
+    help: flag,
+  }
   try {
     return parseArgs({ options, allowPositionals: true })
   } catch (error) {
@@ -56,7 +66,7 @@ if (values.help) {
   process.exit(0)
 }
 
-function integer(name: 'sample' | 'seed' | 'concurrency', min: number): number | undefined {
+function integer(name: 'sample' | 'seed' | 'concurrency' | 'test-seconds', min: number): number | undefined {
   const given = values[name]
   if (given === undefined) return undefined
   if (!/^\d+$/.test(given) || Number(given) < min)
@@ -70,6 +80,7 @@ if (!(minutes > 0 && minutes <= 10_000))
 const seed = integer('seed', 0) ?? randomInt(2 ** 30)
 const sampleSize = integer('sample', 1) ?? Math.ceil(minutes * mutantsPerMinute)
 const concurrency = integer('concurrency', 2) ?? 2
+const testMsMax = 1000 * (integer('test-seconds', 1) ?? 20)
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
 function targetsOrExit(): Targets {
@@ -101,7 +112,7 @@ if (sample.length > 0) {
   try {
     copyCheckout(root, join(directory, 'checkout'))
     const signal = AbortSignal.any([timeout, interrupt.signal])
-    failure = await runStryker({ directory, sample, tests, concurrency, signal }, (id, outcome) => {
+    failure = await runStryker({ directory, sample, tests, testMsMax, concurrency, signal }, (id, outcome) => {
       outcomes.set(id, outcome)
       if (outcome !== 'uncovered' && outcomes.size % 10 === 0) progress(`${outcomes.size} of ${sample.length} done`)
     })

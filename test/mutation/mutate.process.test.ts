@@ -26,7 +26,9 @@ test('npm run mutate lists a survivor by its source line, and leaves nothing beh
       .split('\n')
       .findIndex((each) => each.includes('moves in ')) + 1
   expect(complete.output).toContain(`${source}:${line}: survived\n  - \`\${count} moves in`)
-  expect(complete.output).toMatch(/sample of 2 of \d+ mutants \(--seed 28\): 1 killed .*, 1 survived, 0 not covered\.\n$/)
+  expect(complete.output).toMatch(
+    /sample of 2 of \d+ mutants \(--seed 28\): 1 killed .*, 1 survived, 0 not covered\.\n$/,
+  )
   expect([complete.child.exitCode, readdirSync(temporary.path)]).toEqual([0, []])
 
   await using interrupted = mutate(temporary.path)

@@ -6,6 +6,7 @@ import { TemporaryDirectory } from '../temporary-directory.js'
 import { type Outcome, reportText, summarize } from './mutation-report.js'
 import { targetsOf } from './mutation-targets.js'
 import { testsFor } from './nearest-tests.js'
+import { quickestCoverage } from './quickest-tests.js'
 
 test('a commit selects its changed and new source lines, and a path its source files', () => {
   using directory = new TemporaryDirectory()
@@ -54,6 +55,15 @@ test('the tests of a file are ordered by speed and distance, and need no other p
   ])
   const server = ['http/a', 'resp/a', 'a'].map((name) => `apps/server/dist/${name}.test.js`)
   expect(testsFor('apps/server/dist/http/socket/x.js', server)).toEqual([server[0]])
+})
+
+test('a mutant keeps its quickest tests, and at least one', () => {
+  const tests = Object.entries({ slow: 50, b: 6, a: 4, idle: 0 }).map(([id, timeSpentMs]) => ({ id, timeSpentMs }))
+  const perTest = { slow: { hot: 1, rare: 2 }, a: { hot: 3 }, b: { hot: 4 } }
+  expect(quickestCoverage({ static: { hot: 10, constant: 1 }, perTest }, tests, 10)).toEqual({
+    static: { constant: 1 },
+    perTest: { a: { hot: 13 }, b: { hot: 14 }, slow: { rare: 2 } },
+  })
 })
 
 test('a run that ends early counts uncovered mutants only as far as it has come', () => {

@@ -7,6 +7,8 @@ export interface StrykerJob {
   readonly order: readonly string[]
   /** The compiled test files for each mutated file, nearest first. */
   readonly tests: Readonly<Record<string, readonly string[]>>
+  /** The time that the tests of one mutant may take together, in milliseconds. */
+  readonly testMsMax: number
 }
 
 export const jobFile = 'stryker-job.json'

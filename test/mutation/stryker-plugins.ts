@@ -4,9 +4,10 @@ import { type Checker, type CheckResult, CheckStatus } from '@stryker-mutator/ap
 import type { Mutant, MutantResult, MutantStatus } from '@stryker-mutator/api/core'
 import { declareFactoryPlugin, type Injector, type PluginContext, PluginKind } from '@stryker-mutator/api/plugin'
 import type { Reporter } from '@stryker-mutator/api/report'
-import { MutantRunStatus, type TestRunner } from '@stryker-mutator/api/test-runner'
+import { DryRunStatus, MutantRunStatus, type TestRunner } from '@stryker-mutator/api/test-runner'
 import { strykerPlugins as vitestPlugins } from '@stryker-mutator/vitest-runner'
 import type { Outcome } from './mutation-report.js'
+import { quickestCoverage } from './quickest-tests.js'
 import { mutantId, readJob } from './stryker-job.js'
 
 const job = readJob()
@@ -39,10 +40,15 @@ function nearestTestsRunner(injector: Injector<PluginContext>): TestRunner {
     capabilities: () => runner.capabilities(),
     init: async () => runner.init?.(),
     dispose: async () => runner.dispose?.(),
-    dryRun: (options) => runner.dryRun(options),
+    async dryRun(options) {
+      const result = await runner.dryRun(options)
+      if (result.status !== DryRunStatus.Complete || result.mutantCoverage === undefined) return result
+      return { ...result, mutantCoverage: quickestCoverage(result.mutantCoverage, result.tests, job.testMsMax) }
+    },
     async mutantRun(options) {
       Object.assign(process.env, { CASKADE_MUTATED_FILE: pathOf(options.sandboxFileName), CASKADE_FAILED_FILE: '' })
-      const result = await runner.mutantRun(options)
+      // Each run has a new process, so the mutant can be active from its start.
+      const result = await runner.mutantRun({ ...options, mutantActivation: 'static' })
       // Stryker's runner overlooks a test file that fails outside of its tests, such as while it is imported.
       const failed = process.env.CASKADE_FAILED_FILE!
       if (result.status !== MutantRunStatus.Survived || failed === '') return result

@@ -7,11 +7,10 @@ import type { Mutant } from './mutant-list.js'
 import type { Outcome } from './mutation-report.js'
 import { jobFile, type StrykerJob } from './stryker-job.js'
 
-export interface StrykerRun {
+export interface StrykerRun extends Omit<StrykerJob, 'order'> {
   /** A temporary directory. Its folder `checkout` is the copy to mutate. */
   readonly directory: string
   readonly sample: readonly Mutant[]
-  readonly tests: StrykerJob['tests']
   readonly concurrency: number
   /** Ends the run at once. */
   readonly signal: AbortSignal
@@ -19,13 +18,13 @@ export interface StrykerRun {
 
 /** Runs Stryker on the sample, and reports each outcome as it arrives. Resolves to Stryker's output if it has failed. */
 export async function runStryker(
-  { directory, sample, tests, concurrency, signal }: StrykerRun,
+  { directory, sample, tests, testMsMax, concurrency, signal }: StrykerRun,
   onOutcome: (id: string, outcome: Outcome) => void,
 ): Promise<string | undefined> {
   if (signal.aborted) return undefined
   const [cwd, temporary] = [join(directory, 'checkout'), join(directory, 'tmp')]
   const programs = join(cwd, 'test/dist/mutation')
-  const job: StrykerJob = { order: sample.map(({ id }) => id), tests }
+  const job: StrykerJob = { order: sample.map(({ id }) => id), tests, testMsMax }
   const options: PartialStrykerOptions = {
     plugins: [join(programs, 'stryker-plugins.js')],
     testRunner: 'nearest',
