@@ -40,12 +40,14 @@ export async function builtRelease(release: Release): Promise<string> {
     rmSync(directory, { recursive: true, force: true })
     mkdirSync(directory, { recursive: true })
     await run('git', ['archive', '--output', join(directory, 'source.tar'), release], { cwd: root })
-    await run('tar', ['-xf', 'source.tar'], { cwd: directory })
+    // The release's tests would be half of the compiler's work.
+    await run('tar', ['-xf', 'source.tar', '--exclude=*.test.ts', '--exclude=*.bench.ts'], { cwd: directory })
     // Saves fetching pnpm again, if the release wants the same version.
     const tools = '.tools/node_modules'
     cpSync(join(root, tools), join(directory, tools), { recursive: true, verbatimSymlinks: true })
-    // Installs and compiles what the server needs.
-    await run(process.execPath, ['scripts/run.mjs', 'caskade', '--version'], { cwd: directory, maxBuffer: 1 << 26 })
+    // Installs and compiles what the server needs, with the compiler's settings of scripts/build.mjs.
+    const options = { cwd: directory, maxBuffer: 1 << 26, env: { ...process.env, GOGC: '800', GOMEMLIMIT: '1GiB' } }
+    await run(process.execPath, ['scripts/run.mjs', 'caskade', '--version'], options)
     writeFileSync(mark, '')
   }
   return join(directory, 'apps/server')

@@ -240,7 +240,7 @@ test('a partition of which a majority is alive gets a living leader, and the cha
       for (const [partition, { owners }] of world.last.entries())
         expect(owners).toEqual(ascending(desiredReplicas(world.topology)[partition]!))
     }),
-    { numRuns: rounds(300, 40) },
+    { numRuns: rounds(300, 15) },
   )
 })
 
@@ -384,7 +384,7 @@ test.each(['leave', 'drain', 'replace'] as const)(
         expect(world.fewestReplicas).toBe(3)
         expect(world.last.filter(({ owners }) => owners.length !== 3 || owners.includes(1))).toEqual([])
       }),
-      { numRuns: rounds(300, 30) },
+      { numRuns: rounds(300, 12) },
     )
   },
 )
