@@ -67,5 +67,5 @@ test('check() combines the findings of all checkers', () => {
   expect(check(new HistoryBuilder('siblings').put('a').get(['a']).finally(['a']).history()).violations).toEqual([])
   const { violations, counts } = check(new HistoryBuilder('siblings').put('a').get([]).finally([]).history())
   expect(violations.map(({ checker }) => checker).sort()).toEqual(['lost-writes', 'stale-reads'])
-  expect(counts).toEqual({ lwwDiscarded: 0, topologyChanges: 0 })
+  expect(counts).toEqual({ lwwDiscarded: 0, listings: 0, topologyChanges: 0 })
 })
