@@ -1,3 +1,4 @@
+import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, onTestFinished, test } from 'vitest'
 import type { DeliberateBug } from './testing/bug-hooks.js'
 import { startCaskade, startServer } from './testing/caskade-process.js'
@@ -28,6 +29,7 @@ test('caskade server exits at a broken invariant that a catch block hides, and l
   expect(code).toBe(1)
   expect(err).toMatch(/"level":"fatal".*"event":"invariant-broken"/)
   expect(err).toContain('\ncaskade: broken invariant: the URL must not be /api/v1/kv/broken. This is a bug in Caskade')
+  expect(takeBrokenInvariants()).toMatchObject([{ rule: 'the URL must not be /api/v1/kv/broken' }])
   const restarted = await startServer(directory)
   expect((await restarted.caskade('get', 'before')).out).toContain('kept')
   expect((await restarted.caskade('get', 'broken')).code).toBe(1)

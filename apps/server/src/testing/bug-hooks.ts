@@ -4,6 +4,9 @@ import type { InitializeHook, LoadHook, ResolveHook } from 'node:module'
 /** A patch that replaces `text` with `instead`, in the module whose path ends with `file`. */
 export type DeliberateBug = readonly [file: string, text: string, instead: string]
 
+/** A patch for tests of checkers, which must get to see a bug that an invariant would stop. */
+export const withoutInvariants: DeliberateBug = ['dist/invariant.js', 'if (!holds)', 'if (false)']
+
 let bug: DeliberateBug
 
 export const initialize: InitializeHook<DeliberateBug> = (data) => {

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
+import { brokenInvariant } from '@caskade/engine/internal'
 
 /** A process's exit code, or the signal that killed it. */
 export type Exit = number | NodeJS.Signals
@@ -46,6 +47,11 @@ export class Program implements AsyncDisposable {
         this.output += chunk
         if (this.output.length > outputCharsMax) this.output = this.output.slice(-outputCharsMax / 2)
       })
+    // A test must fail at a child's broken invariant, even if it has expected the child to end.
+    this.child.once('close', () => {
+      const rule = /^caskade: broken invariant: (.*)\. This is a bug/m.exec(this.output)?.[1]
+      if (rule !== undefined) brokenInvariant(rule)
+    })
     this.ended = once(this.child, 'close').then(([code, signal]) => (this.exit = code ?? signal))
     void this.ended.catch(() => {}).then(() => running.delete(this.child))
   }

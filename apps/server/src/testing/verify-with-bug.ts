@@ -2,7 +2,7 @@
 // rounds, and prints each round's result.
 import { register } from 'node:module'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { DeliberateBug } from './bug-hooks.js'
+import { type DeliberateBug, withoutInvariants } from './bug-hooks.js'
 
 export interface BugRun {
   readonly bug?: DeliberateBug
@@ -19,7 +19,9 @@ export interface BugRun {
 }
 
 const { bug, cuts, multiMaster, history, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
-if (bug !== undefined) register('./bug-hooks.js', import.meta.url, { data: bug })
+// Each patch needs its own instance of the hooks.
+for (const [i, data] of (bug === undefined ? [] : [bug, withoutInvariants]).entries())
+  register(`./bug-hooks.js?${i}`, import.meta.url, { data })
 const { createTestCluster } = await import('../test-cluster/index.js')
 const { Verification } = await import('../cli/verify/verification.js')
 const { verdictText } = await import('../cli/verify/verdict-text.js')
