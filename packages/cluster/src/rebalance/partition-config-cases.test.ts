@@ -128,6 +128,7 @@ describe('failover', () => {
 
 describe('an unfit leader', () => {
   const unfit = { unfit: '1', yields: true } as const
+  const departing = { yields: true, rows: ['1:12'], target: ['1'] } as const
   const stalled = { stalled: '1', yields: true, rows: ['1:12345?'], behind: '2345', voters: '345' } as const
   test.each<Case>([
     ['stays until it is sure', { unfit: '1' }, []],
@@ -140,6 +141,8 @@ describe('an unfit leader', () => {
     ['or if the replicas cannot agree', { ...unfit, voters: '345', stalled: '1', refusing: '2' }, []],
     ['or the voters', { ...unfit, voters: '145', dead: '4', refusing: '5' }, []],
     ['which etcd replaces', { ...unfit, voters: '145', dead: '45', etcd: 'e' }, ['0: 2']],
+    ['stays if only a departing replica could take over', { ...departing, unfit: '1' }, ['0: 1:1']],
+    ['unless its disk has stalled', { ...departing, rows: ['1:123'], stalled: '1' }, ['0: 2']],
     ['proposes one step for a partition', { ...unfit, better: 3 }, ['0: 3:123']],
     ['with a stalled disk in recovery takes any replica that writes', { ...stalled, refusing: '2' }, ['0: 3']],
     ['but not after recovery', { ...stalled, rows: ['1:12345'] }, []],

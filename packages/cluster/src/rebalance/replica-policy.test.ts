@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Topology } from '../port/topology.js'
-import { awaitedReplicas } from './replica-policy.js'
+import { awaitedReplicas, isGivenUp } from './replica-policy.js'
 
 test.each([
   ['alive', undefined, {}, true],
@@ -21,4 +21,16 @@ test.each([
     const alive = { deadForMs: (number: number) => (number === 2 ? deadMs : undefined) }
     expect(awaitedReplicas(topology, alive, 0, 600, 10_000)).toEqual(isKept ? [1, 2] : [1])
   }
+})
+
+test.each([
+  ['removed', undefined, true],
+  ['unlisted', undefined, true],
+  ['leaving', undefined, false],
+  ['leaving', 119_999, false],
+  ['leaving', 120_000, true],
+  ['up', 120_000, false],
+])('a member that is %s and dead for %s ms is given up: %s', (state, deadMs, expected) => {
+  const topology = { members: state === 'unlisted' ? [] : [{ number: 2, state }] } as unknown as Topology
+  expect(isGivenUp(topology, { deadForMs: () => deadMs }, 2)).toBe(expected)
 })
