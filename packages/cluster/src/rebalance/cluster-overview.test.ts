@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import type { Topology } from '../port/topology.js'
 import type { Fitness } from '../port/fitness.js'
+import type { Topology } from '../port/topology.js'
 import { bucketOf, moveOf, type Sketch, sketch } from '../testing/topology-sketch.js'
 import { clusterOverview, withRecopy } from './cluster-overview.js'
 

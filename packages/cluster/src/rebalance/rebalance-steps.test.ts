@@ -10,7 +10,11 @@ import { type Propose, Rebalance } from './rebalance.js'
 type Situation = Sketch & { self?: number; dead?: string; config?: object }
 
 function rigOf({ self = 4, dead = '', config, ...topology }: Situation) {
-  const rig = new ReplicaRig({ ...sketch({ rows: [], claim: ['123'], buckets: [bucketOf(3, 2, 2)], ...topology }), self, config })
+  const rig = new ReplicaRig({
+    ...sketch({ rows: [], claim: ['123'], buckets: [bucketOf(3, 2, 2)], ...topology }),
+    self,
+    config,
+  })
   for (const member of digits(dead)) rig.verdicts.set(member, 'dead')
   const effects: string[] = []
   const proposals: Parameters<Propose>[2][] = []
@@ -23,7 +27,11 @@ function rigOf({ self = 4, dead = '', config, ...topology }: Situation) {
 
 /** A node during the move of partition 0 from 123 to 124. `at` runs its timer, and returns the effects. */
 function mover(situation: Situation = {}) {
-  const { rig, effects, proposals, propose } = rigOf({ target: ['124'], moves: [moveOf('124', 'readOld')], ...situation })
+  const { rig, effects, proposals, propose } = rigOf({
+    target: ['124'],
+    moves: [moveOf('124', 'readOld')],
+    ...situation,
+  })
   const pulls: ((isComplete: boolean) => void)[] = []
   const pull: PullScheduler['pull'] = (partition, from, purpose, done) => {
     effects.push(`${purpose} ${partition} from ${from.map(({ member, n }) => `${member}/${n}`).join(' ')}`)
@@ -32,7 +40,9 @@ function mover(situation: Situation = {}) {
   const rebalance = new Rebalance(rig.deps, { pull } as PullScheduler, (id, type, body) => {
     const { from, to, moves } = decodeReady(body)
     expect([type, from, id]).toEqual([moveType.ready, rig.deps.self, hexId(to)])
-    return effects.push(`ready ${moves.map(({ partition, replicaEpoch }) => `${partition}@${replicaEpoch}`)} >${to}`) > 0
+    return (
+      effects.push(`ready ${moves.map(({ partition, replicaEpoch }) => `${partition}@${replicaEpoch}`)} >${to}`) > 0
+    )
   })
   rebalance.propose = propose
   return {
@@ -42,7 +52,12 @@ function mover(situation: Situation = {}) {
       return effects.splice(0)
     },
     hear(from: number, replicaEpoch = 1, { to = 1, sender = 0, type = moveType.ready as number } = {}) {
-      rebalance.receive(hexId(sender || from), type, encodeReady({ from, to, moves: [{ partition: 0, replicaEpoch }] }), rig.now)
+      rebalance.receive(
+        hexId(sender || from),
+        type,
+        encodeReady({ from, to, moves: [{ partition: 0, replicaEpoch }] }),
+        rig.now,
+      )
     },
     adopt(fields: Parameters<ReplicaRig['adopt']>[0]) {
       rig.adopt(fields)
@@ -59,7 +74,8 @@ function mover(situation: Situation = {}) {
 }
 
 const fill = 'fill 0 from 1/3 2/3 3/3'
-const leaving = (...numbers: number[]) => Object.fromEntries(numbers.map((each) => [each, { state: 'leaving' as const }]))
+const leaving = (...numbers: number[]) =>
+  Object.fromEntries(numbers.map((each) => [each, { state: 'leaving' as const }]))
 const changing = (copiesMin: number) => [bucketOf(3, 3, 3, { change: { n: 3, r: 2, w: 2, ownersMin: 3, copiesMin } })]
 
 describe('a replica', () => {
@@ -67,17 +83,33 @@ describe('a replica', () => {
     ['fetches from all old replicas', {}, [fill]],
     ['except itself', { self: 2 }, ['fill 0 from 1/3 3/3']],
     ['unless it is not a new one', { self: 3 }, []],
-    ['once for each n in which it takes part', { self: 2, buckets: [1, 2, 3, 3].map((n, i) => bucketOf(n, n, 1, { name: `b${i}`, number: i + 1 })) }, ['fill 0 from 1/2 1/3 3/3']],
+    [
+      'once for each n in which it takes part',
+      { self: 2, buckets: [1, 2, 3, 3].map((n, i) => bucketOf(n, n, 1, { name: `b${i}`, number: i + 1 })) },
+      ['fill 0 from 1/2 1/3 3/3'],
+    ],
     ['waits for a dead one', { dead: '3' }, []],
     ['but not if that is leaving', { dead: '3', members: leaving(3) }, ['fill 0 from 1/3 2/3']],
     ['unless two such are a write quorum', { dead: '23', members: leaving(2, 3) }, []],
     ['or were one before a change', { dead: '23', members: leaving(2, 3), buckets: changing(2) }, []],
     ['with w = 3 they are none', { dead: '23', members: leaving(2, 3), buckets: changing(3) }, ['fill 0 from 1/3']],
-    ['with w = 1 one source is enough', { dead: '23', members: leaving(2, 3), buckets: [bucketOf(3, 3, 1)] }, ['fill 0 from 1/3']],
+    [
+      'with w = 1 one source is enough',
+      { dead: '23', members: leaving(2, 3), buckets: [bucketOf(3, 3, 1)] },
+      ['fill 0 from 1/3'],
+    ],
     ['but not none', { dead: '123', members: leaving(1, 2, 3), buckets: [bucketOf(3, 3, 1)] }, []],
-    ['except in a deleted bucket', { dead: '123', members: leaving(1, 2, 3), buckets: [bucketOf(3, 3, 1, { name: '7' })] }, ['fill 0 from ']],
+    [
+      'except in a deleted bucket',
+      { dead: '123', members: leaving(1, 2, 3), buckets: [bucketOf(3, 3, 1, { name: '7' })] },
+      ['fill 0 from '],
+    ],
     ['which is still fetched if it can be', { buckets: [bucketOf(3, 2, 2, { name: '7' })] }, [fill]],
-    ['waits for a member that is out and a quorum', { dead: '3', members: { 3: { state: 'out' } }, buckets: [bucketOf(3, 3, 1)] }, []],
+    [
+      'waits for a member that is out and a quorum',
+      { dead: '3', members: { 3: { state: 'out' } }, buckets: [bucketOf(3, 3, 1)] },
+      [],
+    ],
   ])('%s', (_, situation, expected) => {
     expect(mover(situation).at(0)).toEqual(expected)
   })
@@ -162,7 +194,12 @@ describe('the driver', () => {
 describe('an absent member', () => {
   /** Runs the monitor of member 1 each second up to `untilMs`. Members are removed after 5 s. */
   function monitored(situation: Situation = {}) {
-    const { rig, effects, proposals, propose } = rigOf({ self: 1, dead: '3', config: { awayMaxMs: 5000 }, ...situation })
+    const { rig, effects, proposals, propose } = rigOf({
+      self: 1,
+      dead: '3',
+      config: { awayMaxMs: 5000 },
+      ...situation,
+    })
     const monitor = new AbsenceMonitor(rig.deps)
     const run = (fromMs: number, untilMs: number) => {
       for (let ms = fromMs; ms <= untilMs; ms += 500) monitor.onTimer({ monotonicMs: ms, wallMs: ms }, propose)
@@ -191,7 +228,9 @@ describe('an absent member', () => {
     ['not while it is leaving', { members: leaving(3) }, undefined],
     ['not with the only copy', { claim: ['3'], buckets: [bucketOf(1, 1, 1)] }, undefined],
   ])('is removed %s', (_, situation, atMs) => {
-    const proposed = monitored(situation).run(1000, 20_000).filter((each) => each.startsWith('remove'))
+    const proposed = monitored(situation)
+      .run(1000, 20_000)
+      .filter((each) => each.startsWith('remove'))
     expect(proposed).toEqual(atMs ? [`remove 3 until ${atMs + 5000}`] : [])
   })
 
