@@ -382,6 +382,7 @@ describe('members', () => {
     ['taking back a member that is drained', state('drained'), { type: 'takeBack', members: [4] }, 'unchanged'],
     ['the same address', {}, readdress(''), 'unchanged'],
     ['the longest address', {}, readdress('a'.repeat(255)), membersWith({ address: 'a'.repeat(255) })],
+    ['the same client addresses', { members: { 4: { clientAddresses: ports } } }, readdress('', ports), 'unchanged'],
     ['client addresses', {}, readdress('', ports), membersWith({ clientAddresses: ports })],
     [
       'they stay if none are given',

@@ -219,6 +219,14 @@ describe('an absent member', () => {
     expect([run(11_000, 11_000), monitor.sinceMs.size]).toEqual([['away-too-long 3'], 0])
   })
 
+  test('of two, the one that returns is no longer timed', () => {
+    const { rig, monitor, run } = monitored({ dead: '34' })
+    run(1000, 1000)
+    rig.verdicts.delete(3)
+    run(2000, 2000)
+    expect([...monitor.sinceMs]).toEqual([[4, 1000]])
+  })
+
   const outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUntilMs: 3000 }
   test.each<[string, Situation, number | undefined]>([
     ['after its maintenance', { members: { 3: { outages } } }, 8000],

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
 import type { MemberNumber } from '../../port/identity.js'
 import { RepairHistory } from '../../testing/repair-bugs.js'
+import { modelReplica } from '../../testing/model-replica.js'
 import { StrongHistory } from '../../testing/strong-history.js'
+import { LastCopySaver } from './last-copy-saver.js'
 
 const hasKey = (history: StrongHistory, member: MemberNumber, key: string): boolean =>
   key in history.member(member).store.contents(1)
@@ -114,4 +116,18 @@ test('a learner saves a write that its leader has lost in a power cut, before it
   store.keepFailure = undefined
   history.work(500, [1, 2])
   expect([checkpointsWith(history, 2, 'last'), hasKey(history, 2, 'last')]).toEqual([[true], false])
+})
+
+test('a checkpoint covers each complete replica that no earlier one has saved', () => {
+  const [unsaved, partial, saved] = [1, 2, 3].map(() => modelReplica([1, 1], 2))
+  partial!.partial = true
+  const earlier = { commit: 2, progress: { isDurable: true } }
+  saved!.checkpoint = earlier
+  const restored: unknown[] = []
+  const store = { keep: (_: number, done: (result: object) => void) => done({ directory: 'lost' }) }
+  const deps = { store, sink: {}, now: { monotonicMs: 0, wallMs: 0 }, config: { chunkRetryMs: 1 } }
+  const data = { restoreEntries: (replica: unknown) => restored.push(replica) }
+  const saver = new LastCopySaver(deps as never, data as never, () => [unsaved!, partial!, saved!])
+  expect([saver.save(unsaved!), saver.isSaved(partial!), saved!.checkpoint === earlier]).toEqual([true, false, true])
+  expect(restored.map((each) => each === unsaved)).toEqual([true])
 })
