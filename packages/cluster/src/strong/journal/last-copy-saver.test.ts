@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { MemberNumber } from '../../port/identity.js'
-import { RepairHistory } from '../../testing/repair-bugs.js'
 import { modelReplica } from '../../testing/model-replica.js'
+import { RepairHistory } from '../../testing/repair-bugs.js'
 import { StrongHistory } from '../../testing/strong-history.js'
 import { LastCopySaver } from './last-copy-saver.js'
 
