@@ -262,6 +262,8 @@ export class PendingCommands {
     try {
       this.#strong.end(replySlot, pending.deadlineMs)
     } catch (error) {
+      // A new slot must exist in `#commands` before it is free, or `held` would be negative.
+      this.#commands[replySlot] = undefined
       this.#freeReplySlots.push(replySlot)
       return refusalOf(error)
     }

@@ -1,3 +1,4 @@
+import { CaskadeError } from '@caskade/engine'
 import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, test, vi } from 'vitest'
 import { expectNothingHeld } from '../../testing/held-check.js'
@@ -48,7 +49,7 @@ function setUp() {
       { asker, place: 0, keys, hasOtherKeys: true, command: noBytes, writes: true, deadlineMs: 200 },
       now,
     )
-  return { router, transactions, now, submit, transact }
+  return { node, router, transactions, now, submit, transact }
 }
 
 function expectBroken(action: () => void, rule: string): void {
@@ -76,6 +77,18 @@ test('a router counts its running, blocked, forwarded and queued commands, until
   router.answered(0, 'ok')
   router.tick({ ...now, monotonicMs: 200 })
   expect(sumHeld([router.held])).toEqual({})
+})
+
+test('a command that the journal refuses holds no reply slot', () => {
+  const { node, router, submit } = setUp()
+  vi.spyOn(node, 'end').mockImplementationOnce(() => {
+    node.abort()
+    throw new CaskadeError('CASKADE_DISK_FULL', 'no space')
+  })
+  submit(1, 2)
+  expect(sumHeld([router.held])).toEqual({})
+  submit(1, 2)
+  expect(router.held.replySlots).toBe(1)
 })
 
 test('a coordinator counts a transaction and its step, until it is answered', () => {
