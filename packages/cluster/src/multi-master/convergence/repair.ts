@@ -1,6 +1,7 @@
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
 import type { HintStore } from '../replication/hint-store.js'
 import type { Messenger } from '../replication/messenger.js'
@@ -38,6 +39,7 @@ export class Repair implements ColdReceiver {
   readonly pulls: PullScheduler
   readonly collection: TombstoneCollection
   readonly poll: ReplicaPoll
+  readonly #hints: HintStore
   readonly #hidden: HiddenValues
   readonly #scrubs = new Map<string, ReplicaScrub>()
   readonly #refetch: Refetch
@@ -52,6 +54,7 @@ export class Repair implements ColdReceiver {
     const { watermarks } = deps.local
     this.#deps = deps
     this.#send = send
+    this.#hints = hints
     this.trees = new PartitionTrees(deps.store, deps.routes, deps.config.pageRecordsMax)
     const random = deps.random()
     this.poll = new ReplicaPoll(deps, messenger, random)
@@ -129,6 +132,8 @@ export class Repair implements ColdReceiver {
   refetchAll(): void {
     this.#refetch.onLostWrites()
     this.#drop.checkAll()
+    // A hint that is counted but lost would block the collection of its partition's tombstones.
+    storeErrorOf(() => this.#hints.recount())
   }
 
   /** Starts the scrub with this id unless it exists, and returns its progress. See `ReplicaScrub`. */

@@ -23,26 +23,39 @@ export interface Hint {
  * removes them.
  *
  * There is one hint per target and key, into which later records are merged. The total size never grows beyond
- * `hintBytesMax`. A scan at startup rebuilds the counts.
+ * `hintBytesMax`.
  */
 export class HintStore {
   /** Total size of the stored hints in bytes, counting both their storage keys (`Hint.name`) and their records. */
   bytes = 0
   /** Number of stored hints for each destination member. */
-  readonly targets = new Map<MemberNumber, number>()
+  targets = new Map<MemberNumber, number>()
   /** Number of hints by partition. */
-  readonly partitions = new Map<number, number>()
+  partitions = new Map<number, number>()
   readonly #deps: MultiMasterDeps
 
   constructor(deps: MultiMasterDeps) {
     this.#deps = deps
-    const pageSize = Math.min(pageSizeMax, deps.config.pageRecordsMax)
+    this.recount()
+  }
+
+  /**
+   * Rebuilds the counts from the stored hints. Call it after the store has lost writes, which may have added or removed
+   * hints. After an error, the counts are unchanged.
+   *
+   * @throws the store's errors
+   */
+  recount(): void {
+    const { store, config } = this.#deps
+    const pageSize = Math.min(pageSizeMax, config.pageRecordsMax)
+    const counts: HintCounts = { bytes: 0, targets: new Map(), partitions: new Map() }
     let page: Hint[] = []
     do {
-      page = deps.store.scanMeta(prefix, page.at(-1)?.name, pageSize).map(hintOf)
+      page = store.scanMeta(prefix, page.at(-1)?.name, pageSize).map(hintOf)
       for (const { target, partition, name, record } of page)
-        this.#count(target, partition, name.length + record.length, 1)
+        count(counts, target, partition, name.length + record.length, 1)
     } while (page.length === pageSize)
+    Object.assign(this, counts)
   }
 
   /**
@@ -68,7 +81,7 @@ export class HintStore {
       const added = merged.length + (before === undefined ? name.length : -before.length)
       if (this.bytes + added > config.hintBytesMax) return replyStatus.overloaded
       store.putMeta(name, merged)
-      this.#count(target, partition, added, before === undefined ? 1 : 0)
+      count(this, target, partition, added, before === undefined ? 1 : 0)
       return replyStatus.ok
     } catch (error) {
       return statusOf(error)
@@ -93,14 +106,16 @@ export class HintStore {
     const stored = this.#deps.store.getMeta(name)
     if (stored === undefined || !sameBytes(stored, record)) return
     this.#deps.store.removeMeta(name)
-    this.#count(target, partition, -name.length - stored.length, -1)
+    count(this, target, partition, -name.length - stored.length, -1)
   }
+}
 
-  #count(target: MemberNumber, partition: number, bytes: number, hints: number): void {
-    this.bytes += bytes
-    addCount(this.targets, target, hints)
-    addCount(this.partitions, partition, hints)
-  }
+type HintCounts = Pick<HintStore, 'bytes' | 'targets' | 'partitions'>
+
+function count(counts: HintCounts, target: MemberNumber, partition: number, bytes: number, hints: number): void {
+  counts.bytes += bytes
+  addCount(counts.targets, target, hints)
+  addCount(counts.partitions, partition, hints)
 }
 
 function addCount(counts: Map<number, number>, id: number, delta: number): void {

@@ -54,6 +54,23 @@ test('hints survive a restart, and a hint is sent again if its acknowledgement i
   expect(cluster.nodes[1]!.hints.bytes).toBe(0)
 })
 
+test('hints that a damaged log has lost no longer count, and one that it has brought back is delivered', () => {
+  const cluster = away()
+  const [store, { hints, repair }] = [cluster.stores[1]!, cluster.nodes[1]!]
+  const stored = store.scanMeta('hint/', undefined, 100)
+  for (const { name } of stored) store.removeMeta(name)
+  repair.refetchAll()
+  expect([hints.bytes, hints.targets.size, hints.partitions.size]).toEqual([0, 0, 0])
+
+  const { name, bytes } = stored[0]!
+  store.putMeta(name, bytes)
+  repair.refetchAll()
+  expect([hints.bytes, ...hints.targets]).toEqual([name.length + bytes.length, [3, 1]])
+  back(cluster)
+  cluster.run(4000)
+  expect([hints.bytes, store.scanMeta('hint/', undefined, 100)]).toEqual([0, []])
+})
+
 test('a hint waits until a crash can no longer make this node give its dot to another write', () => {
   const cluster = new SmallCluster({ slowStores: true })
   cluster.verdicts.set(3, 'dead')
