@@ -48,8 +48,8 @@ interface PendingRead extends PendingRequest {
   responded: number
   /** Replicas that were queried, but cannot currently serve the read. */
   failed: number
-  /** Replicas that rejected the read repair because their disk is full. */
-  diskFull: number
+  /** Replicas that rejected the read repair for lack of disk space or file descriptors. */
+  unwritable: number
   /** The merge of all records received so far. */
   merged: Uint8Array | undefined
   /** Replicas known to have `merged` durably. */
@@ -116,7 +116,7 @@ export class GetCoordinator {
       queriedFirst: 0,
       responded: 0,
       failed: avoided,
-      diskFull: 0,
+      unwritable: 0,
       merged: undefined,
       holders: 0,
       repairedMs: 0,
@@ -224,7 +224,7 @@ export class GetCoordinator {
   #recordResponse(request: PendingRead, bit: number, status: number, record: Uint8Array | undefined): void {
     if (request.isRepairing) {
       if (status === replyStatus.ok) request.holders |= bit
-      else if (status === replyStatus.diskFull || status === replyStatus.exhausted) request.diskFull |= bit
+      else if (status === replyStatus.diskFull || status === replyStatus.exhausted) request.unwritable |= bit
     } else if (status === replyStatus.ok) {
       request.responded |= bit
       if (record !== undefined) this.#merge(request, bit, record)
@@ -276,7 +276,7 @@ export class GetCoordinator {
     // A read with r = 1 does not wait for read repair.
     if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, r))
       this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs))
-    else if (request.diskFull !== 0) this.#retryWithoutHolders(request, now)
+    else if (request.unwritable !== 0) this.#retryWithoutHolders(request, now)
   }
 
   /**
@@ -287,8 +287,8 @@ export class GetCoordinator {
    * the key could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
-    const { route, holders, diskFull, r } = request
-    if (request.avoided !== 0 || holders === 0 || intersectsReadQuorums(route.writeSets, ~diskFull, r)) return
+    const { route, holders, unwritable, r } = request
+    if (request.avoided !== 0 || holders === 0 || intersectsReadQuorums(route.writeSets, ~unwritable, r)) return
     this.table.remove(request)
     this.start(request.read, now, holders)
   }
