@@ -52,6 +52,8 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
       npm_config_fetch_timeout: '60000',
     },
     pool: 'forks',
+    // The V8 flags of a server. The test processes keep all cores busy, so helper threads would only add CPU time.
+    execArgv: ['--single-threaded-gc', '--v8-pool-size=1'],
     // Files share processes, because loading and optimizing the code again takes longer than most of them run.
     isolate: false,
     // These limits only end what hangs. Beside three other files, a test takes over three times as long as by itself.

@@ -102,10 +102,12 @@ export async function readContent(fixture: Fixture, ports: Ports): Promise<strin
     keys.push(...['siblings', 'expiring', 'deleted'].map((name) => `cart:${name}?consistency=all`))
     answers.push(['buckets', ...(await ask(ports, 'GET', 'buckets'))])
   }
-  for (const key of keys) {
+  const read = async (key: string): Promise<unknown> => {
     const [status, answer] = await ask(ports, 'GET', `kv/${key}`)
-    answers.push(status === 404 ? [key, status] : [key, status, answer])
+    return status === 404 ? [key, status] : [key, status, answer]
   }
+  // Concurrent reads share the messages between nodes.
+  while (keys.length > 0) answers.push(...(await Promise.all(keys.splice(0, 16).map(read))))
   const redis = await RespClient.connect(ports.resp)
   const listed = stringsIn(await redis.call('KEYS', '*')).sort()
   answers.push(['KEYS', listed.length, createHash('sha256').update(listed.join()).digest('hex')])
