@@ -28,6 +28,12 @@ const apart = [
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 
+/**
+ * The test processes keep all cores busy, so V8's helper threads only add CPU time. Most code runs too briefly to repay
+ * its optimization, which a higher interrupt budget delays. Later versions of Node lack that flag.
+ */
+const execArgv = ['--single-threaded-gc', ...(process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : [])]
+
 export const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
     name,
@@ -52,8 +58,7 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
       npm_config_fetch_timeout: '60000',
     },
     pool: 'forks',
-    // The V8 flags of a server. The test processes keep all cores busy, so helper threads would only add CPU time.
-    execArgv: ['--single-threaded-gc', '--v8-pool-size=1'],
+    execArgv,
     // Files share processes, because loading and optimizing the code again takes longer than most of them run.
     isolate: false,
     // These limits only end what hangs. Beside three other files, a test takes over three times as long as by itself.

@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -42,6 +42,11 @@ export async function builtRelease(release: Release): Promise<string> {
     await run('git', ['archive', '--output', join(directory, 'source.tar'), release], { cwd: root })
     // The release's tests would be half of the compiler's work.
     await run('tar', ['-xf', 'source.tar', '--exclude=*.test.ts', '--exclude=*.bench.ts'], { cwd: directory })
+    // The types of a release have been checked already.
+    const settingsPath = join(directory, 'tsconfig.base.json')
+    const { compilerOptions } = JSON.parse(readFileSync(settingsPath, 'utf8'))
+    const unchecked = { ...compilerOptions, noCheck: true, declarationMap: false }
+    writeFileSync(settingsPath, JSON.stringify({ compilerOptions: unchecked }))
     // Saves fetching pnpm again, if the release wants the same version.
     const tools = '.tools/node_modules'
     cpSync(join(root, tools), join(directory, tools), { recursive: true, verbatimSymlinks: true })
