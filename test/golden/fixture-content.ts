@@ -1,6 +1,9 @@
 // What the fixtures of released programs contain, and how it is read back. Changing the reads needs new fixtures.
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
+import { json } from 'node:stream/consumers'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { readCollectionsAndIndexes, readEviction, readUser } from './fixture-features.js'
 import { type Fixture, hasFeatures, hasProtocol7Features } from './fixture-nodes.js'
@@ -28,10 +31,12 @@ const transaction = {
   token: 'order 17',
 }
 
+/** Uses `node:http`, because `fetch` would take more CPU time than the server. */
 async function ask({ http }: Ports, method: string, path: string, body?: object): Promise<[number, unknown]> {
-  const sent = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
-  const response = await fetch(`http://127.0.0.1:${http}/api/v1/${path}`, { method, ...sent })
-  return [response.status, await response.json()]
+  const headers = body && { 'content-type': 'application/json' }
+  const sent = request({ host: '127.0.0.1', port: http, method, path: `/api/v1/${path}`, headers })
+  const [response] = (await once(sent.end(body && JSON.stringify(body)), 'response')) as [IncomingMessage]
+  return [response.statusCode!, await json(response)]
 }
 
 export async function writeContent(fixture: Fixture, ports: Ports): Promise<void> {
