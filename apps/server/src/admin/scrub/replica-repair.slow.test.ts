@@ -23,6 +23,9 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
   const setBoth = async () => {
     await client.all(`SET ${first} right EX 9000`, `SET ${last} right`)
     await expect.poll(() => [first, last].flatMap(replicaValues), { timeout: 30_000 }).toEqual(Array(6).fill('right'))
+    // A replica that had the right value already may not have applied the write yet, which would undo the next change.
+    const versions = () => new Set([1, 2, 3].map((node) => storeOf(node).getEntry(Buffer.from(last))!.version))
+    await expect.poll(() => versions().size, { timeout: 30_000 }).toBe(1)
   }
   const change = (node: number, name: string, value: string) => {
     const { key, version, expiresAt, tag } = storeOf(node).getEntry(Buffer.from(name))!
