@@ -53,13 +53,13 @@ export async function repairStore(
   options: Pick<OpenOptions, 'mmap' | 'encryption'> = {},
 ): Promise<RepairReport> {
   checkKnownOptions('repairStore', options)
-  const disk = forSalvage(openNodeStorage({ mmap: mappingFor(options.mmap) }))
+  const disk = openNodeStorage({ mmap: mappingFor(options.mmap) })
   const salt = () => randomBytes(4).readUInt32LE()
   const path = requireDirectory(disk, resolve(directory))
   const keys = keyRingOf(options.encryption)
   checkKeys(disk, path, keys, true)
   const storage = withEncryption(disk, keys)
-  const { bitcask, recordLog } = salvageManifest(storage, path).state
+  const { bitcask, recordLog } = salvageManifest(forSalvage(storage), path).state
   if (recordLog !== undefined)
     throw new CaskadeError(
       'CASKADE_WRONG_STORE',

@@ -21,6 +21,20 @@ export function checkReadable(file: ReadFile, offset: number, length: number): v
 /** Returns a view of the storage that tolerates unreadable sectors, if it has one. See `Storage.salvaging`. */
 export const forSalvage = (storage: Storage): Storage => storage.salvaging?.() ?? storage
 
+/**
+ * Returns the error with which `storage` fails to load a log segment for replay, if any. No checksum reveals an
+ * unreadable sector after the segment's last record.
+ */
+export function segmentLoadDamage(storage: Storage, path: string): CorruptionError | undefined {
+  try {
+    storage.openSegment(path).close()
+    return undefined
+  } catch (error) {
+    if (error instanceof CorruptionError) return error
+    throw error
+  }
+}
+
 /** Like `file.read`, but fills unreadable pages with 0xff. Zeros would be mistaken for the end of a log. */
 export function readPastErrors(
   file: Pick<ReadFile, 'read'>,

@@ -123,6 +123,25 @@ describe.skipIf(!canMount())('a sector that the disk cannot read', () => {
     await expectMostlySaved(store)
   })
 
+  test.for<[string, OpenOptions]>([
+    ['an LSM store', {}],
+    ['an encrypted store', { encryption: { keys: [newEncryptionKey()] } }],
+    ['a Bitcask store', { store: 'bitcask' }],
+  ])('is removed by a repair from the unused part of the log of %s, without a loss', async ([, options]) => {
+    const written = keys.slice(0, 10)
+    const directory = await withBadSector('.log', 10, async (path) => {
+      const store = await openStore(path, options)
+      for (const key of written) store.putSync(key, key)
+      await store.sync()
+      return store
+    })
+    await expect(openStore(directory, options)).rejects.toThrow(/is damaged.*EIO/)
+    const { damage } = await repairStore(directory, { encryption: options.encryption })
+    expect(damage).toMatchObject([{ message: expect.stringContaining('EIO') }])
+    await using store = await openStore(directory, options)
+    expect(written.map((key) => Buffer.from(store.getSync(key)!))).toEqual(written)
+  })
+
   test('is skipped and reported in a record log', async () => {
     const directory = await withBadSector('.log', 100, async (path) => {
       const log = await openRecordLog(path, { segmentBytes: 4 << 20 })

@@ -1,6 +1,7 @@
 import { CorruptionError } from '../../errors.js'
 import { readWhole } from '../../io/read-whole.js'
 import type { Storage } from '../../io/storage.js'
+import { forSalvage, segmentLoadDamage } from '../../io/unreadable.js'
 import { RecordView } from '../../log/record.js'
 import { frameHeaderBytes, framesStart, recordHeaderBytes } from '../../log/segment-format.js'
 import { readRecord, recordEnd } from '../../log/segment-record.js'
@@ -55,7 +56,10 @@ export async function repairBitcask(
 
 /** The state of one `repairBitcask` run. */
 class BitcaskRepair {
+  /** Tolerates unreadable sectors. */
   readonly #storage: Storage
+  /** Fails at unreadable sectors, as it does in an open. */
+  readonly #strictStorage: Storage
   readonly #directory: string
   readonly #options: BitcaskRepairOptions
   readonly #state: ManifestState
@@ -67,10 +71,11 @@ class BitcaskRepair {
   readonly #damagedHints: string[] = []
 
   constructor(storage: Storage, directory: string, options: BitcaskRepairOptions) {
-    this.#storage = storage
+    this.#storage = forSalvage(storage)
+    this.#strictStorage = storage
     this.#directory = directory
     this.#options = options
-    const { state, isComplete, dropped, damage } = salvageStore(storage, directory)
+    const { state, isComplete, dropped, damage } = salvageStore(this.#storage, directory)
     this.#state = state
     this.#isManifestComplete = isComplete
     this.#dropped = dropped
@@ -81,6 +86,8 @@ class BitcaskRepair {
     const checks: FileCheck[] = []
     for (const location of this.#listDataFiles()) {
       const check = checkFile(this.#storage, location)
+      const isReplayed = !check.merged && check.listed?.end === undefined
+      if (isReplayed) check.damage ??= segmentLoadDamage(this.#strictStorage, check.path)
       checks.push(check)
       this.#reportDamage(check)
       await nextTurn()

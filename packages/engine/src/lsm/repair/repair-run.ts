@@ -4,7 +4,7 @@ import { hashKey } from '../../bytes/key-hash.js'
 import { checkKeys } from '../../encryption/key-check.js'
 import { CorruptionError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
-import { forSalvage } from '../../io/unreadable.js'
+import { forSalvage, segmentLoadDamage } from '../../io/unreadable.js'
 import { kindDeleteRange, RecordView } from '../../log/record.js'
 import { checkSalt } from '../../log/replay.js'
 import { align8, frameHeaderBytes, framesStart, readSegmentHeader, readWatermark } from '../../log/segment-format.js'
@@ -65,12 +65,15 @@ export function repairLocked(storage: Storage, directory: string, options: Repai
   // Fail if the store is encrypted and no key was given. The repair would otherwise treat every encrypted file as
   // corrupt.
   if (storage.encryptedOn === undefined) checkKeys(storage, directory, undefined, true)
-  return new Repair(forSalvage(storage), directory, options).run()
+  return new Repair(storage, directory, options).run()
 }
 
 /** The state of one offline repair. See `repairDirectory`. */
 class Repair {
+  /** Tolerates unreadable sectors. */
   readonly #storage: Storage
+  /** Fails at unreadable sectors, as it does in an open. */
+  readonly #strictStorage: Storage
   readonly #directory: string
   readonly #options: RepairOptions
   readonly #state: ManifestState
@@ -83,10 +86,11 @@ class Repair {
   readonly #replaced: string[] = []
 
   constructor(storage: Storage, directory: string, options: RepairOptions) {
-    this.#storage = storage
+    this.#storage = forSalvage(storage)
+    this.#strictStorage = storage
     this.#directory = directory
     this.#options = options
-    const { state, isComplete, dropped, damage } = salvageStore(storage, directory)
+    const { state, isComplete, dropped, damage } = salvageStore(this.#storage, directory)
     this.#state = state
     this.#isManifestComplete = isComplete
     this.#dropped = dropped
@@ -318,12 +322,13 @@ class Repair {
           largestSequence = Math.max(largestSequence, sequence)
         }
       }
-      let damaged = headerDamage !== undefined
-      if (damaged) this.#reportDamage(path, headerDamage)
-      else if (walk.end < syncedEnd || walk.end < furthest) {
-        damaged = true
-        this.#reportDamage(path, new CorruptionError(path, walk.end, 'a record does not match its checksum'))
-      }
+      const damage =
+        headerDamage ??
+        (walk.end < syncedEnd || walk.end < furthest
+          ? new CorruptionError(path, walk.end, 'a record does not match its checksum')
+          : segmentLoadDamage(this.#strictStorage, path))
+      const damaged = damage !== undefined
+      if (damaged) this.#reportDamage(path, damage)
       const entry = { number, salt, ...(walk.sealed || listed?.end !== undefined ? { end: walk.end } : {}) }
       const sealed = walk.sealed || listed?.end !== undefined
       return { record: entry, sealed, damaged, smallestSequence, largestSequence }
