@@ -44,12 +44,9 @@ async function started(fixture: Fixture, directory: string) {
   }
 }
 
-/** Starting a worker thread costs more than restoring a fixture. */
-const jobs = 1
-
 async function restored(target: string, key: string | undefined, at?: Date): Promise<StoredRecords> {
   const directory = scratch()('restored')
-  await restore(target, directory, { key, at, buckets: false, jobs })
+  await restore(target, directory, { key, at, buckets: false })
   await using store = await openStore(directory, { readOnly: true })
   return recordsOfStore(store)
 }
@@ -111,7 +108,7 @@ describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
       expect(await restored(path, key)).toEqual(new Map(past.records))
       await using cluster = await createTestCluster({ config: { requestTimeoutMs: 60_000 } })
       await using db = await open(`caskade://127.0.0.1:${cluster.port}`, call)
-      await restore(path, db, { key, jobs })
+      await restore(path, db, { key })
       for (const answer of await readCollectionsAndIndexes(fixture, cluster.port))
         expect(answers).toContain(withoutVersions(JSON.stringify(answer)))
       if (fixture.nodes > 1) expect(await db.get('cart:expiring')).toEqual({ items: 2 })

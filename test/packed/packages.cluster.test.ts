@@ -85,7 +85,7 @@ const uses = {
   '@caskade/backup': `async ({ backup, restore }, directory) => {
     const { open } = await import('caskade')
     const db = await open(directory)
-    await db.put('a', 'x'.repeat(300_000)) // large enough for a worker thread
+    await db.put('a', 'x'.repeat(600_000)) // large enough for a worker thread
     await backup(db, directory + '-target', { once: true, encryption: false })
     await db.close()
     return (await restore(directory + '-target', directory + '-restored')).records === 1
@@ -228,7 +228,7 @@ withStore('minio', (s3) => {
       import { open } from 'caskade'
       const [target, s3] = ['s3://backups/${programsRun}', { endpoint: '${s3.endpoint}' }]
       open('data').then(async (db) => {
-        await db.put('a', 'x'.repeat(300_000)) // large enough for a worker thread
+        await db.put('a', 'x'.repeat(600_000)) // large enough for a worker thread
         await backup(db, target, { once: true, encryption: false, s3 })
         await db.close()
         console.log((await restore(target, 'restored', { s3 })).records)

@@ -6,7 +6,7 @@ import { type JobName, type JobResponse, jobs } from './jobs.js'
 /** The worker's script. Bundled builds replace this URL with the worker's source text. */
 const script: URL | string = new URL('./job-worker.js', import.meta.url)
 /** Jobs with less input run on the calling thread, because they take less time than starting a thread. */
-const threadBytesMin = 128 << 10
+const threadBytesMin = 512 << 10
 
 /**
  * Runs jobs on up to `size` worker threads, which are started on demand. The queue is unbounded, so callers must limit
