@@ -42,7 +42,7 @@ export function brokenInvariant(rule: string): InvariantError {
  * The values replace the `%s` in `rule` only if the check fails, so a check that passes allocates nothing. They appear
  * in logs, so they must not be keys or values of users.
  *
- * @example invariant(commit <= last, 'commit index %s must not exceed the last entry %s', commit, last)
+ * For example: `invariant(commit <= last, 'commit index %s must not exceed the last entry %s', commit, last)`.
  */
 export function invariant(holds: boolean, rule: string, a?: Value, b?: Value, c?: Value, d?: Value): asserts holds {
   if (!holds) fail(rule, [a, b, c, d])
