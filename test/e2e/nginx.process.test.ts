@@ -125,7 +125,8 @@ describe.skipIf(!hasNginx)('nginx in front of three nodes', () => {
   test('does not forward what a node shows to loopback without a password', async () => {
     const nginx = await startNginx(httpPortsOf(cluster))
     for (const path of ['/metrics', '/metrics?a', '/readyz', '/readyz?scope=node']) {
-      expect((await fetch(cluster.url + path)).status, path).toBe(200)
+      // A node is not ready for a moment after a long delay of its event loop.
+      await expect.poll(async () => (await fetch(cluster.url + path)).status, { message: path }).toBe(200)
       expect(await ask(nginx, `GET ${path}`)).toMatchObject(refusal(404, 'CASKADE_NO_ROUTE'))
     }
     for (const path of ['/api/../metrics', '//metrics', '/%6detrics', '/read%79z'])
