@@ -18,6 +18,14 @@ groups:
           summary: Node {{ $labels.instance }} knows no leader for some partitions, so requests for their keys fail.
           description: Start the nodes that are dead, and check the network between the nodes.
 
+      - alert: CaskadeBucketsWithoutQuorum
+        expr: caskade_cluster_buckets_without_quorum > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Node {{ $labels.instance }} sees multi-master buckets with too few living replicas, so requests for some keys fail.
+          description: Start the nodes that are dead. If they are lost, "caskade doctor" names the command.
+
       # The node has waited for 10 seconds already.
       - alert: CaskadePartitionsStalled
         expr: caskade_cluster_partitions_stalled > 0

@@ -34,6 +34,7 @@ const latency = 'caskade_resp_request_duration_seconds'
 const histories = {
   CaskadeNodeDown: ['up{job="caskade"}', '1x30 0x30'],
   CaskadePartitionsWithoutLeader: ['caskade_cluster_partitions_without_leader', '0x29 341x31'],
+  CaskadeBucketsWithoutQuorum: ['caskade_cluster_buckets_without_quorum', '0x29 1x31'],
   CaskadePartitionsStalled: ['caskade_cluster_partitions_stalled', '0x54 1x5'],
   CaskadeWritesRefused: ['caskade_store_writes_refused', '0x30 1x30'],
   CaskadeFewerCopies: ['caskade_cluster_partitions_with_fewer_copies', '0x25 1024x35'],

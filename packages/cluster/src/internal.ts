@@ -2,6 +2,7 @@
 
 import { gates } from './port/protocol.js'
 
+export { originOf } from './coordination/bucket-changes.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'

@@ -1,5 +1,5 @@
 import type { Static } from 'typebox'
-import { BucketResponse } from '../routing/buckets/bucket-schema.js'
+import { BucketResponse, Quorums } from '../routing/buckets/bucket-schema.js'
 import { Type } from '../schema-type.js'
 
 const NodeNumber = Type.Integer({ description: 'The number of a node. A node that has lost its data gets a new one.' })
@@ -107,6 +107,31 @@ const Recopy = Type.Object(
 )
 export type Recopy = Static<typeof Recopy>
 
+const BucketStatus = Type.Object({
+  prefix: Type.String(),
+  ...Quorums.properties,
+  unreadable: Type.Integer({ description: 'Partitions in which too few replicas are alive for a quorum read.' }),
+  unwritable: Type.Integer({ description: 'Partitions in which too few replicas are alive for a quorum write.' }),
+  fewestCopies: Type.Integer({ description: 'Copies on living nodes of the key that has the fewest.' }),
+  deadReplicas: Type.Array(NodeNumber, {
+    description: 'The dead replicas of the unreadable and unwritable partitions.',
+  }),
+  needsGiveUp: Type.Boolean({
+    description: 'The dead nodes may have the only copies of writes, so they cannot be removed, only given up.',
+  }),
+  change: Type.Optional(
+    Type.Object(
+      {
+        to: Quorums,
+        from: Type.Optional(Quorums),
+        waitsFor: Type.Array(NodeNumber, { description: 'Dead nodes without which the change cannot finish.' }),
+      },
+      { description: 'An unfinished change of n, r or w. Asking for the values in "from" takes it back at once.' },
+    ),
+  ),
+})
+export type BucketStatus = Static<typeof BucketStatus>
+
 export const ClusterResponse = Type.Object({
   node: Type.Integer({
     description: 'The node that answers. Others may see the cluster differently. 0: it has not joined.',
@@ -125,6 +150,9 @@ export const ClusterResponse = Type.Object({
   spareNodes: Type.Integer({ description: 'Whichever so many nodes end, the others go on with all keys.' }),
   spareMachines: Type.Optional(Type.Integer({ description: 'The same for whole machines.' })),
   spareZones: Type.Optional(Type.Integer({ description: 'The same for whole zones.' })),
+  buckets: Type.Optional(
+    Type.Array(BucketStatus, { description: 'The multi-master buckets, with the n, r and w in force. Absent: none.' }),
+  ),
   pair: Type.Optional(
     Type.Object(
       { owner: NodeNumber, copy: NodeNumber },

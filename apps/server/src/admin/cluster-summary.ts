@@ -1,5 +1,6 @@
 import { isMissingData } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
+import { fewerCopiesMessages, missingQuorumMessages, quorumChangeMessages } from './bucket-status.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
 import { clockMessages, unfitMessages, warmupMessages } from './health-summary.js'
 import { nodeNames } from './node-names.js'
@@ -30,8 +31,8 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
   const messages: string[] = []
   if (withoutLeader > 0) messages.push(`${partitionsText(withoutLeader)} have no leader: requests for their keys wait.`)
-  const stalls = stallMessages(nodes)
-  messages.push(...stalls)
+  const outages = [...missingQuorumMessages(report), ...stallMessages(nodes)]
+  messages.push(...outages)
   if (withFewerCopies > 0) {
     const shortfall =
       copiesWanted === 1
@@ -56,11 +57,13 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   if (report.etcdProblem !== undefined)
     messages.push(`Node ${report.node} cannot change leaders or members: ${report.etcdProblem}.`)
   const unfit = nodes.filter((node) => isMissingData(node) || unfitMessages(node).length > 0).length
-  if (withoutLeader + stalls.length === 0 && report.pair === undefined)
+  if (withoutLeader + outages.length === 0 && report.pair === undefined)
     messages.push(...toleranceMessages(report, dead.length + unfit))
   return [
     ...messages,
     ...noRedundancyMessages(report),
+    ...quorumChangeMessages(report),
+    ...fewerCopiesMessages(report),
     ...linkMessages(nodes),
     ...recopyMessages(nodes),
     ...losses,

@@ -91,7 +91,7 @@ export class ClusterView {
   async report(localHost = '127.0.0.1'): Promise<ClusterReport> {
     const { overview } = this
     if (overview === undefined) return notJoined
-    const { self, members, ...totals } = overview
+    const { self, members, buckets, ...totals } = overview
     const now = this.#options.clock()
     const topology = this.#options.partitions?.node.topology
     const nodes = await Promise.all(
@@ -130,7 +130,14 @@ export class ClusterView {
         }
       }),
     )
-    const report = { node: self, ...totals, voters: [...totals.voters], copyingTo: [...totals.copyingTo], nodes }
+    const report = {
+      node: self,
+      ...totals,
+      voters: [...totals.voters],
+      copyingTo: [...totals.copyingTo],
+      ...(buckets && { buckets: buckets.map(({ name, ...status }) => ({ prefix: name, ...status })) }),
+      nodes,
+    }
     const summary = this.#options.isStranger?.() === true ? [strangerMessage] : clusterSummary(report)
     return { summary, ...report, ...effectiveRedundancy(report) }
   }

@@ -23,13 +23,19 @@ async function requestAndPrint<Body>(
   }
 }
 
+/** Shows N, R or W as it is in force, followed by the value that an unfinished change leads to. */
+const countCell = (requested: number | undefined, inForce = requested): string =>
+  inForce === requested ? String(requested ?? '-') : `${inForce} (then ${requested})`
+
 function bucketTable(buckets: readonly BucketResponse[]): string {
   const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
   const table = new Table(columns, Number.POSITIVE_INFINITY)
-  const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds }) => [
+  const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, inForce }) => [
     printable(prefix),
     state === 'active' ? kind : `${kind} (${state})`,
-    ...[n, r, w].map((count) => String(count ?? '-')),
+    countCell(n, inForce?.n),
+    countCell(r, inForce?.r),
+    countCell(w, inForce?.w),
     siblingsMax === undefined ? rule : `${rule} (up to ${siblingsMax})`,
     ttlSeconds === undefined ? '-' : `${ttlSeconds} s`,
   ])

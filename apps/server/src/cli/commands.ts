@@ -287,7 +287,11 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     name: 'replicas',
     arguments: [['[factor]', 'the new replication factor: 1, 3 or 5']],
     help: 'Show the replication factor of the cluster, or change it',
-    examples: ['caskade replicas', 'caskade replicas 5 --dry-run', 'caskade replicas 3 --confirm --wait'],
+    examples: [
+      'caskade replicas',
+      'caskade replicas 5 --raise-buckets --dry-run',
+      'caskade replicas 3 --confirm --wait',
+    ],
     load: async () => (await import('./replicas.js')).replicas,
   },
   {

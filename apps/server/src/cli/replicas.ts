@@ -14,6 +14,14 @@ export const replicas: Command = async (context) => {
   const { args, config, out } = context
   const requested = args[0] === undefined ? undefined : parseFactor(args[0])
   const [dryRun, isTable] = [config.boolean('dry-run'), config.text('output') === 'table']
+  const raiseBuckets = config.boolean('raise-buckets')
+  if (raiseBuckets && requested === undefined)
+    throw new CliError(
+      exitCode.usage,
+      '--raise-buckets needs the replication factor: caskade replicas 5 --raise-buckets',
+    )
+  // Nodes of earlier releases reject fields that they do not know.
+  const change = { replicas: requested, ...(raiseBuckets && { raiseBuckets }) }
   const print = (text: string) => isTable && out.write(text)
   const client = await NodeClient.from(config)
   try {
@@ -23,13 +31,13 @@ export const replicas: Command = async (context) => {
       print(`${report.summary.join('\n')}\n`)
       result = report
     } else {
-      const plan = await client.json<ReplicasPlan>(path, { replicas: requested, dryRun: true })
+      const plan = await client.json<ReplicasPlan>(path, { ...change, dryRun: true })
       print(planText(plan))
       if (dryRun) print(dryRunText)
       else {
         const isLowered = plan.replicas < plan.before
         if (isLowered && !config.boolean('confirm')) await confirmLowering(plan, context)
-        await client.json(path, { replicas: requested, confirm: isLowered })
+        await client.json(path, { ...change, confirm: isLowered })
         if (!config.boolean('wait')) print(notWaitingText)
       }
       result = { ...plan, dryRun }

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { bucketNames } from '../admin/bucket-status.js'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import type { MovesReport } from '../admin/members/member-schema.js'
 import { nodeNames } from '../admin/node-names.js'
-import { countText, durationText } from '../number-text.js'
+import { countOf, countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'
 
@@ -49,13 +50,20 @@ async function fetchMoves(nodes: NodeClient[]): Promise<{ moves: MovesReport; su
 }
 
 export function progressText(
-  { copiesLeft, surplusCopies, waitsFor }: MovesReport,
+  { copiesLeft, surplusCopies, bucketMovesLeft, waitsFor, needsGiveUp }: MovesReport,
   total: number,
   elapsedMs: number,
 ): string {
+  if (needsGiveUp !== undefined) {
+    const { nodes, buckets } = needsGiveUp
+    const where = buckets.length > 0 ? bucketNames(buckets) : 'strong partitions'
+    return `Waiting for dead ${nodeNames(nodes)}, which may have the only copies of writes in ${where}. If lost, see "caskade node give-up ${nodes.join(' ')}".`
+  }
   if (waitsFor.length > 0) return `Waiting for dead ${nodeNames(waitsFor)} to be started again, or to be removed.`
   if (copiesLeft === 0 && surplusCopies !== undefined)
     return `Dropping surplus copies of partitions: ${countText(surplusCopies)} left.`
+  if (copiesLeft === 0 && bucketMovesLeft !== undefined)
+    return `Moving multi-master buckets: ${countOf(bucketMovesLeft, 'partition')} left.`
   if (copiesLeft === 0) return 'The copies are complete. The partitions are changing their owners.'
   const fraction = 1 - copiesLeft / total
   const left = fraction > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / fraction - elapsedMs))} left` : ''

@@ -729,6 +729,13 @@ export const settings = [
     commands: ['replicas'],
   },
   {
+    name: 'raise-buckets',
+    type: 'boolean',
+    default: false,
+    help: 'also raise the N of each multi-master bucket to the replication factor',
+    commands: ['replicas'],
+  },
+  {
     name: 'type',
     short: 't',
     type: { oneOf: ['text', 'json', 'binary'] },

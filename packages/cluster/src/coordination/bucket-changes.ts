@@ -1,5 +1,8 @@
+import { sameMembers } from '../port/identity.js'
+import { gates, protocolOf } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
-import type { Bucket, Topology } from '../port/topology.js'
+import type { Bucket, Quorums, Topology } from '../port/topology.js'
+import { bucketsInUse, quorumsOf, sameQuorums } from './bucket-replicas.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
@@ -35,29 +38,102 @@ export function createBucket(topology: Topology, name: string, options: BucketOp
  * also starts a replica move for every partition, usually to the same replicas. The moves make all replicas learn the
  * new topology and fetch each other's records. When they have finished, `endAlterations` takes the second step, and
  * sets the requested values.
+ *
+ * A request for the settings from before an unfinished change takes that change back: see `takeBackChange`.
+ * An empty request restarts the moves of a change that has none left.
  */
 export function alterBucket(topology: Topology, name: string, change: Partial<BucketOptions>): Topology {
   const bucket = topology.buckets.find((each) => each.name === name)
   if (bucket === undefined)
     throw new ChangeRefusal('CASKADE_NO_SUCH_BUCKET', `there is no bucket ${JSON.stringify(name)}: create it first`)
-  const before = bucket.change ?? { ...bucket, ownersMin: bucket.n, copiesMin: bucket.w }
+  if (isChangeStranded(topology) && Object.keys(change).length === 0) return restartMoves(topology)
+  const from = protocolOf(topology) >= gates.bucketTakeBack.protocol ? quorumsOf(bucket) : undefined
+  const before = bucket.change ?? {
+    ...quorumsOf(bucket),
+    ownersMin: bucket.n,
+    copiesMin: bucket.w,
+    ...(from && { from }),
+  }
   const { n = before.n, r = before.r, w = before.w, resolution = bucket.resolution } = change
   checkOptions(topology, { n, r, w, resolution })
   const bucketsWith = (fields: Partial<Bucket>) =>
     topology.buckets.map((each) => (each === bucket ? { ...bucket, ...fields, resolution } : each))
-  if (n === before.n && r === before.r && w === before.w) return { ...topology, buckets: bucketsWith({}) }
+  const origin = originOf(bucket)
+  if (origin !== undefined && sameQuorums(origin, { n, r, w }))
+    return takeBackChange({ ...topology, buckets: bucketsWith({}) }, name)
+  if (sameQuorums(before, { n, r, w })) return { ...topology, buckets: bucketsWith({}) }
   const replicaCount = Math.max(n, bucket.n)
   const buckets = bucketsWith({
     n: replicaCount,
     r: replicaCount - Math.min(n - r, bucket.n - bucket.r),
     w: replicaCount - Math.min(n - w, bucket.n - bucket.w),
-    change: { n, r, w, ownersMin: Math.min(n, before.ownersMin), copiesMin: before.copiesMin },
+    change: { ...before, n, r, w, ownersMin: Math.min(n, before.ownersMin) },
   })
+  return restartMoves({ ...topology, buckets })
+}
+
+/**
+ * Ends a bucket's unfinished change by restoring its earlier settings. That needs no replica, because each interim
+ * quorum contains an earlier one. See docs/cluster/placement.md#taking-a-change-back.
+ */
+function takeBackChange(topology: Topology, name: string): Topology {
+  const buckets = topology.buckets.map((bucket) => {
+    const { change: _, ...unchanging } = bucket
+    return bucket.name === name ? { ...unchanging, ...originOf(bucket)! } : bucket
+  })
+  const next = markReplicasChanged({ ...topology, buckets })
+  if (isAltering(next)) return next
+  return { ...next, moves: next.moves.filter(({ partition, to }) => !sameMembers(to, next.claim[partition]!)) }
+}
+
+/** Takes back the unfinished changes that have raised a bucket's `n` above `replicas`, as far as that is possible. */
+export function takeBackRaises(topology: Topology, replicas: number): Topology {
+  const raised = topology.buckets.filter(
+    (bucket) => (bucket.change ?? bucket).n > replicas && (originOf(bucket) ?? bucket).n <= replicas,
+  )
+  return raised.reduce((next, { name }) => takeBackChange(next, name), topology)
+}
+
+/** Raises the `n` of each bucket in use to the replication factor. */
+export function raiseBuckets(topology: Topology): Topology {
+  const { replicas } = topology.settings
+  const smaller = bucketsInUse(topology).filter((bucket) => (bucket.change ?? bucket).n < replicas)
+  return smaller.reduce((next, bucket) => alterBucket(next, bucket.name, raisedQuorums(bucket, replicas)), topology)
+}
+
+/**
+ * Returns the bucket's settings for a higher `n`. Majorities stay majorities. Another quorum keeps its size, but if the
+ * two would not overlap, the larger one grows: r=1 w=3 becomes r=1 w=5.
+ */
+function raisedQuorums(bucket: Bucket, n: number): Quorums {
+  const origin = originOf(bucket)
+  if (origin?.n === n) return origin
+  const before = bucket.change ?? bucket
+  const majorityOf = (count: number): number => (count >> 1) + 1
+  const scaled = (quorum: number): number => (quorum === majorityOf(before.n) ? majorityOf(n) : quorum)
+  const [r, w] = [scaled(before.r), scaled(before.w)]
+  return r > w ? { n, r: Math.max(r, n + 1 - w), w } : { n, r, w: Math.max(w, n + 1 - r) }
+}
+
+/** Starts a move of every partition to its desired replicas, also if it is moving already or has these replicas. */
+export function restartMoves(topology: Topology): Topology {
   const moves = topology.target.map((to, partition) => ({ partition, to, phase: 'readOld' as const }))
-  return markReplicasChanged({ ...topology, buckets, moves })
+  return markReplicasChanged({ ...topology, moves })
+}
+
+/**
+ * Returns the settings to which a changing bucket can return at once, or `undefined` if they are unknown. Without
+ * `BucketChange.from`, they are known only if `n` has not changed: any `r` that overlaps the old `w` will then do.
+ */
+export function originOf({ n, change }: Bucket): Quorums | undefined {
+  if (change?.from !== undefined || change?.ownersMin !== n) return change?.from
+  return { n, r: n - change.copiesMin + 1, w: change.copiesMin }
 }
 
 export const isAltering = ({ buckets }: Topology): boolean => buckets.some(({ change }) => change !== undefined)
+
+/** Whether a bucket's change has no move left that could end it. `give-up` of release 0.4.0 could leave this state. */
+export const isChangeStranded = (topology: Topology): boolean => topology.moves.length === 0 && isAltering(topology)
 
 /**
  * Completes pending changes of bucket quorums: once all partition moves have finished, each bucket that is being

@@ -2,11 +2,11 @@
 import { describe, expect, test } from 'vitest'
 import type { PartitionCopy } from '../port/partition-copy.js'
 import { lww } from '../port/resolution.js'
-import type { BucketPrefix, Topology } from '../port/topology.js'
+import type { Bucket, BucketPrefix, Topology } from '../port/topology.js'
 import { bucketOf, configsOf, digits, hexId, moveOf, type Sketch, sketch } from '../testing/topology-sketch.js'
+import { isDeleted } from './bucket-replicas.js'
 import { blockedPartitions, survivorsOf, votersWithout } from './give-up-changes.js'
 import { hasAddresses, newestIncarnation, removeDeparted, renewVoters, storableAddresses } from './member-changes.js'
-import { isDeleted } from './prefix-changes.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 
 /** The fields that the change has changed, 'unchanged', or its refusal. */
@@ -151,6 +151,10 @@ describe('buckets', () => {
   const merge = (name: string) => ({ resolution: { rule: 'merge', name, siblingsMax: 2 } })
   const altered = (n: number, r: number, w: number, ...[n2, r2, w2, ownersMin, copiesMin]: number[]) =>
     bucketOf(n, r, w, { change: { n: n2!, r: r2!, w: w2!, ownersMin: ownersMin!, copiesMin: copiesMin! } })
+  const from = ({ n, r, w }: Bucket, bucket: Bucket): Bucket => ({
+    ...bucket,
+    change: { ...bucket.change!, from: { n, r, w } },
+  })
   const moving = { moves: [moveOf('123', 'readOld')], changedAt: [2] }
   const many = (count: number) =>
     Array.from({ length: count }, (_, i) => bucketOf(1, 1, 1, { name: `b${i}`, number: i + 1 }))
@@ -188,14 +192,29 @@ describe('buckets', () => {
       alter(siblings(2)),
       { buckets: [other, bucketOf(3, 2, 2, siblings(2) as never)] },
     ],
-    ['a higher r', { buckets }, alter({ r: 3 }), { ...moving, buckets: [altered(3, 3, 2, 3, 3, 2, 3, 2)] }],
-    ['a higher w', { buckets }, alter({ w: 3 }), { ...moving, buckets: [altered(3, 2, 3, 3, 2, 3, 3, 2)] }],
-    ['a lower n', { buckets }, alter({ n: 2 }), { ...moving, buckets: [altered(3, 3, 3, 2, 2, 2, 2, 2)] }],
+    [
+      'a higher r',
+      { buckets },
+      alter({ r: 3 }),
+      { ...moving, buckets: [from(buckets[0]!, altered(3, 3, 2, 3, 3, 2, 3, 2))] },
+    ],
+    [
+      'a higher w',
+      { buckets },
+      alter({ w: 3 }),
+      { ...moving, buckets: [from(buckets[0]!, altered(3, 2, 3, 3, 2, 3, 3, 2))] },
+    ],
+    [
+      'a lower n',
+      { buckets },
+      alter({ n: 2 }),
+      { ...moving, buckets: [from(buckets[0]!, altered(3, 3, 3, 2, 2, 2, 2, 2))] },
+    ],
     [
       'a higher n',
       { buckets: [bucketOf(1, 1, 1)] },
       alter({ n: 3, r: 2, w: 2 }),
-      { ...moving, buckets: [altered(3, 3, 3, 3, 2, 2, 1, 1)] },
+      { ...moving, buckets: [from(bucketOf(1, 1, 1), altered(3, 3, 3, 3, 2, 2, 1, 1))] },
     ],
     [
       'a change during a change',

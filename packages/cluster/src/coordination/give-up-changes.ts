@@ -3,6 +3,7 @@ import { keepsMajority, type PartitionConfig } from '../port/partition-config.js
 import type { PartitionCopy } from '../port/partition-copy.js'
 import { isDeparting, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
+import { forceClaim } from './forced-claim.js'
 import { restoreShares, retarget } from './member-changes.js'
 import { ascending } from './partition-config-changes.js'
 
@@ -94,7 +95,7 @@ export function giveUp(topology: Topology, change: GiveUp): Topology {
   const next = out.length > 0 ? restoreShares({ ...topology, members }, out) : retarget({ ...topology, members })
   const rows = [...next.rows]
   for (const blocked of blockedPartitions(next, change)) rows[blocked.partition] = [firstConfig(next, blocked, lost)]
-  return { ...next, rows, ...claimWithout(next, lost) }
+  return forceClaim({ ...next, rows }, lost)
 }
 
 /**
@@ -109,23 +110,4 @@ function firstConfig(
   const leader = best?.member ?? target[partition]![0]!
   const before = rows[partition]!.flatMap(({ owners }) => without(owners, lost))
   return { term: term + 1, leader, owners: ascending([...new Set([leader, ...before])]), settled: false }
-}
-
-/**
- * Forces new replica sets on the multi-master partitions that have lost a majority of their replicas. An ordinary
- * replica move could not finish there, because it needs majorities of both the old and the new replicas.
- */
-function claimWithout(topology: Topology, lost: readonly MemberNumber[]) {
-  const claim = [...topology.claim]
-  const changedAt = [...(topology.changedAt ?? claim.map(() => 1))]
-  const moves = new Map(topology.moves.map((move) => [move.partition, move]))
-  for (const [partition, replicas] of claim.entries()) {
-    if (keepsMajority(replicas, lost) && keepsMajority(moves.get(partition)?.to ?? replicas, lost)) continue
-    moves.delete(partition)
-    changedAt[partition] = topology.epoch + 1
-    if (keepsMajority(replicas, lost)) continue
-    const surviving = without(replicas, lost)
-    claim[partition] = surviving.length > 0 ? surviving : topology.target[partition]!
-  }
-  return { claim, changedAt, moves: [...moves.values()] }
 }

@@ -13,9 +13,11 @@ import {
   type MemberState,
   type Topology,
 } from '../port/topology.js'
+import { isAltering } from './bucket-changes.js'
+import { haveSameBucketReplicas } from './bucket-replicas.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
-import { placementOf, type Replacement } from './placement-changes.js'
+import { placementForFactor, placementOf, type Replacement } from './placement-changes.js'
 import { topologyLimits } from './topology-limits.js'
 import { pairOf } from './two-nodes.js'
 import { chooseVoters, voterCandidates } from './voter-policy.js'
@@ -146,15 +148,28 @@ export function retarget(
   return withTarget({ ...topology, ...placement }, placement.target)
 }
 
+/** Recomputes the desired replicas after a change of the replication factor. */
+export function retargetForFactor(topology: Topology): Topology {
+  const placement = placementForFactor(topology)
+  return withTarget({ ...topology, ...placement }, placement.target)
+}
+
+/**
+ * Sets the desired replicas. A partition gets them at once, without a move, if no bucket's replicas change. That is so
+ * for all partitions if there are no multi-master buckets.
+ */
 export function withTarget(topology: Topology, target: Claim): Topology {
-  const { claim, rows, buckets, moves, epoch } = topology
-  if (rows.length === 0 || buckets.length > 0 || moves.length > 0) return { ...topology, target }
-  // Without multi-master buckets there are no multi-master records to move, so the current placement (`claim`) becomes
-  // the desired one (`target`) immediately.
-  const changedAt = target.map((replicas, i) =>
-    sameMembers(replicas, claim[i]!) ? (topology.changedAt?.[i] ?? 1) : epoch + 1,
+  const { rows, buckets, moves, epoch } = topology
+  if (buckets.length === 0 ? rows.length === 0 || moves.length > 0 : isAltering(topology))
+    return { ...topology, target }
+  const moving = new Set(moves.map(({ partition }) => partition))
+  const changesAtOnce = topology.claim.map(
+    (replicas, i) =>
+      !moving.has(i) && !sameMembers(replicas, target[i]!) && haveSameBucketReplicas(topology, replicas, target[i]!),
   )
-  return { ...topology, target, claim: target, changedAt }
+  const claim = changesAtOnce.map((changes, i) => (changes ? target : topology.claim)[i]!)
+  const changedAt = changesAtOnce.map((changes, i) => (changes ? epoch + 1 : (topology.changedAt?.[i] ?? 1)))
+  return { ...topology, target, claim, changedAt }
 }
 
 /** Promotes joining members to `up` once they have the data of all partitions that are assigned to them. */

@@ -1,8 +1,12 @@
 import { claimPartitions } from '../placement/claim-policy.js'
 import { nextPlacement } from '../placement/copyset-policy.js'
+import { balancedFromHeld, copysetsFromHeld } from '../placement/held-replicas.js'
+import { spreadFirst } from '../placement/ring.js'
+import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import { holdersOf, isPlaced, type Topology } from '../port/topology.js'
+import { heldReplicas, neededCopies } from './needed-copies.js'
 
 /** A new member (`to`) that takes over an old member's (`from`) position in the placement. */
 export interface Replacement {
@@ -10,16 +14,78 @@ export interface Replacement {
   readonly to: MemberNumber
 }
 
+type Placement = Pick<Topology, 'target' | 'circle'>
+
+/**
+ * A plan from the present replicas is taken only if it needs less than this share of the copies. Another plan may
+ * abandon copies that are nearly complete, which the topology does not show.
+ */
+const savingMin = 0.9
+
 /**
  * Computes each partition's desired replicas (`target`) for the current members and settings. Also computes `circle`,
  * the cyclic order of members from which replica sets are formed. `returning` lists the members that are to be assigned
  * partitions again, for example after a drain or a long outage.
  */
-export function placementOf(
+export const placementOf = (
   topology: Topology,
   returning: readonly MemberNumber[],
   replacement?: Replacement,
-): Pick<Topology, 'target' | 'circle'> {
+): Placement => fromHeldReplicas(topology, placementFromTarget(topology, returning, replacement), false)
+
+/** As `placementOf`, after a change of the replication factor. */
+export const placementForFactor = (topology: Topology): Placement =>
+  fromHeldReplicas(topology, placementFromTarget(topology, []), true)
+
+/**
+ * Improves a placement that was planned from the previous desired replicas, so that it needs fewer copies from where
+ * the records are. The two differ while an earlier change is unfinished.
+ */
+function fromHeldReplicas(topology: Topology, planned: Placement, isNewFactor: boolean): Placement {
+  const { settings, claim, target: previous } = topology
+  const held = heldReplicas(topology)
+  const costed = (draft: Claim) => {
+    const target = inKnownOrder(topology, draft, isNewFactor)
+    const { partitions, buckets } = neededCopies({ ...topology, target }, held)
+    return { target, copies: partitions.flat().length + buckets.flat().length }
+  }
+  let best = costed(planned.target)
+  const isUnfinished = previous.some((wanted, i) => !isSameSet(wanted, held[i]!) || !isSameSet(wanted, claim[i]!))
+  const placed = topology.members.filter(isPlaced)
+  if (!isUnfinished || best.copies === 0 || planned.circle === undefined || placed.length === 0)
+    return { ...planned, target: best.target }
+  const circle = planned.circle.filter((number) => placed.some((member) => member.number === number))
+  const onCopysets = costed(copysetsFromHeld(placed, settings.replicas, circle, held))
+  if (onCopysets.copies < savingMin * best.copies) best = onCopysets
+  // Keeping the replicas as they are disregards the copysets, so it is only for taking a change back.
+  const kept = costed(balancedFromHeld(placed, settings.replicas, held))
+  const isLowered = isNewFactor && settings.replicas < previous[0]!.length
+  if (kept.copies < best.copies && (kept.copies === 0 || isLowered)) best = kept
+  return { ...planned, target: best.target }
+}
+
+const isSameSet = (a: readonly MemberNumber[], b: readonly MemberNumber[]): boolean =>
+  a.length === b.length && a.every((member) => b.includes(member))
+
+/**
+ * Orders each partition's replicas so that buckets with a lower `n`, which use the first ones, do not move needlessly.
+ * A partition that keeps its replicas keeps their order. With a new replication factor, the present replicas come first.
+ */
+function inKnownOrder({ members, claim, target }: Topology, draft: Claim, isNewFactor: boolean): Claim {
+  const byNumber = new Map(members.map((member) => [member.number, member]))
+  return draft.map((replicas, i) => {
+    const known = isNewFactor ? claim[i]! : [claim[i]!, target[i]!].find((each) => isSameSet(each, replicas))
+    if (known === undefined) return replicas
+    const ordered = [...new Set([...known.filter((member) => replicas.includes(member)), ...replicas])]
+    return spreadFirst(ordered.map((number) => byNumber.get(number)!))
+  })
+}
+
+function placementFromTarget(
+  topology: Topology,
+  returning: readonly MemberNumber[],
+  replacement?: Replacement,
+): Placement {
   const { members, partitions, settings } = topology
   const placed = members.filter(isPlaced)
   if (protocolOf(topology) < gates.copysets.protocol)

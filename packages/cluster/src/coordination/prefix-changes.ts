@@ -1,4 +1,4 @@
-import type { Bucket, BucketPrefix, Topology } from '../port/topology.js'
+import type { BucketPrefix, Topology } from '../port/topology.js'
 import { type BucketOptions, checkOptions, createBucket } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -56,13 +56,6 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
   const state = options === undefined ? 'active' : 'creating'
   return { ...next, prefixes: [...prefixes, { prefix, multiMaster, ttlMs, state, since: topology.epoch + 1 }] }
 }
-
-/**
- * Whether clients have deleted this multi-master bucket: it was created for a key prefix, and no prefix refers to it
- * any more. Buckets that were created for a key prefix are recognizable by their numeric names.
- */
-export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
-  /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
 /**
  * Finds or creates an unused multi-master `Bucket` with these options, to store the keys of a new key prefix. An unused

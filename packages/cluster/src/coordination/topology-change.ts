@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topology.js'
-import { alterBucket, type BucketOptions, createBucket } from './bucket-changes.js'
+import { alterBucket, type BucketOptions, createBucket, raiseBuckets, takeBackRaises } from './bucket-changes.js'
+import { displayNameOf, isDeleted } from './bucket-replicas.js'
 import { type SetCatalog, setCatalog } from './catalog-change.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
@@ -15,11 +16,11 @@ import {
   removeDeparted,
   renewVoters,
   replace,
-  retarget,
+  retargetForFactor,
 } from './member-changes.js'
 import { applyMoveStep, type MoveStep } from './move-changes.js'
 import { applyConfigSteps, type ConfigStep } from './partition-config-changes.js'
-import { applyPrefixStep, isDeleted, type PrefixStep } from './prefix-changes.js'
+import { applyPrefixStep, type PrefixStep } from './prefix-changes.js'
 import { type RaiseProtocol, raiseProtocol } from './protocol-change.js'
 import { type Maintenance, type MarkOut, markOut, setMaintenance, type TakeBack, takeBack } from './recopy-changes.js'
 import { checkTopologyChange } from './topology-invariants.js'
@@ -48,7 +49,8 @@ export type TopologyChange =
   | { readonly type: 'alterBucket'; readonly name: string; readonly options: Partial<BucketOptions> }
   | ({ readonly type: 'prefix' } & PrefixStep)
   | { readonly type: 'setVoters'; readonly voters: readonly MemberNumber[] }
-  | { readonly type: 'setSettings'; readonly settings: Partial<Settings> }
+  /** With `raisesBuckets`, each multi-master bucket whose `n` is below the replication factor is raised to it. */
+  | { readonly type: 'setSettings'; readonly settings: Partial<Settings>; readonly raisesBuckets?: boolean }
   /**
    * Starts, advances, finishes or aborts (`step`) the replica moves of multi-master partitions. `readyAt` is the
    * topology epoch in which the replicas were ready for that (see `applyMoveStep`).
@@ -121,7 +123,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
     case 'setVoters':
       return setVoters(topology, change.voters)
     case 'setSettings':
-      return setSettings(topology, change.settings)
+      return setSettings(topology, change.settings, change.raisesBuckets)
     case 'moves':
       return applyMoveStep(topology, change.step, change.partitions, change.readyAt)
     case 'rows':
@@ -158,7 +160,7 @@ function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topolog
   return { ...topology, voters }
 }
 
-function setSettings(topology: Topology, change: Partial<Settings>): Topology {
+function setSettings(topology: Topology, change: Partial<Settings>, raisesBuckets = false): Topology {
   const settings = { ...topology.settings, ...change }
   const { replicas, movesMax } = settings
   if (!(Number.isInteger(replicas) && replicas >= 1 && replicas <= topologyLimits.replicas))
@@ -166,14 +168,16 @@ function setSettings(topology: Topology, change: Partial<Settings>): Topology {
       'CASKADE_BAD_REQUEST',
       `replicas must be from 1 to ${topologyLimits.replicas}, not ${replicas}`,
     )
-  checkBucketsFit(topology, replicas)
+  const fitted = takeBackRaises(topology, replicas)
+  checkBucketsFit(fitted, replicas)
   if (!(Number.isInteger(movesMax) && movesMax >= 1 && movesMax <= topologyLimits.moves))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
       `movesMax must be from 1 to ${topologyLimits.moves}, not ${movesMax}`,
     )
-  const changed = { ...topology, settings }
-  return replicas === topology.settings.replicas ? changed : retarget(changed)
+  const changed = { ...fitted, settings }
+  const placed = replicas === topology.settings.replicas ? changed : retargetForFactor(changed)
+  return raisesBuckets ? raiseBuckets(placed) : placed
 }
 
 /**
@@ -183,7 +187,7 @@ function setSettings(topology: Topology, change: Partial<Settings>): Topology {
 function checkBucketsFit(topology: Topology, replicas: number): void {
   const bucket = topology.buckets.find((each) => each.n > replicas && !isDeleted(topology, each))
   if (bucket === undefined) return
-  const name = topology.prefixes?.find(({ multiMaster }) => multiMaster === bucket.name)?.prefix ?? bucket.name
+  const name = displayNameOf(topology, bucket)
   const isBeingLowered = bucket.change !== undefined && bucket.change.n <= replicas
   const advice = isBeingLowered ? 'wait until its change has ended' : 'lower its n, r and w first, or delete it'
   throw new ChangeRefusal(

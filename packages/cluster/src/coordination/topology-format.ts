@@ -40,6 +40,8 @@ const withClientAddresses = 128
 const withTlsAddresses = 64
 /** Flag in a member's state byte, since protocol 7: the outage history follows. */
 const withOutages = 32
+/** Value of a bucket's change byte, since protocol 10: the earlier settings follow the requested ones. */
+const changeWithOrigin = 2
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']
 
@@ -404,9 +406,10 @@ function writeBucket(writer: ByteWriter, { name, number, n, r, w, change, resolu
   writer.u8(n)
   writer.u8(r)
   writer.u8(w)
-  writer.u8(change === undefined ? 0 : 1)
+  writer.u8(change === undefined ? 0 : change.from === undefined ? 1 : changeWithOrigin)
   if (change !== undefined)
     writer.bytes(Uint8Array.of(change.n, change.r, change.w, change.ownersMin, change.copiesMin))
+  if (change?.from !== undefined) writer.bytes(Uint8Array.of(change.from.n, change.from.r, change.from.w))
   writer.u8(rules.indexOf(resolution.rule))
   writer.u8(resolution.rule === 'lww' ? 0 : resolution.siblingsMax)
   writeText(writer, resolution.rule === 'merge' ? resolution.name : '')
@@ -419,13 +422,13 @@ function readBucket(reader: ByteReader): Bucket {
   const r = atMost(reader, atLeast(reader, reader.u8(), 1, 'r'), n, 'r')
   const w = atMost(reader, atLeast(reader, reader.u8(), 1, 'w'), n, 'w')
   const readCount = () => atMost(reader, atLeast(reader, reader.u8(), 1, 'owners'), n, 'owners')
-  const isAltered = atMost(reader, reader.u8(), 1, 'change') === 1
-  const change = isAltered && {
-    n: readCount(),
-    r: readCount(),
-    w: readCount(),
+  const readQuorums = () => ({ n: readCount(), r: readCount(), w: readCount() })
+  const kind = atMost(reader, reader.u8(), changeWithOrigin, 'change')
+  const change = kind > 0 && {
+    ...readQuorums(),
     ownersMin: readCount(),
     copiesMin: readCount(),
+    ...(kind === changeWithOrigin && { from: readQuorums() }),
   }
   const rule = rules[atMost(reader, reader.u8(), rules.length - 1, 'rule')]!
   const siblingsMax = reader.u8()

@@ -31,12 +31,18 @@ test.each<[string, Sketch, Sketch & { dropped?: number }]>([
   ['a new leader in place of an uncommitted one', { rows: ['1:123?'] }, { rows: ['1:123? 2:123?'], dropped: 1 }],
   ['a commit and a further step', { rows: ['1:123 1:1234?'] }, { rows: ['1:123 1:1234 1:124?'], dropped: 1 }],
   ['the end of a move', { buckets, moves: [moveOf('124', 'readNew')] }, moved],
+  ['a new replica that no bucket uses', { buckets: [bucketOf(2, 2, 1)] }, { ...moved, buckets: [bucketOf(2, 2, 1)] }],
   ['new replicas without a bucket', {}, { ...moved, buckets: [] }],
 ])('%s breaks no invariant', (_, before, after) => {
   expect(brokenRule(before, after, false)).toBeUndefined()
 })
 
 test.each<[string, Sketch, Sketch & { dropped?: number }, isExcusedByForce?: true]>([
+  [
+    'bucket 1 must get other quorums only at the end of a change, or by taking it back',
+    { buckets },
+    { buckets: [bucketOf(3, 1, 3)] },
+  ],
   ['the protocol must not fall from 9 to 8', { protocol: 9 }, { protocol: 8 }],
   ['the number of partitions must stay 1', {}, { claim: ['123', '123'] }],
   ['the number of partitions must stay 1', {}, { rows: [] }],

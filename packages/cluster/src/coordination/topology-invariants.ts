@@ -2,7 +2,9 @@ import { invariant } from '@caskade/engine/internal'
 import { sameMembers } from '../port/identity.js'
 import { isReplicaOfAny, isValidNextReplicaSet, type PartitionConfigs } from '../port/partition-config.js'
 import { protocolOf } from '../port/protocol.js'
-import type { Topology } from '../port/topology.js'
+import type { Bucket, Topology } from '../port/topology.js'
+import { originOf } from './bucket-changes.js'
+import { haveSameBucketReplicas, sameQuorums } from './bucket-replicas.js'
 
 /**
  * Checks a topology change before it is proposed. See docs/cluster/topology.md#invariants.
@@ -18,12 +20,23 @@ export function checkTopologyChange(before: Topology, next: Topology, isForced: 
     'the number of partitions must stay %s',
     before.partitions,
   )
-  for (const [i, { number }] of before.buckets.entries())
-    invariant(next.buckets[i]?.number === number, 'bucket %s must keep its number, which its keys contain', number)
+  for (const [i, bucket] of before.buckets.entries()) checkBucket(bucket, next.buckets[i], next)
   checkMembers(before, next)
   for (const [partition, configs] of next.rows.entries())
     if (configs !== before.rows[partition]) checkConfigs(partition, before.rows[partition]!, configs, isForced)
   if (next.claim !== before.claim) checkClaim(before, next, isForced)
+}
+
+function checkBucket(before: Bucket, next: Bucket | undefined, { moves }: Topology): void {
+  const { number, change } = before
+  invariant(next?.number === number, 'bucket %s must keep its number, which its keys contain', number)
+  if (next === before || next.change !== undefined) return
+  const isFinished = change !== undefined && moves.length === 0 && sameQuorums(next, change)
+  invariant(
+    isFinished || sameQuorums(next, originOf(before) ?? before),
+    'bucket %s must get other quorums only at the end of a change, or by taking it back',
+    number,
+  )
 }
 
 function checkMembers(before: Topology, { members, voters, rows, claim, moves }: Topology): void {
@@ -68,12 +81,18 @@ function checkConfigs(partition: number, before: PartitionConfigs, next: Partiti
 }
 
 function checkClaim(before: Topology, next: Topology, isForced: boolean): void {
-  const hasRecords = before.buckets.length > 0
+  // A raise of `n` begins after the replicas have changed, and is taken back before they do.
+  const withRecords = {
+    ...next,
+    buckets: before.buckets.map((each, i) => (each.n < next.buckets[i]!.n ? each : next.buckets[i]!)),
+  }
   const filled = new Map(before.moves.map(({ partition, to, phase }) => [partition, phase === 'readNew' ? to : []]))
   for (const [partition, replicas] of next.claim.entries()) {
     if (sameMembers(replicas, before.claim[partition]!)) continue
     invariant(
-      isForced || !hasRecords || sameMembers(replicas, filled.get(partition) ?? []),
+      isForced ||
+        haveSameBucketReplicas(withRecords, replicas, before.claim[partition]!) ||
+        sameMembers(replicas, filled.get(partition) ?? []),
       'partition %s must get new multi-master replicas only at the end of a move',
       partition,
     )

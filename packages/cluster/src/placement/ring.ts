@@ -84,11 +84,13 @@ export function inRingOrder(members: readonly PlacementMember[], claim: Claim): 
     const point = pointOf(partition, claim.length)
     const distance = (own: Uint32Array): number => (own[firstTokenFrom(own, point)]! - point) >>> 0
     const sorted = replicas.toSorted((a, b) => distance(tokens.get(a)!) - distance(tokens.get(b)!) || a - b)
-    return sorted.length <= 3 ? sorted : spreadFirst(sorted.map((replica) => byNumber.get(replica)!))
+    return spreadFirst(sorted.map((replica) => byNumber.get(replica)!))
   })
 }
 
-function spreadFirst(replicas: readonly PlacementMember[]): MemberNumber[] {
+/** Keeps the order of up to three replicas. Of more, those in different zones and hosts are moved to the front. */
+export function spreadFirst(replicas: readonly PlacementMember[]): MemberNumber[] {
+  if (replicas.length <= 3) return replicas.map(({ number }) => number)
   const ordered: PlacementMember[] = []
   while (ordered.length < replicas.length) {
     const left = replicas.filter((replica) => !ordered.includes(replica))

@@ -170,6 +170,11 @@ export const gates = {
   },
   /** Member stores use manifest version 6, which releases without this protocol refuse to open. */
   manifestV6: { protocol: 10 },
+  /** The topology stores a changing bucket's earlier settings (`BucketChange.from`). */
+  bucketTakeBack: {
+    protocol: 10,
+    text: "An unfinished change of a bucket's N can be taken back while nodes are dead.",
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -237,8 +237,10 @@ export interface BucketPrefix {
   readonly since: number
 }
 
+export type Quorums = Pick<Bucket, 'n' | 'r' | 'w'>
+
 /** The settings that a bucket gets once all moves have finished. */
-export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
+export interface BucketChange extends Quorums {
   /**
    * Number of replicas that hold the bucket under both its old and its new `n`. They are the first ones in each
    * partition's replica list, and only they coordinate writes.
@@ -249,6 +251,11 @@ export interface BucketChange extends Pick<Bucket, 'n' | 'r' | 'w'> {
    * replicas.
    */
   readonly copiesMin: number
+  /**
+   * The settings before the change began, to which the bucket can return at once. Absent before protocol 10, and after
+   * `give-up` has changed the bucket's replicas.
+   */
+  readonly from?: Quorums
 }
 
 export interface Settings {

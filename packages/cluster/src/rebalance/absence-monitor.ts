@@ -1,7 +1,9 @@
+import { bucketsInUse, needsGiveUp } from '../coordination/bucket-replicas.js'
 import { isAlive, type MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { heldOnlyBy } from '../port/topology.js'
+import { lostMembersOf } from './move-policy.js'
 import type { Propose } from './rebalance.js'
 
 const checkEveryMs = 1000
@@ -12,7 +14,7 @@ const proposalTimeoutMs = 5000
  * absent member immediately, and proposes removing the member from the cluster after `awayMaxMs`
  * (docs/cluster/repair.md).
  *
- * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that holds a partition's only replica. If a
+ * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that may hold a write's only copy. If a
  * member is in a maintenance window, `awayMaxMs` counts from the end of that window.
  */
 export class AbsenceMonitor {
@@ -48,9 +50,23 @@ export class AbsenceMonitor {
       if (isNew || !canTrustVerdicts || now.wallMs < (outages?.maintenanceUntilMs ?? 0)) this.sinceMs.set(member, nowMs)
       const isOverdue = state !== 'leaving' && nowMs - this.sinceMs.get(member)! > config.awayMaxMs
       if (!isOverdue || propose === undefined || this.#isProposing) continue
-      // Never remove a member automatically if it holds a partition's only replica. Only an operator may do that.
-      if (heldOnlyBy(routes.topology, member).length === 0) this.#remove(member, propose, now)
+      // Never remove a member automatically if it may hold the only copy of a write. Only an operator may do that.
+      if (!this.#isIrreplaceable(member)) this.#remove(member, propose, now)
     }
+  }
+
+  /** Whether the member's partitions could not move without it, given the dead members that are already departing. */
+  #isIrreplaceable(member: MemberNumber): boolean {
+    const { topology } = this.#deps.routes
+    const lost = lostMembersOf(topology, (each) => isAlive(this.#deps, each)).add(member)
+    const buckets = bucketsInUse(topology)
+    const isNeededIn = (replicas: readonly MemberNumber[]): boolean =>
+      buckets.some(
+        (bucket) =>
+          replicas.slice(0, bucket.n).includes(member) &&
+          needsGiveUp(topology, bucket, replicas, (each) => lost.has(each)),
+      )
+    return heldOnlyBy(topology, member).length > 0 || topology.claim.some(isNeededIn)
   }
 
   #remove(member: MemberNumber, propose: Propose, now: Now): void {

@@ -1,7 +1,11 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
+import { copysetKey } from '../port/claim.js'
+import type { Topology } from '../port/topology.js'
+import { bucketOf, hexId } from '../testing/topology-sketch.js'
 import { type ChangePlan, joinsOf, planChanges } from './change-plan.js'
+import { copiesLeft } from './move-progress.js'
 
 const locations = (first: number, last: number) =>
   Array.from({ length: last - first + 1 }, (_, i) => ({ host: `host${first + i}`, zone: '' }))
@@ -48,4 +52,59 @@ test('a change is refused if a dead node would be the only one that votes', () =
     message: expect.stringMatching(/node 1/),
   })
   expect(planChanges(clusterOf(3), drains(1, 1), [1])).toMatchObject({ pair: { owner: 2, copy: 3 } })
+})
+
+describe('during an unfinished change', () => {
+  const factor = (replicas: number): TopologyChange => ({ type: 'setSettings', settings: { replicas } })
+  const planOf = (topology: Topology, ...changes: TopologyChange[]) =>
+    planChanges({ ...topology, recentChanges: [] }, changes, []) as ChangePlan
+  const copiesOf = ({ members }: ChangePlan) => members.reduce((sum, { gets }) => sum + gets, 0)
+  /** The cluster's nodes are in `zones` zones. With `n`, it has a bucket. */
+  const founded = (count: number, zones: number, replicas: number, n: number) =>
+    createTopology({
+      nodes: locations(1, count).map(({ host }, i) => ({ host, zone: `${i % zones}`, id: hexId(i + 1), address: '' })),
+      partitions: 64,
+      strong: true,
+      settings: { replicas, movesMax: 9 },
+      buckets: n === 0 ? [] : [bucketOf(n, n, 1)],
+    })
+
+  test.each<[string, number, TopologyChange[], TopologyChange]>([
+    ['a raise from 1 to 3', 1, [factor(3)], factor(1)],
+    ['a raise from 3 to 5', 3, [factor(5)], factor(3)],
+    ['two raises', 1, [factor(3), factor(5)], factor(1)],
+    ['a lowering', 5, [factor(3)], factor(5)],
+    ['a drain', 3, [{ type: 'drain', member: 2 }], { type: 'refill', member: 2 }],
+  ])('taking back %s needs no copies, and restores the replicas', (_, replicas, changes, undo) => {
+    for (const [count, zones] of [
+      [5, 1],
+      [7, 3],
+      [10, 4],
+    ] as const)
+      for (const n of [0, 1, Math.min(replicas, 3)]) {
+        const before = founded(count, zones, replicas, n)
+        const plan = planOf(planOf(before, ...changes).next, undo)
+        expect([copiesOf(plan), plan.bucketCopies]).toEqual([0, 0])
+        expect(plan.next.target.map(copysetKey)).toEqual(before.target.map(copysetKey))
+      }
+  })
+
+  test('removing a node that has just joined needs no copies', () => {
+    const joined = planOf(founded(7, 1, 3, 3), ...joinsOf(locations(8, 8))).next
+    expect(copiesOf(planOf(joined, { type: 'remove', member: 8 }))).toBe(0)
+  })
+
+  test('a plan counts from the present replicas, so it includes the copies of the earlier change', () => {
+    const raised = planOf(founded(6, 1, 3, 0), factor(5)).next
+    for (const changes of [[], drains(6, 6), joinsOf(locations(7, 7))]) {
+      const plan = planOf(raised, ...changes)
+      expect(copiesOf(plan)).toBe([...copiesLeft(plan.next, []).values()].reduce((a, b) => a + b))
+      expect(plan.members.reduce((sum, { before }) => sum + before, 0)).toBe(3 * 64)
+    }
+  })
+
+  test('a raise of the buckets counts their copies on nodes that hold the partition', () => {
+    const plan = planOf(founded(5, 1, 5, 3), { type: 'setSettings', settings: {}, raisesBuckets: true })
+    expect([copiesOf(plan), plan.bucketCopies]).toEqual([0, 2 * 64])
+  })
 })

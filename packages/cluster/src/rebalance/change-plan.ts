@@ -1,20 +1,26 @@
 import type { ChangeOutcome } from '../coordination/change-outcome.js'
 import { createTopology, firstLife } from '../coordination/create-topology.js'
+import { heldReplicas, neededCopies } from '../coordination/needed-copies.js'
 import { changeTopology, type TopologyChange } from '../coordination/topology-change.js'
 import { type NodePair, pairOf } from '../coordination/two-nodes.js'
-import { loadsOf, replicaChanges } from '../port/claim.js'
+import { loadsOf } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf } from '../port/partition-config.js'
 import { heldOnlyBy, type Settings, type Topology } from '../port/topology.js'
+import { departureRefusal, factorRefusal, quorumsRefusal } from './change-refusals.js'
 
 /** The result of a dry run of membership changes: the replicas that would move. */
 export interface ChangePlan {
   readonly status: 'possible'
-  /** For each member, the number of partitions that it holds before, receives, and holds afterwards. */
+  /** For each member, the number of partitions that it holds now, has yet to receive, and holds afterwards. */
   readonly members: { number: MemberNumber; before: number; gets: number; after: number }[]
+  /** Number of copies of multi-master records for members that already hold the partition. */
+  readonly bucketCopies: number
   /** Number of replicas of each partition after the changes. */
   readonly copies: number
   readonly pair: NodePair | undefined
+  /** The topology after the changes. */
+  readonly next: Topology
 }
 
 export interface NodeLocation {
@@ -31,6 +37,7 @@ export function planChanges(
   dead: readonly MemberNumber[],
 ): ChangePlan | Extract<ChangeOutcome, { status: 'refused' }> {
   let next = topology
+  const departing: MemberNumber[] = []
   for (const [i, change] of changes.entries()) {
     const isDeparture = ['leave', 'remove', 'drain', 'replace'].includes(change.type)
     const lost = dead.find((member) => isDeparture && 'member' in change && member === change.member)
@@ -38,6 +45,7 @@ export function planChanges(
       const message = `node ${lost} is dead and has the only copy of its partitions: start it, or see "caskade node give-up"`
       return { status: 'refused', code: 'CASKADE_LAST_MEMBER', message }
     }
+    if (lost !== undefined) departing.push(lost)
     const outcome = changeTopology(next, change, hex(i + 1))
     if (outcome.status === 'refused') return outcome
     if (outcome.status === 'unchanged') continue
@@ -50,8 +58,14 @@ export function planChanges(
       return { status: 'refused', code: 'CASKADE_LAST_MEMBER', message }
     }
   }
-  const [before, after] = [loadsOf(topology.target), loadsOf(next.target)]
-  const gets = loadsOf(replicaChanges(topology.target, next.target).map(({ gained }) => gained))
+  const message =
+    departureRefusal(next, departing, dead) ??
+    factorRefusal(topology, next, dead) ??
+    quorumsRefusal(topology, next, dead)
+  if (message !== undefined) return { status: 'refused', code: 'CASKADE_BAD_REQUEST', message }
+  const held = heldReplicas(topology)
+  const needed = neededCopies(next, held)
+  const [before, gets, after] = [loadsOf(held), loadsOf(needed.partitions), loadsOf(next.target)]
   const members = [...new Set([...before.keys(), ...after.keys()])]
     .sort((a, b) => a - b)
     .map((number) => ({
@@ -60,7 +74,8 @@ export function planChanges(
       gets: gets.get(number) ?? 0,
       after: after.get(number) ?? 0,
     }))
-  return { status: 'possible', members, copies: next.target[0]!.length, pair: pairOf(next) }
+  const bucketCopies = needed.buckets.flat().length
+  return { status: 'possible', members, bucketCopies, copies: next.target[0]!.length, pair: pairOf(next), next }
 }
 
 /**

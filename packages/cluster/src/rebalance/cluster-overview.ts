@@ -1,4 +1,4 @@
-import { isDeleted } from '../coordination/prefix-changes.js'
+import { bucketsInUse } from '../coordination/bucket-replicas.js'
 import { desiredReplicas, type NodePair, pairOf } from '../coordination/two-nodes.js'
 import { lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { countLeaders } from '../placement/leader-policy.js'
@@ -6,6 +6,7 @@ import { isFit } from '../port/fitness.js'
 import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type PartitionConfigs } from '../port/partition-config.js'
 import type { Bucket, Member, Topology } from '../port/topology.js'
+import { type BucketOverview, bucketOverviews } from './bucket-overview.js'
 import { isAlive, isAvailable, type LivenessView } from './partition-config-policy.js'
 import type { RecopyStatus } from './recopy-policy.js'
 
@@ -58,6 +59,8 @@ export interface ClusterOverview {
    */
   readonly spareMachines: number
   readonly spareZones: number
+  /** The multi-master buckets. Absent if there are none. */
+  readonly buckets?: readonly BucketOverview[]
   /** In a two-node cluster: which node votes, and which node only keeps a non-voting replica. */
   readonly pair?: NodePair
   /** Name of the etcd that stores the topology, if any. See `Topology.etcd`. */
@@ -81,20 +84,21 @@ export function clusterOverview(
   const pair = pairOf(topology)
   const last = topology.rows.map((configs) => configs.at(-1)!)
   const leaders = countLeaders(last.map(({ leader }) => leader))
-  const buckets = topology.buckets.filter((bucket) => !isDeleted(topology, bucket))
+  const buckets = bucketsInUse(topology)
   const held = new Map<MemberNumber, number>()
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
   const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(liveness, node)).length
   let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
-  for (const [partition, { owners }] of last.entries()) {
+  for (const [partition, claimed] of topology.claim.entries()) {
+    const owners = last[partition]?.owners ?? claimed
     const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
-    if (!hasLeader(topology.rows[partition]!, self, liveness, () => leads(partition))) withoutLeader++
+    const configs = topology.rows[partition]
+    if (configs !== undefined && !hasLeader(configs, self, liveness, () => leads(partition))) withoutLeader++
     // A partition's multi-master records move separately from its strongly consistent records, and may reach a new
     // replica later.
-    const claimed = topology.claim[partition]!
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
     const complete = isBehind ? claimed : holders
     const copies = livingOf(complete)
@@ -118,6 +122,7 @@ export function clusterOverview(
       leads: leaders.get(number) ?? 0,
       holds: held.get(number) ?? 0,
     }))
+  const dead = members.filter(({ deadForMs }) => deadForMs !== undefined).map(({ number }) => number)
   const tolerated = quorumTolerance(topology, buckets, liveness)
   return {
     self,
@@ -133,6 +138,7 @@ export function clusterOverview(
     spareNodes: tolerated.nodes,
     spareMachines: tolerated.machines,
     spareZones: tolerated.zones,
+    ...(buckets.length > 0 && { buckets: bucketOverviews(topology, dead) }),
     ...(pair && { pair }),
     ...(topology.etcd !== undefined && { etcd: topology.etcd }),
   }

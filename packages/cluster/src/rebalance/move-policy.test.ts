@@ -118,6 +118,10 @@ const changing = (ownersMin: number, copiesMin: number) => [
   bucketOf(3, 3, 3, { change: { n: 3, r: 2, w: 2, ownersMin, copiesMin } }),
 ]
 
+const raisedFrom = (n: number, r: number, w: number) => [
+  bucketOf(3, 3, 3, { change: { n: 3, r: 3, w: 1, ownersMin: 1, copiesMin: w, from: { n, r, w } } }),
+]
+
 test.each<[string, Situation, boolean]>([
   ['a majority bucket', { ...out, buckets: [bucketOf(3, 2, 2)] }, false],
   ['a second bucket with r = 1', { ...out, buckets: [bucketOf(3, 2, 2), bucketOf(3, 1, 3)] }, true],
@@ -129,6 +133,9 @@ test.each<[string, Situation, boolean]>([
   ['an earlier w of 1', { ...out, buckets: changing(3, 1) }, true],
   ['an earlier r of 1', { ...out, buckets: changing(3, 3) }, true],
   ['earlier majorities', { ...out, buckets: changing(3, 2) }, false],
+  ['stored earlier majorities', { ...out, buckets: raisedFrom(3, 2, 2) }, false],
+  ['a stored earlier r of 1', { ...out, buckets: raisedFrom(3, 1, 3) }, true],
+  ['a stored earlier n that it was no replica under', { ...out, buckets: raisedFrom(1, 1, 1) }, false],
 ])('a move waits for a member that is out, with %s', (_, situation, expected) => {
   expect(awaitsOutReplica(sketch(situation), 0, aliveIn(situation))).toBe(expected)
 })
@@ -139,6 +146,25 @@ const awaited = { ...out, buckets: [bucketOf(3, 3, 1)] }
 
 test.each<[string, Situation, string | undefined, readyAt?: number]>([
   ['an abort comes first', { ...two, moves: [new0!, moveOf('134', 'readNew', 1)], ready: '12345' }, 'abort 1'],
+  ...(
+    [
+      ['a move that serves reads is finished instead', { ready: '12345' }, 'finish 0', 6],
+      ['unless a new replica is dead', { dead: '5' }, 'abort 0'],
+      ['or an old one', { dead: '3' }, 'abort 0'],
+      ['or no bucket has other replicas in it', { buckets: [bucketOf(2, 2, 1)] }, 'abort 0'],
+    ] as [string, Situation, string, number?][]
+  ).map(([title, situation, ...expected]): [string, Situation, string, number?] => [
+    title,
+    { ...two, buckets: [bucketOf(3, 2, 2)], moves: [moveOf('125', 'readNew')], ...situation },
+    ...expected,
+  ]),
+  [
+    'only the replicas of a bucket must be ready',
+    { ...two, buckets: [bucketOf(1, 1, 1)], moves: [new0!], ready: '1' },
+    'finish 0',
+    6,
+  ],
+  ['or alive', { ...two, buckets: [bucketOf(2, 2, 1)], dead: '4' }, 'start 0,1'],
   ['then a finish', { ...two, moves: [old0!, new1!], ready: '12345' }, 'finish 1', 6],
   ['then an advance', { ...two, moves: [new0!, old1!], ready: '124' }, 'advance 1', 6],
   ['then a start', { ...two, moves: [old0!], ready: '12' }, 'start 1'],
@@ -159,7 +185,7 @@ test.each<[string, Situation, string | undefined, readyAt?: number]>([
     { ...two, moves: [old0!], dead: '3', settings: { replicas: 3, movesMax: 1 } },
     undefined,
   ],
-  ['none starts while a bucket changes', { ...two, buckets: changing(3, 2) }, undefined],
+  ['none starts while a bucket changes', { ...two, buckets: changing(3, 2), moves: [old0!] }, undefined],
   ['nor for an awaited replica', { ...two, ...awaited }, 'start 1'],
   [
     'which also holds a move that is ready',

@@ -1,6 +1,6 @@
-import { isAltering } from '../coordination/bucket-changes.js'
+import { isAltering, isChangeStranded } from '../coordination/bucket-changes.js'
+import { haveSameBucketReplicas, isDeleted, usedReplicas } from '../coordination/bucket-replicas.js'
 import { movesWanted } from '../coordination/move-changes.js'
-import { isDeleted } from '../coordination/prefix-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
@@ -23,31 +23,47 @@ export interface MoveView {
  * - `advance` directs reads to the new replicas, once each has fetched all records from the old replicas.
  * - `finish` removes the old replicas, once all old and new replicas know of the `advance`. Otherwise old replicas
  *   could still serve a read by themselves, and miss writes that only the new replicas have.
- * - `abort` cancels a move if the partition's desired replicas have changed.
+ * - `abort` cancels a move if the partition's desired replicas have changed (see `isAborted`).
  *
- * Every replica must be ready, except an old replica that is leaving and considered dead. Writes that only such a
+ * Every replica of any bucket must be ready, except an old replica that is leaving and considered dead. Writes that only such a
  * replica had are lost. For a dead replica that is being replaced automatically, see `awaitsOutReplica`.
  */
 export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
-  const aborted = moves.filter(({ partition, to }) => !sameMembers(to, target[partition]!))
+  const stranded = isChangeStranded(topology) && topology.buckets.find(({ change }) => change !== undefined)
+  if (stranded) return { type: 'alterBucket', name: stranded.name, options: {} }
+  const areAlive = (replicas: readonly MemberNumber[]): boolean => usedReplicas(topology, replicas).every(view.isAlive)
+  const aborted = moves.filter((move) => isAborted(topology, move, areAlive))
   if (aborted.length > 0) return step('abort', aborted)
   const finished = moves.filter((move) => move.phase === 'readNew' && isReady(topology, move, view))
   if (finished.length > 0) return { ...step('finish', finished), readyAt: topology.epoch }
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
-  const running = moves.filter(({ partition, to }) => [...to, ...topology.claim[partition]!].every(view.isAlive))
+  const running = moves.filter(({ partition, to }) => areAlive(to) && areAlive(topology.claim[partition]!))
   const pacedFreeSlots = Math.ceil(settings.movesMax / intervalFactor) - running.length
   // Start no moves while a bucket's quorums are being changed, because that change completes only when no move is left.
   const freeSlots = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const liveCounts = topology.claim.map((replicas) => replicas.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
-    .filter(
-      (partition) => target[partition]!.every(view.isAlive) && !awaitsOutReplica(topology, partition, view.isAlive),
-    )
+    .filter((partition) => areAlive(target[partition]!) && !awaitsOutReplica(topology, partition, view.isAlive))
     .sort((a, b) => liveCounts[a]! - liveCounts[b]!)
     .slice(0, Math.max(0, Math.min(freeSlots, pacedFreeSlots)))
   return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
+}
+
+/**
+ * Whether to cancel a move because the partition's desired replicas have changed. A move whose reads already go to
+ * other replicas is finished instead, if it can be. After an abort, new replicas that have not yet heard of it could
+ * serve a read that misses a write to the old ones.
+ */
+function isAborted(
+  topology: Topology,
+  { partition, to, phase }: Move,
+  areAlive: (replicas: readonly MemberNumber[]) => boolean,
+): boolean {
+  if (sameMembers(to, topology.target[partition]!)) return false
+  const old = topology.claim[partition]!
+  return phase === 'readOld' || haveSameBucketReplicas(topology, old, to) || !areAlive(to) || !areAlive(old)
 }
 
 function step(
@@ -59,14 +75,18 @@ function step(
 
 function isReady(topology: Topology, { partition, to, phase }: Move, { isAlive, ready }: MoveView): boolean {
   const readyMembers = ready(partition)
-  if (!to.every((member) => readyMembers.has(member)) || awaitsOutReplica(topology, partition, isAlive)) return false
+  if (!usedReplicas(topology, to).every((member) => readyMembers.has(member))) return false
+  if (awaitsOutReplica(topology, partition, isAlive)) return false
   if (phase === 'readOld') return true
   const lost = lostMembersOf(topology, isAlive)
-  return topology.claim[partition]!.every((member) => readyMembers.has(member) || lost.has(member))
+  return usedReplicas(topology, topology.claim[partition]!).every(
+    (member) => readyMembers.has(member) || lost.has(member),
+  )
 }
 
 /** Whether any multi-master move is in flight or has yet to start. */
-export const hasMoves = (topology: Topology) => topology.moves.length > 0 || movesWanted(topology).length > 0
+export const hasMoves = (topology: Topology) =>
+  topology.moves.length > 0 || movesWanted(topology).length > 0 || isAltering(topology)
 
 /**
  * Returns the members that moves do not wait for: those that are giving up their partitions and are considered dead.
@@ -85,11 +105,13 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
 export function awaitsOutReplica(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
   const isOut = (member: MemberNumber) => topology.members.find(({ number }) => number === member)!.state === 'out'
   return topology.buckets.some((bucket) => {
-    const { n, r, w, change } = bucket
-    const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
     // While the bucket's quorum sizes are being changed, the unreachable replicas may not know of the change, and may
-    // still use the old sizes.
-    const quorum = change ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
+    // still use the old sizes. If those are unknown, assume the smallest that are possible.
+    const { change } = bucket
+    const { n, r, w } = change?.from ?? bucket
+    const missing = topology.claim[partition]!.slice(0, n).filter((replica) => !isAlive(replica))
+    const quorum =
+      change && !change.from ? Math.min(change.copiesMin, change.ownersMin - change.copiesMin + 1) : Math.min(r, w)
     return missing.length >= quorum && missing.some(isOut) && !isDeleted(topology, bucket)
   })
 }

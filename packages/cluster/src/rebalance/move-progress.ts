@@ -1,3 +1,4 @@
+import { movesWanted } from '../coordination/move-changes.js'
 import { desiredReplicas } from '../coordination/two-nodes.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
@@ -25,6 +26,9 @@ export function copiesLeft({ rows, target }: Topology, leaders: readonly Copying
   }
   return missing
 }
+
+/** Returns the number of partitions whose multi-master records are moving, or have yet to. */
+export const bucketMovesLeft = (topology: Topology): number => topology.moves.length + movesWanted(topology).length
 
 /**
  * Whether rebalancing is complete: every partition has exactly its desired replicas, in all configurations that the

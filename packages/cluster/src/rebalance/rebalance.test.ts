@@ -481,3 +481,38 @@ test('a new owner gets each record once, although it pulls from all old owners',
   expect(stored).toHaveLength(2000)
   expect(pulled / needed).toBeLessThan(1.1)
 })
+
+test('after give-up, reads and repair keep the writes of the one replica that a bucket has left', () => {
+  const { of, run, propose } = cluster({
+    nodes: 5,
+    replicas: [5, 4, 3, 2, 1],
+    config: { repairIntervalMs: 300, tombstoneGraceMs: 0 },
+  })
+  of.topology = { ...of.topology, settings: { replicas: 5, movesMax: 9 } }
+  for (let i = 0; i < 20; i++) of.put(3, `key${i}`, 'value', { level: 'all' })
+  run(3000)
+  expect([records(of, 1), of.nodes[1]!.local.watermarks.repairedMs[0]! > of.wallMs - 2000]).toEqual([0, true])
+  of.isolate(4, 5)
+  propose({ type: 'giveUp', members: [4, 5], copies: [] })
+  for (const member of [1, 2, 3]) of.nodes[member]!.adoptTopology(of.topology, of.now())
+  expect([valuesOf(of.get(1, 'key7')), of.put(1, 'new', 'value').status]).toEqual([['value'], 'ok'])
+  run(5000, [1, 2, 3])
+  expect([1, 2, 3].map((member) => records(of, member))).toEqual([21, 21, 21])
+  expect(of.topology).toMatchObject({ moves: [], buckets: [defaultBucket, { n: 3, r: 2, w: 2 }] })
+})
+
+test('a change of a bucket that has lost its moves is restarted, and ends', () => {
+  const { of, run, propose } = cluster()
+  propose({ type: 'alterBucket', name: 'b', options: { r: 1, w: 3 } })
+  of.topology = { ...of.topology, moves: [] }
+  run(4000)
+  expect(of.topology.buckets[0]).toEqual({ ...defaultBucket, r: 1, w: 3 })
+})
+
+test('a member that has the only replica of a bucket is not removed after its time', () => {
+  const buckets = [{ ...defaultBucket, n: 1, r: 1, w: 1 }]
+  const { of, run } = cluster({ buckets, replicas: [3, 1, 2], config: { awayMaxMs: 1000 } })
+  of.isolate(3)
+  run(4000, [1, 2, 4])
+  expect(of.topology.epoch).toBe(1)
+})

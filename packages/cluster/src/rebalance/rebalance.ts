@@ -1,4 +1,4 @@
-import { isDeleted } from '../coordination/prefix-changes.js'
+import { isDeleted, needsGiveUp } from '../coordination/bucket-replicas.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { PullScheduler, PullSource } from '../multi-master/convergence/pull-scheduler.js'
@@ -162,23 +162,15 @@ export class Rebalance implements ColdReceiver {
     const { routes, self } = this.#deps
     if (awaitsOutReplica(this.#topology, partition, this.#isAlive)) return undefined
     const lost = lostMembersOf(this.#topology, this.#isAlive)
+    const isLost = (member: MemberNumber): boolean => lost.has(member)
     const from: PullSource[] = []
     for (const bucket of routes.topology.buckets) {
-      const { n, w, change } = bucket
-      const copiesMin = change?.copiesMin ?? w
-      const old = routes.topology.claim[partition]!.slice(0, n)
-      const sources = old.filter((member) => !lost.has(member))
-      const missing = old.length - sources.length
-      // The partition's only old replica has lost its data and rejoined as a new member. Skip it, because waiting for
-      // it would block the moves of all buckets forever.
-      if (old.length === 1 && this.#deps.peers.of(old[0]!) === undefined) continue
-      if (sources.length === 0 && isDeleted(routes.topology, bucket)) continue
-      // Wait if the dead replicas that are leaving could form a write quorum, because they may hold the only copies of
-      // an acknowledged write. Only with a write quorum of 1 does the move continue and risk losing such a write.
-      if (sources.length === 0 || (copiesMin > 1 && missing >= copiesMin)) return undefined
+      const { n } = bucket
+      const old = routes.topology.claim[partition]!
+      if (!isDeleted(routes.topology, bucket) && needsGiveUp(routes.topology, bucket, old, isLost)) return undefined
       if (!to.slice(0, n).includes(self)) continue
-      for (const member of sources)
-        if (member !== self && !from.some((each) => each.n === n && each.member === member)) from.push({ n, member })
+      for (const member of old.slice(0, n).filter((each) => each !== self && !isLost(each)))
+        if (!from.some((each) => each.n === n && each.member === member)) from.push({ n, member })
     }
     return from
   }

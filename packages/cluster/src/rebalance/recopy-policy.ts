@@ -1,3 +1,4 @@
+import { usedReplicas } from '../coordination/bucket-replicas.js'
 import type { MarkOut, TakeBack } from '../coordination/recopy-changes.js'
 import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type PlacementFailure, targetWithout } from '../placement/replacement-policy.js'
@@ -274,11 +275,16 @@ function copyHold(
 ): Hold | undefined {
   const isAlive = (each: MemberNumber) => !dead.includes(each)
   const configs = topology.rows[partition] ?? []
-  const replicas = isReplicaIn(configs, member) ? configs.at(-1)!.owners : topology.claim[partition]!
-  if (2 * replicas.filter(isAlive).length < replicas.length) return { brake: 'lost-majority' }
-  const awaited = topology.target[partition]!.find((each) => !isAlive(each) && !replicas.includes(each))
+  const isStrong = isReplicaIn(configs, member)
+  const replicas = isStrong ? configs.at(-1)!.owners : usedReplicas(topology, topology.claim[partition]!)
+  // A multi-master move depends on each bucket's own quorums, and on no majority.
+  if (isStrong && 2 * replicas.filter(isAlive).length < replicas.length) return { brake: 'lost-majority' }
+  const target = topology.target[partition]!
+  const awaited = (isStrong ? target : usedReplicas(topology, target)).find(
+    (each) => !isAlive(each) && !replicas.includes(each),
+  )
   if (awaited !== undefined) return { brake: 'new-owner-dead', brakeNode: awaited }
-  if (isReplicaIn(configs, member)) return undefined
+  if (isStrong) return undefined
   if (awaitsOutReplica(topology, partition, isAlive)) return { brake: 'bucket' }
   const damaged = replicas.find((replica) =>
     reports.get(replica)?.findings.some(({ kind, value }) => kind === 'damaged' && value === partition),

@@ -1,4 +1,5 @@
 import { countOf, durationText } from '../../number-text.js'
+import { lacksQuorum } from '../bucket-status.js'
 import type { ClusterReport } from '../cluster-schema.js'
 import { stallMessages } from '../cluster-summary.js'
 import { linkMessages } from '../redundancy-summary.js'
@@ -6,7 +7,7 @@ import { lossMessages } from '../scrub/damage-summary.js'
 import { transferText } from './transfer-tracker.js'
 import type { Change, Health, LiveNode, Transfer } from './update.js'
 
-type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies'> & { nodes: LiveNode[] }
+type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies' | 'buckets'> & { nodes: LiveNode[] }
 
 const changesMax = 20
 
@@ -40,7 +41,7 @@ export class HealthTracker {
   }
 
   #health(
-    { nodes, summary, withoutLeader, withFewerCopies }: Report,
+    { nodes, summary, withoutLeader, withFewerCopies, buckets = [] }: Report,
     transfers: readonly Transfer[],
     at: number,
   ): Health {
@@ -65,6 +66,7 @@ export class HealthTracker {
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad =
       withoutLeader > 0 ||
+      buckets.some(lacksQuorum) ||
       stallMessages(nodes).length > 0 ||
       refusing.length > 0 ||
       nodes.length === 0 ||

@@ -1,8 +1,10 @@
 import {
   blockedPartitions,
+  bucketLosses,
   type GiveUp,
   giveUpRefusal,
   type PartitionCopy,
+  presentMembers,
   survivorsOf,
   type Topology,
 } from '@caskade/cluster'
@@ -58,8 +60,11 @@ export class GiveUpCoordinator {
    */
   async run(lost: readonly number[], acceptsLoss: boolean): Promise<GiveUpReport> {
     const { node } = this.#partitions
-    const ids = lost.map((number) => this.#idOf(number))
-    const planned = await this.#pollSurvivors(lost, [])
+    // A node that has rejoined with an empty disk has kept its id, so that id must not be rejected. Its earlier
+    // incarnation is rejected already.
+    const isRejoined = (id: string) => !lost.includes(presentMembers(node.topology!).get(id)?.number ?? lost[0]!)
+    const ids = lost.map((number) => this.#idOf(number)).filter((id) => !isRejoined(id))
+    const planned = await this.#pollSurvivors(lost)
     const refusal = giveUpRefusal(node.topology!, lost)
     if (refusal !== undefined) throw new RequestError('CASKADE_BAD_REQUEST', refusal)
     if (!acceptsLoss) return reportOf(node.topology!, planned, false)
@@ -84,12 +89,12 @@ export class GiveUpCoordinator {
   }
 
   /**
-   * Polls all surviving nodes until each has recorded that it rejects the node ids in `refuse`, and this node has the
+   * Polls all surviving nodes until each has recorded that it rejects the node `ids`, if given, and this node has the
    * newest topology that any of them has. Returns the topology change to make.
    */
-  async #pollSurvivors(lost: readonly number[], refuse: readonly string[]): Promise<GiveUp> {
+  async #pollSurvivors(lost: readonly number[], ids?: readonly string[]): Promise<GiveUp> {
     const { node } = this.#partitions
-    const isFirst = refuse.length === 0
+    const [isFirst, refuse] = [ids === undefined, ids ?? []]
     const deadlineMs = this.#partitions.runtime.nowMs() + stepTimeoutMs
     for (;;) {
       const survivors = survivorsOf(node.topology!, lost)
@@ -150,6 +155,13 @@ function reportOf(topology: Topology, change: GiveUp, done: boolean): GiveUpRepo
     ...(best !== undefined && { node: best.member }),
     ...(best !== undefined && best.time > 0 && !best.damaged && { completeUntil: wallMsOf(best.time) }),
   }))
-  const report = { nodes: [...change.members], done, partitions: topology.partitions, affected }
-  return { summary: giveUpSummary(report, topology.buckets.length > 0), ...report }
+  const buckets = bucketLosses(topology, change.members).map(({ name, ...loss }) => ({ prefix: name, ...loss }))
+  const report = {
+    nodes: [...change.members],
+    done,
+    partitions: topology.partitions,
+    affected,
+    ...(buckets.length > 0 && { buckets }),
+  }
+  return { summary: giveUpSummary(report), ...report }
 }

@@ -1,14 +1,19 @@
+import { bucketLabel } from '../../keyspace/bucket-table.js'
 import { countText } from '../../number-text.js'
 import { nodeNames } from '../node-names.js'
 import type { GiveUpReport } from './member-schema.js'
 
 /** Describes which data is lost by forcibly removing the dead nodes, in human-readable sentences. */
-export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>, hasMultiMaster: boolean): string[] {
-  const { nodes, done, partitions, affected } = report
+export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>): string[] {
+  const { nodes, done, partitions, affected, buckets = [] } = report
   const partitionsText = (count: number) => `${countText(count)} of ${countText(partitions)} partitions`
   const recoverable = affected.filter(({ node }) => node !== undefined)
   const messages = [`Without ${nodeNames(nodes)}:`]
-  if (affected.length < partitions) messages.push(`${partitionsText(partitions - affected.length)} lose nothing.`)
+  const withLosses = new Set([
+    ...affected.map(({ partition }) => partition),
+    ...buckets.flatMap(({ mayLoseWrites, withoutCopy }) => [...mayLoseWrites, ...withoutCopy]),
+  ])
+  if (withLosses.size < partitions) messages.push(`${partitionsText(partitions - withLosses.size)} lose nothing.`)
   if (recoverable.length > 0) {
     const times = recoverable.map(({ completeUntil = 0 }) => completeUntil)
     const until = Math.min(...times)
@@ -22,7 +27,17 @@ export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>, hasMultiMas
       `${partitionsText(affected.length - recoverable.length)} have no copy left. All their records are lost.`,
     )
   if (affected.length > 0) messages.push('A transaction may be lost in one partition and kept in another.')
-  if (hasMultiMaster) messages.push('Multi-master buckets lose the writes that only these nodes had.')
+  for (const { mayLoseWrites, withoutCopy, ...bucket } of buckets) {
+    if (mayLoseWrites.length > 0)
+      messages.push(
+        `The ${bucketLabel(bucket)} may lose acknowledged writes in ${partitionsText(mayLoseWrites.length)}.`,
+      )
+    if (withoutCopy.length > 0)
+      messages.push(
+        `The ${bucketLabel(bucket)} has no copy left in ${partitionsText(withoutCopy.length)}. Its records there are lost.`,
+      )
+  }
+  if (buckets.length > 0) messages.push('Multi-master buckets lose the writes that only these nodes had.')
   messages.push(
     done
       ? `The cluster has given up ${nodeNames(nodes)}.`

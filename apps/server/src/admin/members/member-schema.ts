@@ -25,6 +25,9 @@ export type MemberChange = Static<typeof ChangeBody>
 export const PlanResponse = Type.Object({
   summary: Type.Array(Type.String(), { description: 'The same in sentences, for people.' }),
   copies: Type.Integer({ description: 'Copies of partitions that must be made.' }),
+  bucketCopies: Type.Optional(
+    Type.Integer({ description: 'Further copies of only the multi-master records of a partition. Absent: none.' }),
+  ),
   bytes: Type.Integer({ description: 'Of their keys and values: an estimate.' }),
   nodes: Type.Array(
     Type.Object({ node: Type.Integer(), before: Type.Integer(), gets: Type.Integer(), after: Type.Integer() }),
@@ -45,6 +48,9 @@ export const ReplicasBody = Type.Object(
     replicas: Type.Integer({ description: 'The new replication factor: 1, 3 or 5.' }),
     dryRun: Type.Optional(Type.Boolean({ description: 'Only tell what would move.' })),
     confirm: Type.Optional(Type.Boolean({ description: 'Needed to lower the replication factor.' })),
+    raiseBuckets: Type.Optional(
+      Type.Boolean({ description: 'Also raise the n of each multi-master bucket to the replication factor.' }),
+    ),
   },
   closed,
 )
@@ -78,7 +84,19 @@ export const MovesResponse = Type.Object({
   surplusCopies: Type.Optional(
     Type.Integer({ description: 'Copies beyond the replication factor that have yet to be dropped. Absent: none.' }),
   ),
-  waitsFor: Type.Array(Type.Integer(), { description: 'Dead nodes that should get partitions.' }),
+  bucketMovesLeft: Type.Optional(
+    Type.Integer({ description: 'Partitions whose multi-master records are moving, or have yet to. Absent: none.' }),
+  ),
+  waitsFor: Type.Array(Type.Integer(), { description: 'Dead nodes without which the moves cannot finish.' }),
+  needsGiveUp: Type.Optional(
+    Type.Object(
+      { nodes: Type.Array(Type.Integer()), buckets: Type.Array(Type.String()) },
+      {
+        description:
+          'Departing dead nodes that may have the only copies of writes, and the multi-master buckets of such writes. The nodes must return, or be given up.',
+      },
+    ),
+  ),
   sentBytes: Type.Integer({ description: 'Of all copies that the living nodes have sent since they started.' }),
 })
 export type MovesReport = Static<typeof MovesResponse>
@@ -111,7 +129,19 @@ export const GiveUpResponse = Type.Object({
         }),
       ),
     }),
-    { description: 'The partitions that may lose acknowledged writes.' },
+    { description: 'The partitions that may lose acknowledged writes to strong buckets.' },
+  ),
+  buckets: Type.Optional(
+    Type.Array(
+      Type.Object({
+        prefix: Type.String(),
+        mayLoseWrites: Type.Array(Type.Integer(), {
+          description: 'Partitions in which the lost nodes may have had the only copies of acknowledged writes.',
+        }),
+        withoutCopy: Type.Array(Type.Integer(), { description: 'Partitions in which all its records are lost.' }),
+      }),
+      { description: 'What each multi-master bucket loses. Absent: there is none.' },
+    ),
   ),
 })
 export type GiveUpReport = Static<typeof GiveUpResponse>

@@ -5,7 +5,6 @@ import type { Store } from '@caskade/engine'
 import { until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { bytesText, countText } from '../../number-text.js'
 import { type DeferrableRequest, retryUntilSorted } from '../../routing/deferrable-request.js'
 import { becomingMemberError } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
@@ -24,10 +23,11 @@ import type {
   ReplicasReport,
 } from './member-schema.js'
 import {
+  bucketMessages,
+  copiesMessages,
   factorMessage,
   fewerNodesMessages,
   replicasAfterMessage,
-  smallerBucketMessages,
   standaloneMessage,
 } from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
@@ -89,7 +89,7 @@ export class Members {
       join.map(({ machine, zone }) => ({ host: machine, zone })),
       replaces,
     )
-    const plan = await this.#plan(topology, [...joins, ...changes])
+    const { plan } = await this.#plan(topology, [...joins, ...changes])
     if (!dryRun && !node.isAlone) for (const change of changes) await this.#commitChange(change)
     return plan
   }
@@ -102,60 +102,58 @@ export class Members {
     }
     if (node.topology === undefined) throw becomingMemberError()
     const [{ replicas }, copies] = [node.settings, node.topology.target[0]!.length]
-    return { summary: [factorMessage(replicas), ...fewerNodesMessages(replicas, copies)], replicas, copies }
+    const summary = [factorMessage(replicas), ...fewerNodesMessages(replicas, copies), ...bucketMessages(node.topology)]
+    return { summary, replicas, copies }
   }
 
-  async changeReplicas({ replicas, dryRun = false, confirm = false }: ReplicasChange): Promise<ReplicasPlan> {
+  async changeReplicas({
+    replicas,
+    dryRun = false,
+    confirm = false,
+    raiseBuckets = false,
+  }: ReplicasChange): Promise<ReplicasPlan> {
     const problem = replicationFactorRefusal(replicas)
     if (problem !== undefined) throw refusal(problem)
     if (this.#optionalPartitions?.isClustered !== true)
       throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
-    const { node, runtime, count, buckets } = this.#optionalPartitions
+    const { node, runtime, count } = this.#optionalPartitions
     const before = this.replicas().replicas
     if (replicas !== before)
       requireGate(this.#optionalPartitions, gates.replicationFactor, 'changes of the replication factor')
-    const change: TopologyChange = { type: 'setSettings', settings: { replicas } }
-    const plan = await this.#plan(node.topology!, [change])
-    if (replicas < before) {
-      const dead = plan.nodes.find(({ node, after }) => after > 0 && this.#dead.includes(node))
-      if (dead !== undefined)
-        throw refusal(
-          `node ${dead.node} is dead, and would keep some of the remaining copies: start or remove it first`,
-        )
-      if (!dryRun && !confirm)
-        throw refusal(
-          `lowering the replication factor from ${before} to ${replicas} deletes copies: add "confirm": true`,
-        )
-    }
+    const change: TopologyChange = { type: 'setSettings', settings: { replicas }, raisesBuckets: raiseBuckets }
+    const topology = node.topology!
+    const { plan, next } = await this.#plan(topology, [change])
+    if (replicas < before && !dryRun && !confirm)
+      throw refusal(`lowering the replication factor from ${before} to ${replicas} deletes copies: add "confirm": true`)
     if (!dryRun) {
-      await this.#commitChange(change)
-      // Wait until this node has the new setting, so that its next progress report includes the new moves.
-      await until(runtime, { timeoutMs: changeTimeoutMs, everyMs: 20 }, () => node.settings.replicas === replicas)
+      const epoch = await this.#commitChange(change)
+      // Wait until this node has the new settings, so that its next progress report includes the new moves.
+      await until(runtime, { timeoutMs: changeTimeoutMs, everyMs: 20 }, () => node.topology!.epoch >= epoch)
     }
     const copies = sum(plan.nodes.map(({ after }) => after)) / count
     const summary = [
       factorMessage(replicas, before),
       ...plan.summary,
       ...fewerNodesMessages(replicas, copies),
-      ...smallerBucketMessages(replicas, buckets?.multiMaster ?? []),
+      ...bucketMessages(topology, next),
     ]
     return { ...plan, summary, before, replicas }
   }
 
-  async #plan(topology: Topology, changes: readonly TopologyChange[]): Promise<Plan> {
+  async #plan(topology: Topology, changes: readonly TopologyChange[]): Promise<{ plan: Plan; next: Topology }> {
     const { planChanges } = await import('@caskade/cluster/changes')
     const plan = planChanges(topology, changes, this.#dead)
     if (plan.status === 'refused') throw refusal(plan.message)
     const copies = sum(plan.members.map(({ gets }) => gets))
     const bytes = Math.round(copies * (await this.#bytesPerPartition()))
+    const { bucketCopies, next } = plan
     const summary = [
-      copies === 0
-        ? 'This needs no new copies.'
-        : `This needs ${countText(copies)} new copies of partitions, about ${bytesText(bytes)}.`,
+      ...copiesMessages(copies, bytes, bucketCopies),
       replicasAfterMessage(plan.copies, plan.members.filter(({ after }) => after > 0).length),
       ...pairMessages(plan.pair),
     ]
-    return { summary, copies, bytes, nodes: plan.members.map(({ number, ...counts }) => ({ node: number, ...counts })) }
+    const nodes = plan.members.map(({ number, ...counts }) => ({ node: number, ...counts }))
+    return { plan: { summary, copies, ...(bucketCopies > 0 && { bucketCopies }), bytes, nodes }, next }
   }
 
   async maintenance({ nodes, forMs }: MaintenanceRequest): Promise<MaintenanceReport> {
@@ -167,9 +165,10 @@ export class Members {
     return { summary: [maintenanceMessage(nodes, until)], until }
   }
 
-  async #commitChange(change: TopologyChange): Promise<void> {
+  /** Returns an epoch that has the change. */
+  async #commitChange(change: TopologyChange): Promise<number> {
     const result = await this.#partitions.node.change(change, changeTimeoutMs)
-    if (result.status === 'ok') return
+    if (result.status === 'ok') return result.epoch
     const { code, message } = result
     const mayWorkLater = code === 'CASKADE_UNCERTAIN' || code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_OVERLOADED'
     throw mayWorkLater || code === 'CASKADE_UPGRADE_NEEDED' ? new RequestError(code, message) : refusal(message)
@@ -196,18 +195,22 @@ export class Members {
     const partitions = this.#optionalPartitions
     if (partitions?.node.topology === undefined)
       return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
-    const { copiesLeft, hasWantedOwners } = await import('@caskade/cluster/changes')
+    const { bucketMovesLeft, copiesLeft, hasWantedOwners, moveBlockers } = await import('@caskade/cluster/changes')
     const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
     const surplusCopies = sum(
       topology.rows.map((configs) => Math.max(0, configs.at(-1)!.owners.length - topology.settings.replicas)),
     )
+    const movesLeft = bucketMovesLeft(topology)
+    const { awaited, irreplaceable, buckets } = moveBlockers(topology, this.#dead)
     return {
       done: left.size === 0 && hasWantedOwners(topology),
       copiesLeft: sum([...left.values()]),
       ...(surplusCopies > 0 && { surplusCopies }),
-      waitsFor: this.#dead.filter((node) => left.has(node)),
+      ...(movesLeft > 0 && { bucketMovesLeft: movesLeft }),
+      waitsFor: this.#dead.filter((node) => left.has(node) || awaited.includes(node)),
+      ...(irreplaceable.length > 0 && { needsGiveUp: { nodes: [...irreplaceable], buckets: [...buckets] } }),
       sentBytes: sum(leaders.map(({ sentBytes }) => sentBytes)),
     }
   }

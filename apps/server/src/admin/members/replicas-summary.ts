@@ -1,5 +1,7 @@
-import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import { countOf } from '../../number-text.js'
+import type { Topology } from '@caskade/cluster'
+import { bucketLabel } from '../../keyspace/bucket-table.js'
+import { bytesText, countOf, countText } from '../../number-text.js'
+import { quorumsText } from '../bucket-status.js'
 
 export const standaloneMessage =
   'This node is standalone and has the only copy. The factor applies once other nodes join it.'
@@ -20,13 +22,34 @@ export function fewerNodesMessages(replicas: number, copies: number): string[] {
 }
 
 /**
- * Names the multi-master buckets whose replica count (N) is below the replication factor, because raising the factor
- * does not raise a bucket's N.
+ * Says what a replication factor means for the multi-master buckets: which keep a smaller N, and which get other
+ * quorums. `before` and `after` are the topologies around the change.
  */
-export const smallerBucketMessages = (replicas: number, buckets: readonly MultiMasterBucket[]): string[] =>
-  buckets
-    .filter(({ replication }) => replication.n < replicas)
-    .map((bucket) => `The ${bucketLabel(bucket)} keeps n=${bucket.replication.n}: "caskade bucket put" changes that.`)
+export function bucketMessages(before: Topology, after: Topology = before): string[] {
+  const { replicas } = after.settings
+  const requestedIn = ({ buckets }: Topology, name: string) => {
+    const bucket = buckets.find((each) => each.name === name)
+    return bucket?.change ?? bucket
+  }
+  return (after.prefixes ?? []).flatMap((bucket) => {
+    const [old, next] = [requestedIn(before, bucket.multiMaster), requestedIn(after, bucket.multiMaster)]
+    if (old === undefined || next === undefined) return []
+    if (next.n !== old.n) return `The ${bucketLabel(bucket)} goes from ${quorumsText(old)} to ${quorumsText(next)}.`
+    if (next.n >= replicas) return []
+    return `The ${bucketLabel(bucket)} keeps n=${next.n}: "caskade replicas ${replicas} --raise-buckets" raises it too.`
+  })
+}
+
+/** Says how many copies a change needs. `bytes` is the size of the whole partitions among them. */
+export function copiesMessages(copies: number, bytes: number, bucketCopies: number): string[] {
+  if (copies + bucketCopies === 0) return ['This needs no new copies.']
+  return [
+    ...(copies > 0 ? [`This needs ${countText(copies)} new copies of partitions, about ${bytesText(bytes)}.`] : []),
+    ...(bucketCopies > 0
+      ? [`Multi-master buckets need ${countText(bucketCopies)} new copies on nodes that already hold the partition.`]
+      : []),
+  ]
+}
 
 /** Describes the redundancy after a change. `holders` is the number of nodes that will then hold partitions. */
 export function replicasAfterMessage(copies: number, holders: number): string {

@@ -178,7 +178,9 @@ test('five nodes go from three replicas to five, one and three under writes, and
   expect(await a.post({ replicas: 1 })).toMatchObject(refusal('"confirm": true'))
   expect(factorOf(a.node)).toBe(5)
   const lowered = await a.run('replicas 1 --wait', { isTerminal: true, answer: 'y' })
-  expect(lowered).toMatchObject({ code: 0, out: expect.stringContaining('This needs no new copies.') })
+  // The remaining replica has the strong records, but need not be the one that has the bucket.
+  const copies = /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*).\nAfterwards/
+  expect(lowered).toMatchObject({ code: 0, out: expect.stringMatching(copies) })
   await expectReplicas(1, 1)
 
   await a.ok('replicas 3 --wait')

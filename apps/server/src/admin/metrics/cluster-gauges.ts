@@ -1,4 +1,5 @@
 import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
+import { lacksQuorum } from '../bucket-status.js'
 
 const recopiesOf = ({ members }: ClusterOverview) => members.flatMap(({ recopy }) => recopy ?? [])
 
@@ -34,6 +35,16 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
     'partitions_with_fewer_copies',
     'Partitions with fewer copies on living nodes than there should be.',
     ({ withFewerCopies }) => withFewerCopies,
+  ],
+  [
+    'buckets_without_quorum',
+    'Multi-master buckets in which some keys have too few living replicas for a quorum read or write.',
+    ({ buckets = [] }) => buckets.filter(lacksQuorum).length,
+  ],
+  [
+    'buckets_changing',
+    'Multi-master buckets with an unfinished change of N, R or W.',
+    ({ buckets = [] }) => buckets.filter(({ change }) => change !== undefined).length,
   ],
   [
     'recopy_wait_seconds',

@@ -8,6 +8,7 @@ import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
+import { bucketFindings } from './bucket-findings.js'
 import { encryptionFindings } from './encryption-findings.js'
 import { type Finding, problem, warning } from './finding.js'
 import { layoutFindings } from './layout-findings.js'
@@ -39,6 +40,7 @@ export function findingsOf(
         refusal ? [problem('The node is a stranger.', `In full: ${refusal}.`)] : [],
       ),
       ...clusterFindings(report),
+      ...bucketFindings(report),
       ...layoutFindings(report),
     ],
     addresses: inspections.flatMap((inspection) => [...addressFindings(inspection, checkups)]),
@@ -64,6 +66,7 @@ function* clusterFindings({
   summary,
   etcdProblem,
   replicas,
+  buckets = [],
 }: ClusterReport): Generator<Finding> {
   if (nodes.length === 0) yield problem(summary.join(' '), 'Check its --join and its password, and read its log.')
   if (etcdProblem !== undefined)
@@ -77,7 +80,9 @@ function* clusterFindings({
       // reconfiguration to the surviving nodes.
       withoutLeader > 0
         ? `Start it with its data directory. If the dead nodes are lost and partitions stay without a leader: ${giveUp}`
-        : `Start it with its data directory. If that is lost: caskade node remove ${node}`,
+        : buckets.some(({ needsGiveUp }) => needsGiveUp)
+          ? `Start it with its data directory. If the dead nodes are lost, a bucket may lose writes: ${giveUp}`
+          : `Start it with its data directory. If that is lost: caskade node remove ${node}`,
     )
   if (withoutLeader > 0)
     yield problem(

@@ -136,10 +136,22 @@ export class BucketChanges {
     const settings = changedSettings(bucket, requested)
     const options = replicationOf(settings, this.#partitions.node.settings.replicas)
     const current = bucket.replication?.change ?? bucket.replication
-    if (options !== undefined && (['n', 'r', 'w'] as const).some((name) => options[name] !== current![name]))
-      await this.#change({ type: 'alterBucket', name: bucket.multiMaster, options })
+    // During a change, even the values that were asked for last may be those that take it back.
+    const isRequested = (name: 'n' | 'r' | 'w') =>
+      options![name] !== current![name] || (bucket.replication!.change !== undefined && name in requested)
+    if (options !== undefined && (['n', 'r', 'w'] as const).some(isRequested))
+      await this.#changeQuorums({ type: 'alterBucket', name: bucket.multiMaster, options })
     const ttlMs = ttlMsOf(settings)
     if (ttlMs !== bucket.ttlMs) await this.#step({ step: 'expire', prefix: bucket.prefix, ttlMs })
+  }
+
+  /** Changes a bucket's `n`, `r` or `w`, unless dead nodes would keep the change from finishing. */
+  async #changeQuorums(change: TopologyChange): Promise<void> {
+    const { planChanges } = await import('@caskade/cluster/changes')
+    const { topology, strong } = this.#partitions.node
+    const plan = planChanges(topology!, [change], strong?.dead ?? [])
+    if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)
+    await this.#change(change)
   }
 
   /**

@@ -29,6 +29,12 @@ export const BucketSettings = Type.Object(
 )
 export type BucketSettings = Static<typeof BucketSettings>
 
+export const Quorums = Type.Object({
+  n: Type.Integer({ description: 'Replicas of each key.' }),
+  r: Type.Integer({ description: 'Replicas that must answer a quorum read.' }),
+  w: Type.Integer({ description: 'Replicas that must acknowledge a quorum write.' }),
+})
+
 export const BucketResponse = Type.Object({
   prefix: Type.String(),
   kind: Kind,
@@ -38,5 +44,13 @@ export const BucketResponse = Type.Object({
   ),
   ...replicationMembers,
   ttlSeconds,
+  inForce: Type.Optional(
+    Type.Object(Quorums.properties, { description: 'While it is changing: the n, r and w that requests use.' }),
+  ),
+  before: Type.Optional(
+    Type.Object(Quorums.properties, {
+      description: 'While it is changing: the n, r and w that take the change back at once.',
+    }),
+  ),
 })
 export type BucketResponse = Static<typeof BucketResponse>

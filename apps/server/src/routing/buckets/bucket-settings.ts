@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { BucketOptions } from '@caskade/cluster'
+import { originOf } from '@caskade/cluster/internal'
 import { bucketLabel, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type BucketResponse, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'
@@ -8,6 +9,7 @@ export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket)
   const expiry = ttlMs === 0 ? {} : { ttlSeconds: ttlMs / 1000 }
   if (replication === undefined) return { prefix, kind: 'strong', state, ...expiry }
   const { n, r, w, resolution } = { ...replication, ...replication.change }
+  const before = originOf(replication)
   const rule =
     resolution.rule === 'lww' ? resolution : { rule: 'siblings' as const, siblingsMax: resolution.siblingsMax }
   return {
@@ -19,6 +21,8 @@ export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket)
     w,
     ...rule,
     ...expiry,
+    ...(replication.change && { inForce: { n: replication.n, r: replication.r, w: replication.w } }),
+    ...(before && { before }),
   }
 }
 
@@ -35,6 +39,9 @@ export function checkPrefix(bytes: Buffer): string {
 /**
  * Merges a request into a bucket's settings, keeping those that the request omits. Throws if an immutable setting would
  * change.
+ *
+ * With a new `n`, an omitted quorum that was a majority is left out, so that it gets its default for that `n`. If `n` is
+ * the one from before an unfinished change, omitted quorums return to their earlier values instead.
  */
 export function changedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings {
   const current = describeBucket(bucket)
@@ -44,7 +51,12 @@ export function changedSettings(bucket: KeyBucket, requested: BucketSettings): B
         'CASKADE_BUCKET_EXISTS',
         `the ${bucketLabel(bucket)} has the ${name} ${current[name]}, which cannot change: delete the bucket first`,
       )
-  return { ...current, ...requested }
+  const { n, r, w, inForce: _, before, ...others } = current
+  if (n === undefined || (requested.n ?? n) === n) return { ...current, ...requested }
+  if (before?.n === requested.n && requested.r === undefined && requested.w === undefined)
+    return { ...others, ...requested, ...before }
+  const majority = (n >> 1) + 1
+  return { ...others, ...(r !== majority && { r }), ...(w !== majority && { w }), ...requested }
 }
 
 /**

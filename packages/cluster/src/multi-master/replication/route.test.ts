@@ -56,7 +56,7 @@ test.each<[string, RigOptions, Bucket, Partial<Route>]>([
     { ...defaultBucket, n: 2 },
     { ...moving, ...pair, members: [3, 1, 2, 4], membersMask: 15, writeSets: [3, 12], retainedSets: [3, 12] },
   ],
-  ['while n is raised', { rows: ledBy(2) }, altered(3, 2), { minters: [0, 1], retainedSets: [7, 7] }],
+  ['while n is raised', { rows: ledBy(2) }, altered(3, 2), { minters: [0, 1], retainedSets: [3, 3] }],
   ['while n is lowered', {}, altered(1, 1), { minters: [0], retainedSets: [1, 1] }],
   [
     'while n is lowered in a move',

@@ -25,8 +25,8 @@ export interface Route {
   readonly readSets: readonly number[]
   readonly writeSets: readonly number[]
   /**
-   * The write sets as bit masks, limited to the replicas that will keep their records. They differ from `writeSets`
-   * only while the bucket's replication factor is being lowered.
+   * The write sets as bit masks, limited to the replicas that keep their records whether a change of the bucket's `n`
+   * finishes or is taken back. They differ from `writeSets` only during such a change.
    */
   readonly retainedSets: readonly number[]
   /**
@@ -141,7 +141,9 @@ function routeOf(topology: Topology, partition: number, n: number, change?: Buck
     membersMask: 2 ** members.length - 1,
     readSets: [mask(readers)],
     writeSets,
-    retainedSets: change ? [current, next ?? current].map((replicas) => mask(replicas.slice(0, change.n))) : writeSets,
+    retainedSets: change
+      ? [current, next ?? current].map((replicas) => mask(replicas.slice(0, change.ownersMin)))
+      : writeSets,
     minters: readers
       .slice(0, change?.ownersMin)
       .toSorted((a, b) => Number(b === leader) - Number(a === leader))

@@ -1,0 +1,31 @@
+import { bucketNames, missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
+import type { BucketStatus, ClusterReport } from '../../admin/cluster-schema.js'
+import { type Finding, problem, warning } from './finding.js'
+
+const shellWord = (text: string): string =>
+  /^[\w:./@%+=,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+
+/** Reports multi-master buckets that lack a quorum, whose change cannot finish, or that have fewer replicas. */
+export function* bucketFindings(report: ClusterReport): Generator<Finding> {
+  const { buckets = [], replicas = 0, nodes } = report
+  const dead = nodes.filter(({ state }) => state === 'dead').map(({ node }) => node)
+  for (const bucket of buckets) {
+    const own = { ...report, buckets: [bucket] }
+    const waiting = bucket.change?.waitsFor.length ? quorumChangeMessages(own) : []
+    for (const text of [...missingQuorumMessages(own), ...waiting]) yield problem(text, adviceFor(bucket, dead))
+  }
+  const smaller = buckets.filter((bucket) => (bucket.change?.to ?? bucket).n < replicas).map(({ prefix }) => prefix)
+  if (smaller.length > 0)
+    yield warning(
+      `The replication factor is ${replicas}, but N is smaller in ${bucketNames(smaller)}.`,
+      `Unless that is intended, run "caskade replicas ${replicas} --raise-buckets".`,
+    )
+}
+
+function adviceFor({ prefix, change, needsGiveUp }: BucketStatus, dead: readonly number[]): string {
+  const ifLost = `Start the dead nodes. If they are lost: caskade node ${needsGiveUp ? 'give-up' : 'remove'} ${dead.join(' ')}`
+  if (change?.from === undefined) return ifLost
+  const { n, r, w } = change.from
+  const command = `caskade bucket put ${shellWord(prefix)} --owners ${n} --read-quorum ${r} --write-quorum ${w}`
+  return `${ifLost}. To take the change back: ${command}`
+}

@@ -1,0 +1,91 @@
+import type { MemberNumber } from '../port/identity.js'
+import { type Bucket, type Move, presentMembers, type Quorums, type Topology } from '../port/topology.js'
+
+/*
+ * What dead or lost members mean for one multi-master bucket. A bucket uses only the first `n` replicas of a partition,
+ * and has its own quorums, so majorities of the partition's replicas say nothing about it.
+ */
+
+type Replicas = readonly MemberNumber[]
+type MemberTest = (member: MemberNumber) => boolean
+
+/**
+ * Whether clients have deleted this multi-master bucket: it was created for a key prefix, and no prefix refers to it
+ * any more. Buckets that were created for a key prefix are recognizable by their numeric names.
+ */
+export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
+  /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
+
+/** Returns the buckets that may have values. A deleted bucket holds only tombstones. */
+export const bucketsInUse = (topology: Topology): Bucket[] =>
+  topology.buckets.filter((bucket) => !isDeleted(topology, bucket))
+
+/** Returns the name under which operators know the bucket: its key prefix, if it has one. */
+export const displayNameOf = ({ prefixes }: Topology, { name }: Bucket): string =>
+  prefixes?.find(({ multiMaster }) => multiMaster === name)?.prefix ?? name
+
+export const quorumsOf = ({ n, r, w }: Quorums): Quorums => ({ n, r, w })
+
+export const sameQuorums = (a: Quorums, b: Quorums): boolean => a.n === b.n && a.r === b.r && a.w === b.w
+
+/** Returns how many of the bucket's replicas are known to have all its records. Those that a change adds may not. */
+export const completeReplicasOf = ({ n, change }: Bucket): number => change?.from?.n ?? change?.ownersMin ?? n
+
+/** Returns those of a partition's replicas that any bucket uses. */
+export const usedReplicas = ({ buckets }: Topology, replicas: Replicas): Replicas =>
+  buckets.length === 0 ? replicas : replicas.slice(0, Math.max(...buckets.map(({ n }) => n)))
+
+/** Whether every bucket has the same replicas under both lists, so that going from one to the other copies nothing. */
+export const haveSameBucketReplicas = ({ buckets }: Topology, a: Replicas, b: Replicas): boolean =>
+  buckets.every(({ n }) => {
+    const [first, second] = [a.slice(0, n), b.slice(0, n)]
+    return first.length === second.length && first.every((member) => second.includes(member))
+  })
+
+/** Whether enough replicas of a partition are alive for a quorum read and for a quorum write. Mirrors `Route`. */
+export function servedBy(
+  { n, r, w, change }: Bucket,
+  replicas: Replicas,
+  move: Move | undefined,
+  isAlive: MemberTest,
+): { readonly reads: boolean; readonly writes: boolean } {
+  const has = (members: Replicas, size: number, needed: number): boolean =>
+    members.slice(0, size).filter(isAlive).length >= Math.min(needed, members.length)
+  return {
+    reads: has(move?.phase === 'readNew' ? move.to : replicas, n, r === 1 ? 1 : Math.max(r, n - r + 1)),
+    writes: [replicas, move?.to ?? replicas].every((each) => has(each, n, w) && has(each, change?.ownersMin ?? n, 1)),
+  }
+}
+
+/** Returns the replicas on which the bucket's acknowledged writes are. Those that a change adds may still be empty. */
+const holdersIn = ({ n, change }: Bucket, replicas: Replicas): Replicas => replicas.slice(0, change?.from?.n ?? n)
+
+/**
+ * What a bucket loses in one partition if members are lost for good.
+ * - `none`: each quorum write is also on a remaining replica.
+ * - `writes`: the lost replicas form a write quorum, so they may have had the only copies of some writes.
+ * - `all`: no replica remains.
+ */
+export function lossOf(bucket: Bucket, replicas: Replicas, isLost: MemberTest): 'none' | 'writes' | 'all' {
+  const holders = holdersIn(bucket, replicas)
+  const missing = holders.filter(isLost).length
+  if (missing === holders.length) return 'all'
+  return missing >= (bucket.change?.copiesMin ?? bucket.w) ? 'writes' : 'none'
+}
+
+/**
+ * Whether a partition cannot move without its lost replicas, because of what the bucket would lose. Only `give-up`
+ * accepts that loss.
+ */
+export function needsGiveUp(topology: Topology, bucket: Bucket, replicas: Replicas, isLost: MemberTest): boolean {
+  const loss = lossOf(bucket, replicas, isLost)
+  if (loss === 'none') return false
+  const { n, w, change } = bucket
+  // Whoever chose a write quorum of 1 has accepted that a write is lost with its one replica. That does not apply if
+  // it is unknown which replicas have the records.
+  if (loss === 'writes')
+    return (change?.copiesMin ?? w) > 1 || (change?.from === undefined && completeReplicasOf(bucket) < n)
+  // There is nothing to wait for if the only replica has lost its data and rejoined as a new member.
+  const [only, ...others] = holdersIn(bucket, replicas)
+  return others.length > 0 || [...presentMembers(topology).values()].some(({ number }) => number === only)
+}
