@@ -189,7 +189,7 @@ const sinkWith = (server: SimulatedServer, sink: CoordinatedNodeSink): Coordinat
 
 const isJson = (command: Uint8Array) => command[0] === 0x7b
 
-function partitionOf(key: string): number {
+export function partitionOf(key: string): number {
   const bytes = Buffer.from(key, 'latin1')
   return partitionOfSlot(slotOfKey(bytes, 0, bytes.length), partitions)
 }

@@ -3,6 +3,7 @@ import { faultKinds } from './faults/all-faults.js'
 import { logDamaged } from './faults/disk.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
+import { quorumFaults } from './faults/quorums.js'
 import { crashTwoInChange, restartDuring } from './faults/targeted.js'
 import { bucketAltered } from './faults/topology.js'
 import { linkCut, zoneLost } from './faults/zones.js'
@@ -47,6 +48,7 @@ export class Nemesis {
         restartDuring,
         crashTwoInChange,
         ...grayFaults,
+        ...quorumFaults,
       ].find(({ name }) => name === kind) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world

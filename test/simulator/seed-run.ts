@@ -10,6 +10,7 @@ import { grayPlan } from './gray-plans.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
+import { changesQuorums, quorumPlan } from './quorum-plans.js'
 import { withRecopy } from './recopy-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
@@ -69,6 +70,7 @@ export function planOf(seed: number, options: SeedRunOptions): Plan {
   if (isFree && checksStatus(seed)) return statusPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 5) return bucketMechanismsPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 6) return strongMechanismsPlan(seed)
+  if (isFree && cluster === 'caskade' && changesQuorums(seed)) return quorumPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
   const plan = { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
   return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan

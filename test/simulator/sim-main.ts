@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { faultKinds } from './faults/all-faults.js'
 import { shrinkPlan } from './plan-shrink.js'
+import { changesQuorums } from './quorum-plans.js'
 import { describeHistory, describePlan } from './run-report.js'
 import { checksStatus, isFidelity, isGray, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
 import { seedsRun } from './seeds-run.js'
@@ -15,7 +16,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --seeds A..B     seeds to run, default 1..100
   --seed S         one seed
   --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
-                   (gray), zones (zones) or a check of status (status), or only those without strong partitions (multi-master)
+                   (gray), zones (zones), a check of status (status) or changes of quorums and lost machines (quorums), or only
+                   those without strong partitions (multi-master)
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -83,6 +85,7 @@ const kinds = new Map<string, (seed: number) => boolean>([
   ['gray', isGray],
   ['zones', (seed) => planOf(seed, options).locations !== undefined],
   ['status', checksStatus],
+  ['quorums', changesQuorums],
   ['multi-master', (seed) => !hasStrong(seed)],
 ])
 const isWanted = only === undefined ? () => true : kinds.get(only)

@@ -3,7 +3,7 @@ import { check } from '@caskade/cluster/checking'
 import { defaultStrongConfig, desiredReplicas, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
 import { type InvariantError, onBrokenInvariant } from '@caskade/engine/internal'
 import { takeBrokenInvariants } from '@caskade/engine/testing'
-import { partitions } from './caskade-cluster.js'
+import { partitionOf, partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
@@ -346,8 +346,10 @@ class SimulationRun {
 
   #historyWith(after: FinalObservations, damagedNodes: number): History {
     const world = this.#world
+    const isExcused = ({ bucket, key, beganAtMs }: Operation) =>
+      beganAtMs < (world.excusedUntilMs.get(`${bucket.name}/${partitionOf(key)}`) ?? 0)
     return {
-      operations: this.#log.operations,
+      operations: this.#log.operations.map((each) => (isExcused(each) ? { ...each, w: 0, strict: false } : each)),
       ...after,
       listings: this.#listings?.listings ?? [],
       topologies: world.topologies,

@@ -75,6 +75,8 @@ export class World {
   /** Numbers of events that nodes have reported, by name. */
   readonly events: Record<string, number> = {}
   readonly strongLog = new StrongLog()
+  /** By BUCKET/PARTITION: `give-up` says that writes may be lost there, if they began before this time. */
+  readonly excusedUntilMs = new Map<string, number>()
   readonly situations: Situations = new Situations(this)
   /** Called with each frame that is sent. */
   onFrame: ((frame: Uint8Array) => void) | undefined

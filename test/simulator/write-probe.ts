@@ -44,14 +44,37 @@ function writesOf(world: World): Map<string, Write> {
   return writes
 }
 
-/** Writes to every partition through these nodes in turn until it answers. `ended` gets those that have not in time. */
+/** One read and one write for each partition of each multi-master bucket. A deletion is a write under every rule. */
+function bucketRequestsOf(world: World): [string, Write][] {
+  const { buckets, partitions } = world.topology!
+  return buckets.flatMap(({ name: bucket }) =>
+    keysOf(partitions).flatMap((key, partition) =>
+      (['get', 'delete'] as const).map((type): [string, Write] => [
+        `${type} in partition ${partition} of ${bucket}`,
+        (node, ok) => {
+          const deadlineMs = node.monotonicMs(attemptMs)
+          node.request(
+            (id) => ({ type, id, bucket, key, deadlineMs }),
+            (result) => result !== undefined && result.status !== 'error' && ok(),
+          )
+        },
+      ]),
+    ),
+  )
+}
+
+/**
+ * Writes to every partition through these nodes in turn until it answers. `ended` gets those that have not in time. With
+ * `probesAll`, all multi-master buckets are written, and read too.
+ */
 export function probeWrites(
   world: World,
   nodes: readonly SimulatedNode[],
   withinMs: number,
   ended: (down: string[]) => void,
+  probesAll = false,
 ): void {
-  const down = writesOf(world)
+  const down = new Map([...writesOf(world), ...(probesAll ? bucketRequestsOf(world) : [])])
   const untilMs = world.nowMs + withinMs
   const attempt = (turn: number): void => {
     if (down.size === 0 || world.nowMs >= untilMs) {
