@@ -1,6 +1,7 @@
 import type { Bucket } from '@caskade/cluster/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from './fault.js'
+import { loss } from './faults/noise.js'
 import { factorChanged, machinesLost, quorumsChanged, statusChecked } from './faults/quorums.js'
 import { drain, join } from './faults/topology.js'
 import type { Plan } from './plan.js'
@@ -30,6 +31,7 @@ function drawBucket(random: SeededRandom, bucket: Bucket, replicas: number): Buc
 export function quorumPlan(seed: number): Plan {
   const random = randomStream(seed, 'quorum plan')
   const [nodes, strong] = [random.between(5, 8), random.chance(0.3)]
+  const isLossy = randomStream(seed, 'lossy').chance(1 / 3)
   const lostCount = random.pick([0, 0, 0, 1, 2, 2, nodes - 3])
   // The checkers of strong partitions excuse no loss, so those keep a majority.
   const lost = Array.from({ length: strong ? Math.min(lostCount, 2) : lostCount }, (_, i) => 1 + i)
@@ -57,13 +59,16 @@ export function quorumPlan(seed: number): Plan {
     ...outages,
     ...(lost.length > 0 ? [planned(machinesLost, soonAfterChange(), { nodes: lost })] : []),
     ...(lost.length === 0 && random.chance(0.5) ? [planned(random.pick([join, drain]), soonAfterChange())] : []),
-    { ...planned(statusChecked, 1000, { node: 0 }), durationMs: healAtMs },
+    // `status` does not show lost messages.
+    { ...(isLossy ? planned(loss, 500) : planned(statusChecked, 1000, { node: 0 })), durationMs: healAtMs },
   ]
   const drawn = drawPlan({ seed, nodes, strong, faults: [] })
   const quiet: Plan = {
     ...withOutages(drawn, healAtMs, faults),
     recopyAfterMs: Number.POSITIVE_INFINITY,
     hasHealth: true,
+    // Without hints and repair, a replica that has not acknowledged a write stays without it.
+    ...(isLossy && { repair: { hintBytesMax: 0, repairIntervalMs: Number.POSITIVE_INFINITY } }),
     replicas,
     strong: drawn.strong && { ...drawn.strong, owners: replicas, history: false },
     clockErrorsMs: [],

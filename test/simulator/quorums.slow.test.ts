@@ -1,14 +1,17 @@
+import { CoordinatedNode, quorumBugs, withZoneBug } from '@caskade/cluster/testing'
 import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
+import { caskadeCluster, clusterOf } from './caskade-cluster.js'
+import type { Plan } from './plan.js'
 import { quorumPlan } from './quorum-plans.js'
+import { outageAt } from './recopy-plans.js'
 import { simulationRun } from './simulation-run.js'
 
 test.for(
   ciCases(
     [
-      { seed: 53, events: ['machines-given-up', 'status-checked'] },
-      { seed: 73, events: ['taken-back', 'status-checked'] },
+      { seed: 53, events: ['machines-given-up'] },
+      { seed: 73, events: ['taken-back'] },
       { seed: 93, events: ['machines-given-up'] },
       { seed: 113, events: ['machines-given-up'] },
     ],
@@ -23,3 +26,42 @@ test.for(
     expect(events.filter((event) => counts[`event.${event}`] === undefined)).toEqual([])
   },
 )
+
+/** A node is cut off just before r=1 w=3 is changed to r=3 w=1. The change stalls, and is taken back while it is dead. */
+function stalledChangePlan(): Plan {
+  const drawn = quorumPlan(73)
+  const bucket = { name: 'lww', rule: 'lww', n: 3, r: 1, w: 3 } as const
+  const change = { chosen: 0, n: 3, w: 1, takesBack: true }
+  return {
+    ...drawn,
+    replicas: 3,
+    strong: undefined,
+    buckets: [bucket],
+    repair: { hintBytesMax: 0, repairIntervalMs: Number.POSITIVE_INFINITY },
+    // One client writes at node 0, and another reads at the node that is cut off.
+    operations: Array.from({ length: 200 }, (_, number) => ({
+      kind: number % 2 === 0 ? 'put' : 'get',
+      level: 'quorum',
+      ...{ number, client: number % 2, coordinator: number % 2 },
+      ...{ bucket: { ...bucket, isAltered: true }, keys: [`key${(number >> 1) % 10}`] },
+      ...{ thinkMs: 150, timeoutMs: 100, attempts: 1, withContext: false, ifAbsent: false, expiresInMs: 0, padding: 0 },
+    })),
+    faults: [
+      outageAt(1400, 16_000, { nodes: [1], how: 'cut' }),
+      { kind: 'quorums-changed', atMs: 1500, durationMs: 15_000, details: change },
+    ],
+  }
+}
+
+const runWith = (Node: typeof CoordinatedNode) =>
+  simulationRun(stalledChangePlan(), { cluster: (plan) => clusterOf(Node, plan) })
+
+test('a change that is taken back while a node is dead lets no quorum read lack a write', async () => {
+  const { violations, counts } = await runWith(CoordinatedNode)
+  expect([violations, counts['event.taken-back-with-dead-node']]).toEqual([[], 1])
+})
+
+test.for(Object.entries(quorumBugs))('the simulator finds that %s', async ([_, bug]) => {
+  const { violations } = await runWith((await withZoneBug(bug)).CoordinatedNode)
+  expect(violations.map(({ checker }) => checker)).toContain('stale-reads')
+})

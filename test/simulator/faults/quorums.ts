@@ -11,8 +11,8 @@ import { probeWrites } from '../write-probe.js'
 
 const changeMs = 3000
 const checkEveryMs = 250
-/** While `status` names no unavailable keys, each partition must serve a read and a write within this time. */
-const healthyMs = 12_000
+/** While `status` names no unavailable keys, each partition must serve a read and a write within this time, which covers failure detection. */
+const healthyMs = 20_000
 
 /** What a node knows when it gets a command. */
 interface View {

@@ -58,9 +58,12 @@ function fromHeldReplicas(topology: Topology, planned: Placement, isNewFactor: b
   const onCopysets = costed(copysetsFromHeld(placed, settings.replicas, circle, held))
   if (onCopysets.copies < savingMin * best.copies) best = onCopysets
   // Keeping the replicas as they are disregards the copysets, so it is only for taking a change back.
-  const kept = costed(balancedFromHeld(placed, settings.replicas, held))
-  const isLowered = isNewFactor && settings.replicas < previous[0]!.length
-  if (kept.copies < best.copies && (kept.copies === 0 || isLowered)) best = kept
+  const withClaimed = held.map((replicas, i) => [...new Set([...replicas, ...claim[i]!])])
+  const kept = costed(balancedFromHeld(placed, settings.replicas, withClaimed))
+  const before = previous[0]!.length
+  const step = isNewFactor ? settings.replicas - before : 0
+  const takesBackFactor = [...held, ...claim].some(({ length }) => (length - before) * step > 0)
+  if (kept.copies < best.copies && (kept.copies === 0 || takesBackFactor)) best = kept
   return { ...planned, target: best.target }
 }
 

@@ -89,6 +89,21 @@ describe('during an unfinished change', () => {
       }
   })
 
+  test.each([
+    [3, 5],
+    [5, 3],
+  ])('going from %i replicas to %i and back halfway copies only what was dropped', (first, second) => {
+    for (const n of [0, 3]) {
+      const before = founded(10, 4, first, n)
+      const { next } = planOf(before, factor(second))
+      const isDone = (i: number) => i % 2 === 0 && (first < second || next.claim[i] !== next.target[i])
+      const rows = next.rows.map((configs, i) => (isDone(i) ? [{ ...configs[0]!, owners: next.target[i]! }] : configs))
+      const plan = planOf({ ...next, rows }, factor(first))
+      const dropped = rows.reduce((sum, [config]) => sum + Math.max(0, first - config!.owners.length), 0)
+      expect([copiesOf(plan), plan.bucketCopies]).toEqual([dropped, 0])
+    }
+  })
+
   test('removing a node that has just joined needs no copies', () => {
     const joined = planOf(founded(7, 1, 3, 3), ...joinsOf(locations(8, 8))).next
     expect(copiesOf(planOf(joined, { type: 'remove', member: 8 }))).toBe(0)

@@ -28,6 +28,7 @@ import {
   factorMessage,
   fewerNodesMessages,
   replicasAfterMessage,
+  singleCopyMessages,
   standaloneMessage,
 } from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
@@ -151,6 +152,7 @@ export class Members {
       ...copiesMessages(copies, bytes, bucketCopies),
       replicasAfterMessage(plan.copies, plan.members.filter(({ after }) => after > 0).length),
       ...pairMessages(plan.pair),
+      ...singleCopyMessages(next, this.#dead),
     ]
     const nodes = plan.members.map(({ number, ...counts }) => ({ node: number, ...counts }))
     return { plan: { summary, copies, ...(bucketCopies > 0 && { bucketCopies }), bytes, nodes }, next }

@@ -1,7 +1,8 @@
-import type { Topology } from '@caskade/cluster'
+import { bucketLosses, type Topology } from '@caskade/cluster'
 import { bucketLabel } from '../../keyspace/bucket-table.js'
 import { bytesText, countOf, countText } from '../../number-text.js'
-import { quorumsText } from '../bucket-status.js'
+import { bucketNames, quorumsText } from '../bucket-status.js'
+import { nodeNames } from '../node-names.js'
 
 export const standaloneMessage =
   'This node is standalone and has the only copy. The factor applies once other nodes join it.'
@@ -38,6 +39,17 @@ export function bucketMessages(before: Topology, after: Topology = before): stri
     if (next.n >= replicas) return []
     return `The ${bucketLabel(bucket)} keeps n=${next.n}: "caskade replicas ${replicas} --raise-buckets" raises it too.`
   })
+}
+
+/** Names the buckets that may lose writes because dead nodes give away their partitions, as those with W=1 do. */
+export function singleCopyMessages(topology: Topology, dead: readonly number[]): string[] {
+  const departing = topology.members
+    .filter(({ number, state }) => dead.includes(number) && (state === 'leaving' || state === 'drained'))
+    .map(({ number }) => number)
+  const losses = departing.length === 0 ? [] : bucketLosses(topology, departing)
+  const prefixes = losses.filter(({ mayLoseWrites }) => mayLoseWrites.length > 0).map(({ name }) => name)
+  if (prefixes.length === 0) return []
+  return [`In ${bucketNames(prefixes)}, acknowledged writes may be lost with dead ${nodeNames(departing)}.`]
 }
 
 /** Says how many copies a change needs. `bytes` is the size of the whole partitions among them. */
