@@ -66,9 +66,12 @@ export interface KeyWrites {
  * How a batch put without a causal context treats the key's existing siblings:
  *
  * - `add`: keeps them.
- * - `replace`: replaces the siblings that a quorum read finds.
+ * - `replace`: replaces the siblings that a quorum read finds, and those on the replica that accepts the write.
  * - `restore`: replaces the siblings on the replica that accepts the write. No read is needed, because only an earlier
  *   attempt of the same restore can have written the key.
+ *
+ * A put that replaces is idempotent. It is written as a `RestoredRecord`, so if a failed attempt survives on a replica
+ * that the retry has not reached, reads show its value only once.
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
@@ -191,17 +194,19 @@ export class MultiMasterRoute {
     const { resolution } = bucket.replication
     const { siblings } = original
     if (resolution.rule === 'lww') return checkedWrites(original, bucket, quorum)
-    if (siblings !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
-      if (siblings.some(hasConditions)) throw needsStrongError('a condition', bucket)
+    const replaces = mode !== 'add' && !original.context?.length
+    const copied = siblings ?? (replaces && original.type === 'put' ? [original] : undefined)
+    if (copied !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
+      if (copied.some(hasConditions)) throw needsStrongError('a condition', bucket)
+      if (siblings === undefined) checkValueBytes(bucket, original.value.length)
       const now = this.#partitions.node.records.clock.now()
-      const values = siblings.map(({ tag, value, expiresAt, ttlMs }) => ({
+      const values = copied.map(({ tag, value, expiresAt, ttlMs }) => ({
         value: withTag(tag, value),
         expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
       }))
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
       // value is still needed, only to trigger the keyspace events.
       const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
-      const replaces = mode !== 'add' && write!.context === undefined
       return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]
     }
     if (siblings !== undefined && siblings.length > resolution.siblingsMax)

@@ -11,7 +11,7 @@ export interface SenderOptions extends RequestLimits {
   nodeClockMs: number
   /**
    * Key prefixes, as latin1, of the multi-master buckets that keep concurrent values as siblings. In these buckets,
-   * retrying a put can store its value twice, as two siblings.
+   * a node that cannot replace values would store a retried put twice.
    */
   siblingPrefixes: readonly string[]
   /** Maximum request body size that the node accepts. */
@@ -40,10 +40,11 @@ export class RefusedError extends CliError {
  * The kinds of import request, which determine how `BatchSender` may send one:
  * - `plain`: its writes have no conditions, causal contexts or siblings, so it may be split.
  * - `repeatable`: like `plain`, and its writes are also regrouped by partition leader and retried.
- * - `conditional`: a write has a condition, causal context or siblings, so the request is sent once, unchanged.
+ * - `siblings`: a write has siblings, of which a request holds a limited number. It is retried, but not regrouped.
+ * - `conditional`: a write has a condition or causal context, so the request is sent once, unchanged.
  * - `continued`: carries more siblings of the preceding request's key, because they did not all fit in one request.
  */
-type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable'
+type RequestKind = 'conditional' | 'continued' | 'plain' | 'repeatable' | 'siblings'
 
 /**
  * Number of import batches that are buffered together (a "round"), so that their writes can be regrouped by partition
@@ -156,13 +157,12 @@ export class BatchSender {
     this.#writes = []
     this.#bytes = this.#siblings = this.#keyed = 0
     this.#keys.clear()
-    const { failover, siblingPrefixes, recordsMax } = this.#options
+    const { failover, recordsMax } = this.#options
     const lines = pack(writes)
-    const arePlain = writes.every(isPlain)
-    const addsSiblings = siblingPrefixes.some((prefix) => lines.some(({ key }) => key.startsWith(prefix)))
-    if (!failover.isCluster || !arePlain || addsSiblings) {
+    const kind = isContinued ? 'continued' : kindOf(writes)
+    if (!failover.isCluster || kind !== 'plain') {
       this.#sendRound()
-      this.#enqueue(end, isContinued ? 'continued' : arePlain ? 'plain' : 'conditional', async () => [lines])
+      this.#enqueue(end, kind, async () => [lines])
       return this.#queue
     }
     void failover.leaders.refreshIfDue()
@@ -213,12 +213,13 @@ export class BatchSender {
   }
 
   async #send(writes: readonly PackedLine[], kind: RequestKind): Promise<void> {
-    const { failover, onRefused, onStored } = this.#options
+    const { failover, siblingPrefixes, onRefused, onStored } = this.#options
     const before = this.acknowledged
     const body = bodyOf(writes)
     const { slot, bytes, start, end } = writes.at(-1)!
-    const response = await (kind === 'repeatable'
-      ? this.#writer.writeWithRetry(body, slot)
+    const hasSiblingKeys = siblingPrefixes.some((prefix) => writes.some(({ key }) => key.startsWith(prefix)))
+    const response = await (kind === 'repeatable' || kind === 'siblings'
+      ? this.#writer.writeWithRetry(body, slot, hasSiblingKeys)
       : this.#writer.writeOnce(body, kind !== 'continued'))
     if (response.status === 200) return onStored(bytes.subarray(start, end), before)
     const message = failover.leaders.fallback.refusal(response)
@@ -245,6 +246,13 @@ export class BatchSender {
 
 const siblingsOf = ({ operation }: ImportWrite): number => operation.siblings?.length ?? 0
 
-/** Whether a write is idempotent, because it has no condition, context or siblings. */
-const isPlain = ({ operation: { conditions, context, siblings } }: ImportWrite): boolean =>
-  conditions.length === 0 && context === undefined && siblings === undefined
+/** Whether a write's effect depends on the stored record, so that it is not idempotent. */
+const isConditional = ({ operation: { conditions, context } }: ImportWrite): boolean =>
+  conditions.length > 0 || context !== undefined
+
+const isPlain = (write: ImportWrite): boolean => !isConditional(write) && write.operation.siblings === undefined
+
+function kindOf(writes: readonly ImportWrite[]): RequestKind {
+  if (writes.every(isPlain)) return 'plain'
+  return writes.some(isConditional) ? 'conditional' : 'siblings'
+}

@@ -74,9 +74,8 @@ test.for(['1', '1000'])('a condition sees the earlier lines, in batches of %s', 
   expect(await exported(cluster.url)).toBe('{"key": "a", "value": 1}\n')
 })
 
-test('a node of 0.3.0 gets the lines without the parameter replace, with one warning', async () => {
-  await using cluster = await createTestCluster()
-  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+/** Makes all nodes reject the parameter `replace`, as those of 0.3.0 do. */
+function rejectReplace(): void {
   const { writeLines } = NodeClient.prototype
   const message = 'unknown query parameter "replace": this path takes consistency, w, atomic'
   const refusal = { status: 400, headers: {}, body: Buffer.from(JSON.stringify({ error: { message } })) }
@@ -87,6 +86,12 @@ test('a node of 0.3.0 gets the lines without the parameter replace, with one war
     return args[2] === 'replace=true' ? refusal : writeLines.apply(this, args)
   })
   onTestFinished(() => spy.mockRestore())
+}
+
+test('a node of 0.3.0 gets the lines without the parameter replace, with one warning', async () => {
+  await using cluster = await createTestCluster()
+  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+  rejectReplace()
   const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], {
     input: linesOf(3, 1),
   })
@@ -109,9 +114,60 @@ test('conditions and puts that add siblings are not repeated', async () => {
   await caskade(['bucket', 'put', 'é:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
   const onWrite = vi.fn(() => 504)
   const url = await proxyTo(cluster.url, onWrite)
+  rejectReplace()
   for (const input of ['{"key": "é:1", "value": 1}', '{"key": "a", "value": 1, "condition": "ifNotExists"}'])
     expect((await caskade(['import', '-', '--url', url], { input })).code).toBe(1)
   expect(onWrite).toHaveBeenCalledTimes(2)
+})
+
+test('an import into a siblings bucket goes on when the node at --url dies', { timeout: 120_000 }, async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
+  const [seed, other] = cluster.nodes
+  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', seed!.url])
+  const { writeLines } = NodeClient.prototype
+  let killed: Promise<void> | undefined
+  const failedBodies: string[] = []
+  // The first request of each kind is applied, but its response is lost. The node dies after the one with siblings.
+  const spy = vi.spyOn(NodeClient.prototype, 'writeLines').mockImplementation(async function (
+    this: NodeClient,
+    ...args
+  ) {
+    const response = await writeLines.apply(this, args)
+    const hasSiblings = args[0].includes('siblings')
+    if (failedBodies.some((body) => body.includes('siblings') === hasSiblings)) return response
+    failedBodies.push(String(args[0]))
+    if (hasSiblings) killed = cluster.kill(1)
+    await killed
+    return { ...response, status: 504 }
+  })
+  onTestFinished(() => spy.mockRestore())
+  const input = `{"key": "s:", "value": 1, "siblings": [{"value": 1}, {"value": 2}]}\n${linesOf(9, 1).replaceAll('"k1', '"s:1')}`
+  const flags = ['--batch-records', '5', '--url', seed!.url]
+  expect(await caskade(['import', '-', ...flags], { input })).toMatchObject({ code: 0 })
+  expect(failedBodies).toHaveLength(2)
+  const records = (text: string) => text.trim().split('\n').sort().map((line) => JSON.parse(line))
+  expect(records(await exported(other!.url))).toEqual(records(input))
+})
+
+test('a repeated put with replace=true leaves one value, even if its first attempt was hidden', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
+  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
+  cluster.partition(3)
+  for (const node of [3, 1]) {
+    const url = `${cluster.node(node).url}/api/v1/kv/batch/write?atomic=false&replace=true&consistency=eventual&w=1`
+    const body = `{"key": "s:same", "value": 1}\n{"key": "s:other", "value": ${node}}\n`
+    const headers = { 'content-type': 'application/x-ndjson' }
+    await expect.poll(async () => (await fetch(url, { method: 'POST', headers, body })).status).toBe(200)
+  }
+  cluster.heal()
+  await cluster.ready()
+  const valuesOf = async (key: string) => {
+    const record = await (await fetch(`${cluster.url}/api/v1/kv/${key}?r=3`)).json()
+    const { siblings = [record] } = record as { siblings?: unknown[] }
+    return siblings.map((each) => (each as { value: number }).value).sort()
+  }
+  await expect.poll(() => valuesOf('s:other')).toEqual([1, 3])
+  expect(await valuesOf('s:same')).toEqual([1])
 })
 
 test('an import continues after its last complete round', async () => {

@@ -1,5 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CliError } from '../exit-code.js'
 import type { HttpResponse, NodeClient } from '../node-client.js'
 import { checkResponse, type Failover, settleMs, transientStatuses } from './failover.js'
 
@@ -63,15 +64,15 @@ export class LeaderWriter {
 
   /**
    * Sends idempotent NDJSON writes to the leader of `slot`, with retries. Resolves only when no failed attempt can
-   * still be applied, since that could overwrite a later write.
+   * still be applied, since that could overwrite a later write. If `hasSiblingKeys`, a failure at a node that
+   * cannot replace siblings is not retried.
    */
-  async writeWithRetry(body: Buffer, slot: number): Promise<HttpResponse> {
+  async writeWithRetry(body: Buffer, slot: number, hasSiblingKeys: boolean): Promise<HttpResponse> {
     const failover = this.#failover
     if (!failover.isCluster) return this.writeOnce(body)
     /** Deadlines of the attempts whose outcome is unknown. */
     const deadlines: number[] = []
-    const final = await failover.retry(async () => {
-      const client = failover.leaders.of(slot)
+    const attemptAt = async (client: NodeClient): Promise<HttpResponse> => {
       const transitMs = this.#transitMs
       const deadlineMs = performance.now() + transitMs
       deadlines.push(deadlineMs)
@@ -80,6 +81,14 @@ export class LeaderWriter {
       if (response.status < 500) deadlines.pop()
       if (response.status === 408) this.#onDeadlineMissed(response, transitMs, deadlineMs)
       return checkResponse(client, response)
+    }
+    const final = await failover.retry(() => {
+      const client = failover.leaders.of(slot)
+      return attemptAt(client).catch((error: unknown) => {
+        const isFinal = hasSiblingKeys && this.#oldNodes.has(client) && error instanceof CliError
+        // `Failover` retries only the subclasses of `CliError`.
+        throw isFinal ? new CliError(error.exitCode, error.message) : error
+      })
     })
     if (deadlines.length > 0) await sleep(Math.max(0, deadlines.at(-1)! - performance.now()) + settleMs)
     return final
