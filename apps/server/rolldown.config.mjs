@@ -43,6 +43,20 @@ const fileUrls = {
 }
 
 /**
+ * Passes each `lazyImport` the URL of its chunk, so that it can load the chunk again after a failure.
+ *
+ * @type {import('rolldown').Plugin}
+ */
+const lazyChunks = {
+  name: 'lazy-chunks',
+  generateBundle(_, files) {
+    const call = /(\blazyImport\(\(\) => import\(("[^"]+")\))\)/g
+    for (const file of Object.values(files))
+      if (file.type === 'chunk') file.code = file.code.replace(call, '$1, new URL($2, import.meta.url))')
+  },
+}
+
+/**
  * Loads the compiler's source maps, so that the bundle's source maps point to the TypeScript files.
  *
  * @type {import('rolldown').Plugin}
@@ -60,7 +74,7 @@ export default defineConfig({
   platform: 'node',
   // The load generator is not bundled, because it reads files from its own dependencies at run time.
   external: ['@caskade/loadgen'],
-  plugins: [compilerMaps, jobWorkerAsText({ minify: false }), fileUrls, asciiOnly, licenceNotices],
+  plugins: [compilerMaps, jobWorkerAsText({ minify: false }), fileUrls, lazyChunks, asciiOnly, licenceNotices],
   output: {
     dir,
     cleanDir: true,

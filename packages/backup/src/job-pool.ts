@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
+import { requireSpareFiles } from '@caskade/engine/internal'
 import { BackupError, codeOf } from './errors.js'
 import { type JobName, type JobResponse, jobs } from './jobs.js'
 
@@ -56,9 +57,11 @@ export class JobPool implements AsyncDisposable {
 /** Starts a worker thread. Returns `undefined` if the process's permissions or resource limits do not allow one. */
 function startWorker(): Worker | undefined {
   try {
+    requireSpareFiles('start a thread')
     return new Worker(script, { eval: typeof script === 'string', workerData: {}, execArgv: [] })
   } catch (error) {
-    if (codeOf(error) !== 'ERR_ACCESS_DENIED' && codeOf(error) !== 'ERR_WORKER_INIT_FAILED') throw error
+    if (!['ERR_ACCESS_DENIED', 'ERR_WORKER_INIT_FAILED', 'CASKADE_EXHAUSTED'].includes(String(codeOf(error))))
+      throw error
     return undefined
   }
 }

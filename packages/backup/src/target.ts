@@ -1,8 +1,11 @@
 import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { lazyImport } from '@caskade/engine/internal'
 import { syncDirectory, temporaryNamePattern, writeAtomically } from './atomic-file.js'
 import { BackupError, codeOf } from './errors.js'
+
+const loadS3Target = lazyImport(() => import('./s3-target.js'))
 
 /** The object store that holds a backup: S3 or a directory. Object names use `/` as their separator. */
 export interface Target {
@@ -61,7 +64,7 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
       `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(location)}. For a directory of such a name, give a file:// URL`,
     )
   // Import lazily, because the AWS SDK is slow to load.
-  const { S3Target } = await import('./s3-target.js')
+  const { S3Target } = await loadS3Target()
   return new S3Target(bucket, path, s3, signal)
 }
 

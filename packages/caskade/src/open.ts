@@ -6,12 +6,15 @@ import {
   openStore,
   type OpenOptions as StoreOptions,
 } from '@caskade/engine'
+import { lazyImport } from '@caskade/engine/internal'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
 import type { Encodings } from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions } from './remote-database.js'
 import { RetryableOpen } from './retryable-open.js'
 import { StoreDatabase } from './store-database.js'
+
+const loadClientDatabase = lazyImport(() => import('./client-database.js'))
 
 /**
  * Options of `open` for an embedded database: the storage engine's options, the encodings of returned keys and values,
@@ -140,8 +143,7 @@ async function openOnce(
   if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
     throw new TypeError('maxmemory is an option for a directory: a server takes --maxmemory, or CONFIG SET maxmemory')
   // Import the client lazily, so that a program with an embedded database never loads it.
-  if (scheme === 'caskade' || scheme === 'caskades')
-    return (await import('./client-database.js')).openRemote(location, given)
+  if (scheme === 'caskade' || scheme === 'caskades') return (await loadClientDatabase()).openRemote(location, given)
   if (scheme !== undefined)
     throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options

@@ -1,5 +1,6 @@
-import { existsSync, realpathSync } from 'node:fs'
+import { closeSync, existsSync, openSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { devNull } from 'node:os'
 import { join } from 'node:path'
 import { MmapError } from './mmap-error.js'
 
@@ -55,13 +56,25 @@ let loaded: Native | string | undefined
 
 /** Returns the reason why this package does not work on this platform, or `undefined` if it works. */
 export function unavailableReason(): string | undefined {
-  loaded ??= load()
-  return typeof loaded === 'string' ? loaded : undefined
+  const result = loaded ?? loadUnlessExhausted()
+  return typeof result === 'string' ? result : undefined
 }
 
 export function native(syscall: string): Native {
-  loaded ??= load()
-  if (typeof loaded === 'string') throw new MmapError(syscall, 'ENOSYS', loaded)
+  const result = loaded ?? loadUnlessExhausted()
+  if (typeof result === 'string') throw new MmapError(syscall, 'ENOSYS', result)
+  return result
+}
+
+/** Loads the library once. A lack of file descriptors passes, so it is not remembered as a failure. */
+function loadUnlessExhausted(): Native | string {
+  try {
+    closeSync(openSync(devNull, 'r'))
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'EMFILE' || code === 'ENFILE') return 'koffi cannot be loaded now: too many files are open'
+  }
+  loaded = load()
   return loaded
 }
 

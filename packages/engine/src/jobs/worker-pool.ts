@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { dedicatedMemoryBytes, isProcessDedicated } from '../dedicated-process.js'
 import { CaskadeError } from '../errors.js'
+import { requireSpareFiles } from '../io/open-files.js'
 import { clearTimeout, inNextTurn, setTimeout } from '../real-timers.js'
 import { type JobError, unpackError } from './job-error.js'
 import type { Job, JobCallback, JobRunner } from './job-runner.js'
@@ -167,6 +168,7 @@ export class WorkerPool {
   }
 
   #start(queue: JobQueue): Thread {
+    requireSpareFiles('open its files')
     const { port1, port2 } = new MessageChannel()
     // `url` falls back to `__filename`, because a program bundled as CommonJS has no `import.meta.url`.
     const workerData: ThreadStart = {

@@ -12,6 +12,7 @@ import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CorruptionError, isPassing } from '../errors.js'
 import { derivedKeys, isDerivedKey } from '../hidden-key-format.js'
+import { lazyImport } from '../io/lazy-import.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { type Job, resultOf } from '../jobs/job-runner.js'
 import { type CensusScope, type KeyCount, runKeyCensus } from '../key-census.js'
@@ -88,6 +89,8 @@ import { openedBytesPerStep, TableOpener } from './table-opener.js'
 import type { LiveTable } from './version/live-table.js'
 import { type PreparedEdit, VersionSet } from './version-set.js'
 import { Warmup } from './warmup.js'
+
+const loadRepair = lazyImport(() => import('./repair/repair-run.js'))
 
 export interface LsmOptions extends LogStoreOptions {
   memtableBytes: number
@@ -380,7 +383,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         return await open(lock)
       } catch (error) {
         if (options.repairs !== true || readOnly || !(error instanceof CorruptionError)) throw error
-        const { repairLocked } = await import('./repair/repair-run.js')
+        const { repairLocked } = await loadRepair()
         const { damage, lost } = await repairLocked(storage, directory, fittedOptions)
         onEvent({
           level: 'warn',
