@@ -168,6 +168,12 @@ describe('each rule finds a violation', () => {
     )
   })
 
+  test('an import in a node that cannot be retried', () => {
+    const planted = { path: 'apps/server/src/admin/view.ts', text: `const { x } = await import('./x.js')` }
+    const allowed = { ...planted, path: 'apps/server/src/cli/status.ts' }
+    expect(found(rules.importsCanBeRetried, planted, allowed)).toEqual([planted.path])
+  })
+
   test('a backend that imports a feature, and the other way round', () => {
     const at = (path: string, from: string) => ({
       path: `packages/engine/src/${path}`,

@@ -132,11 +132,11 @@ const serverRows = [
   ['redis'],
   ['rdb'],
   ['backup'],
-  ['routing'],
+  ['routing', 'connections'],
   ['keyspace', 'tls'],
   ['log.ts'],
   ['lua', 'config'],
-  ['decimal-digits.ts', 'node-flags.ts', 'number-text.ts', 'schema-type.ts', 'version.ts'],
+  ['decimal-digits.ts', 'node-flags.ts', 'number-text.ts', 'resident-memory.ts', 'schema-type.ts', 'version.ts'],
 ]
 
 const serverSources = (tree: readonly SourceFile[]) =>
@@ -273,6 +273,13 @@ export const timeComesFromRuntime: Rule = (tree) =>
       return used === undefined ? [] : [{ path, rule: `use the Runtime in place of ${used}` }]
     })
 
+/** Node never repeats a failed `import()`. The config file is read once, by a command that ends if that fails. */
+export const importsCanBeRetried: Rule = (tree) =>
+  tree
+    .filter((file) => ofNode.test(file.path) && isSource(file) && !isTest(file.path))
+    .filter(({ path, text }) => !path.endsWith('/load-config.ts') && /\bawait import\(/.test(codeOnly(text)))
+    .map(({ path }) => ({ path, rule: 'use lazyImport in place of await import()' }))
+
 /** An expression that ends in a protocol, such as `protocolOf(topology)`, `(topology.protocol ?? 0)` or a hello's `highest`. */
 const protocolValue = String.raw`(?:\w*[pP]rotocol(?:Of)?|\bhighest|\blowest)\b(?:\((?:[^()]|\([^()]*\))*\))?!?(?: \?\? \w+\))?`
 /** Cluster protocols start at 5. The numbers 2 and 3 are versions of RESP. */
@@ -322,6 +329,7 @@ export const rules = {
   clusterIsPure,
   backendsAndFeaturesStayApart,
   timeComesFromRuntime,
+  importsCanBeRetried,
   protocolGatesHaveNames,
   namesArePlain,
 }

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
+import { lazyImport } from '@caskade/engine/internal'
 import { ClusterView } from './admin/cluster-view.js'
 import { ManualCompaction } from './admin/compaction/manual-compaction.js'
 import { LiveView } from './admin/live/live-view.js'
@@ -24,6 +25,7 @@ import { httpLimits } from './config/http-limits.js'
 import { isLoopback } from './config/loopback.js'
 import { bindRefusal, clientBufferBytes, type NodeConfig, resolveNodeConfig } from './config/node-config.js'
 import { checkSentinelPorts, hasSentinelPort } from './config/sentinel-ports.js'
+import { ConnectionBudget, checkOpenFilesLimit } from './connections/connection-budget.js'
 import { heldByNode, heldByRequests } from './held-counts.js'
 import type { HttpPort } from './http/http-port.js'
 import { createHttpServer } from './http/http-server.js'
@@ -43,6 +45,9 @@ import { Router } from './routing/router.js'
 import { StrangerFile } from './routing/stranger-file.js'
 import { NodeCertificate } from './tls/node-certificate.js'
 import { version } from './version.js'
+
+const loadRuntimeChecks = lazyImport(() => import('./tls/other-runtimes.js'))
+const loadSentinelPort = lazyImport(() => import('./resp/sentinel-port/sentinel-port.js'))
 
 /** Maximum time for which a restarted member delays opening its client ports while it catches up. */
 const catchUpMsMax = 2000
@@ -136,7 +141,8 @@ export interface Node {
  * Omitted options have the defaults of `caskade server`, except that logging is off and no peer port is opened. Set
  * `peerPort` to let the node be part of a cluster.
  *
- * @throws `ConfigError` if the options are invalid or unsafe, such as a non-loopback address without a password.
+ * @throws `ConfigError` if the options are invalid or unsafe, such as a non-loopback address without a password, or
+ * if the limit of open files is too low.
  * @throws `CASKADE_LOCKED` if the data directory is in use, or another error of `openStore`, such as
  * `CASKADE_CORRUPTION` or `CASKADE_WRONG_KEY`.
  * @throws A system error such as `EADDRINUSE` if the Redis or HTTP port cannot be opened.
@@ -148,7 +154,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   if (refusal !== undefined) throw new ConfigError(refusal)
   checkClusterSecret(config)
   checkSentinelPorts(config)
-  if (!isNode) await (await import('./tls/other-runtimes.js')).checkTlsOfRuntime(config)
+  checkOpenFilesLimit()
+  if (!isNode) await (await loadRuntimeChecks()).checkTlsOfRuntime(config)
   const warnings = new RecentWarnings()
   const { log, ...logFile } = createLog({
     level: config.logLevel,
@@ -183,7 +190,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     throw error
   }
   const savedNotes = { directory, saved: await readPartitionNotes(directory) }
-  const startProbes = new StartProbes(config, log, certificate)
+  const connectionBudget = new ConnectionBudget(config.runtime, log)
+  const startProbes = new StartProbes(config, log, certificate, connectionBudget)
   const stranger = new StrangerFile(directory, log)
   const startupDeps = { stranger, clusterClock, waits: (reason: string) => startProbes.reportWaiting(reason) }
   const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, startupDeps).catch(
@@ -234,6 +242,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   /** Closes the background work and the store. Call it after the client ports are closed. */
   async function closeTasksAndStore(): Promise<void> {
     health.close()
+    connectionBudget.stop()
     certificate?.close()
     await scrub.close()
     env.tasks.close()
@@ -281,6 +290,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
         clientsBytesMax: clientBufferBytes(defaultLimits.clientsBytesMax, config),
         outputBytesMax: clientBufferBytes(defaultLimits.outputBytesMax, config),
       },
+      connectionBudget,
       keyspaceEvents: config.keyspaceEvents,
       sentinelName: config.sentinelName,
       onEvent: (level, message, fields) => respLog(level, fields, message),
@@ -324,6 +334,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       scrub,
       partitionNotes,
       resp,
+      connections: connectionBudget,
       http: () => http,
       ports: () => ports,
     }
@@ -342,6 +353,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
         bytesInFlightMax: clientBufferBytes(httpLimits.bytesInFlightMax, config),
         ...config.httpLimits,
       },
+      connectionBudget,
       isLazy: config.testCluster !== undefined,
       probes: nodeProbes(reported),
       cluster,
@@ -359,6 +371,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     await loadRestoredBuckets(router, directory, config, log)
     await flagsApplied
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
+    connectionBudget.start(config.maxClients)
     ports = await openPorts(config, { resp, http, certificate, freeHttpPorts: () => startProbes.close(), log })
     const respAddress = { host: config.respHost, port: ports.resp }
     const httpAddress = { host: config.httpHost, port: ports.http }
@@ -368,8 +381,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     cluster.selfReport = () => nodeSelfReport(reported, addresses)
     let sentinelPort: SentinelPort | undefined
     if (hasSentinelPort(config)) {
-      const { SentinelPort } = await import('./resp/sentinel-port/sentinel-port.js')
-      sentinelPort = new SentinelPort(config, resp.sentinel, respLog)
+      const { SentinelPort } = await loadSentinelPort()
+      sentinelPort = new SentinelPort(config, resp.sentinel, respLog, connectionBudget)
       listening.push({ server: sentinelPort })
       await sentinelPort.open(addresses, certificate, partitions)
     }

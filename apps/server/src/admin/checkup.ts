@@ -2,8 +2,10 @@ import { randomUUID } from 'node:crypto'
 import { open, readFile, rm, statfs } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { getHeapStatistics } from 'node:v8'
 import { memoryLimitBytes, type Store } from '@caskade/engine'
 import type { NodeConfig } from '../config/node-config.js'
+import type { ConnectionStats } from '../connections/connection-budget.js'
 import type { NodeNotes } from '../redis/partition-notes/partition-advice.js'
 import type { UserRisk } from '../redis/users/users.js'
 import type { TransitWarning } from '../tls/transit-warnings.js'
@@ -42,6 +44,11 @@ export interface Checkup {
   /** The process's open-file limit. Absent if it is unlimited or unknown. */
   openFilesMax?: number | undefined
   maxClients: number
+  /**
+   * The connections on all client ports, the most that the open-file limit allows, and the files that the node uses for
+   * itself. Absent without such a limit, and in earlier releases.
+   */
+  connections?: { open: number; max: number; ownFiles: number } | undefined
   /** Number of CPU cores available to this process. `memoryBytes` is its memory limit. */
   cores: number
   memoryBytes: number
@@ -62,6 +69,7 @@ export async function checkup(
   config: NodeConfig,
   store: Pick<Store, 'directory' | 'stats'>,
   { overview }: ClusterView,
+  { open: connections, share }: ConnectionStats,
   runId?: string,
 ): Promise<Checkup> {
   const { self = 0, members = [] } = overview ?? {}
@@ -72,8 +80,8 @@ export async function checkup(
   const { directory } = store
   const { type, bsize, bavail } = await statfs(directory)
   const { diskBytes, writesRefused } = store.stats()
-  const limits = await readFile('/proc/self/limits', 'utf8').catch(() => '')
-  const { heapTotal, external } = process.memoryUsage()
+  const isLimited = share.limit < Infinity
+  const { total_heap_size: heapTotal, external_memory: external } = getHeapStatistics()
   const status = await readFile('/proc/self/status', 'utf8').catch(() => '')
   return {
     node: self,
@@ -87,7 +95,8 @@ export async function checkup(
     fileSystem: fileSystems[type.toString(16)] ?? 'other',
     writeFailure: writesRefused,
     ...(await timeSync(directory).catch((error: Error) => ({ writeFailure: failureReason(error) }))),
-    openFilesMax: Number(/^Max open files +(\d+)/m.exec(limits)?.[1]) || undefined,
+    openFilesMax: isLimited ? share.limit : undefined,
+    connections: isLimited ? { open: connections, max: share.clients, ownFiles: share.ownFiles } : undefined,
     maxClients: config.maxClients,
     cores: availableParallelism(),
     memoryBytes: memoryLimitBytes(),

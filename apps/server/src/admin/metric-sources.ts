@@ -15,6 +15,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     startedAtSeconds: startedAt / 1000,
     http: node.http(),
     resp,
+    connections: node.connections,
     stats: () => storeStats(store, partitions),
     userKeys: () => inTurns(router.runtime, sampledKeys(store)),
     loopDelay: health.loopDelay,

@@ -1,3 +1,4 @@
+import { lazyImport } from '@caskade/engine/internal'
 import { storeStats } from '../routing/store-stats.js'
 import type { Checkup } from './checkup.js'
 import { metricSources } from './metric-sources.js'
@@ -5,6 +6,9 @@ import type { Metrics } from './metrics/node-metrics.js'
 import { nodeStatus, nodeTransitWarnings } from './node-status.js'
 import type { ReadinessScope } from './readiness.js'
 import type { ReportedNode } from './reported-node.js'
+
+const loadMetrics = lazyImport(() => import('./metrics/node-metrics.js'))
+const loadCheckup = lazyImport(() => import('./checkup.js'))
 
 /** The node's readiness, status and metrics, as the HTTP routes need them. */
 export interface NodeProbes {
@@ -28,12 +32,12 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
     refusal: () => health.refusal,
     needsLogin: () => resp.users.needsLogin,
     async metrics() {
-      metrics ??= (await import('./metrics/node-metrics.js')).createMetrics(metricSources(node))
+      metrics ??= (await loadMetrics()).createMetrics(metricSources(node))
       return { type: metrics.type, text: await metrics.text() }
     },
     status: () => nodeStatus(node),
     checkup: async () => ({
-      ...(await (await import('./checkup.js')).checkup(config, stores, cluster, resp.runId)),
+      ...(await (await loadCheckup()).checkup(config, stores, cluster, node.connections, resp.runId)),
       refusal: health.refusal,
       userRisks: resp.users.risks,
       transit: nodeTransitWarnings(node),

@@ -1,6 +1,7 @@
 import type { ClientAddresses } from '@caskade/cluster'
 import { inTurns, type TaskStatus } from '@caskade/engine/internal'
 import { estimatedKeys } from '../keyspace/database-sizes.js'
+import { residentMemoryBytes } from '../resident-memory.js'
 import type { Router } from '../routing/router.js'
 import { storeStats } from '../routing/store-stats.js'
 import { type TransitWarning, transitWarnings } from '../tls/transit-warnings.js'
@@ -30,7 +31,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     resp: { host: config.respHost, port: ports?.resp ?? config.respPort },
     http: { host: config.httpHost, port: ports?.http ?? config.httpPort },
     tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
-    residentMemoryBytes: process.memoryUsage.rss(),
+    residentMemoryBytes: residentMemoryBytes(),
     store: { ...storeStats(store, node.partitions), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
     backup: backups.target.reported,
     history: router.history.stats(clusterClock.now()),
@@ -52,7 +53,7 @@ export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): 
     stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
     brokenLinks: partitions?.node.brokenLinks ?? [],
     ...damageStatus(partitions?.node.files?.damage),
-    residentMemoryBytes: process.memoryUsage.rss(),
+    residentMemoryBytes: residentMemoryBytes(),
   }
 }
 

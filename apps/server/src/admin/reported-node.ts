@@ -3,6 +3,7 @@ import type { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../backup/backups.js'
 import type { NodeConfig } from '../config/node-config.js'
+import type { ConnectionStats } from '../connections/connection-budget.js'
 import type { Users } from '../redis/users/users.js'
 import type { OpenedPorts } from '../routing/advertised-addresses.js'
 import type { Partitions } from '../routing/partitions.js'
@@ -30,6 +31,7 @@ export interface ReportedNode {
   readonly backups: Pick<Backups, 'completedAt' | 'target'>
   readonly scrub: Pick<Scrub, 'endedAt'>
   readonly partitionNotes: Pick<PartitionNotesFile, 'report'> | undefined
+  readonly connections: ConnectionStats
   readonly resp: RespStats & {
     readonly runId: string
     readonly users: Pick<Users, 'needsLogin' | 'risks'>

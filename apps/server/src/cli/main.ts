@@ -30,6 +30,11 @@ export function describeError(error: unknown): { message: string; code: ExitCode
   // Recognise engine errors by code rather than by class, because only some commands load the engine.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))
     return { message: `${error.message} (${code})`, code: exitCodeOfStore[code] ?? exitCode.failed }
+  if (code === 'EMFILE')
+    return {
+      message: `the limit of open files is too low: raise it (ulimit -n, or LimitNOFILE with systemd). ${error.message}`,
+      code: exitCode.failed,
+    }
   const message = listenErrorMessage(error) ?? ('syscall' in error ? error.message : (error.stack ?? error.message))
   return { message, code: exitCode.failed }
 }

@@ -262,7 +262,7 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   scriptTimeoutMs: number
   /**
-   * Maximum number of client connections per port.
+   * Maximum number of client connections per port. All ports together are also limited by the process's open files.
    * @default 10_000
    */
   maxClients: number

@@ -89,6 +89,13 @@ export function errorResponse(error: unknown): ErrorResponse {
         'application/x-ndjson or application/octet-stream',
       version: undefined,
     }
+  if (code === 'EMFILE' || code === 'ENFILE')
+    return {
+      status: 503,
+      code: 'CASKADE_EXHAUSTED',
+      message: 'the node is out of file descriptors: try again later',
+      version: undefined,
+    }
   const translated = fastifyCodes.get(code)
   if (translated !== undefined)
     return { status: errorStatus[translated], code: translated, message, version: undefined }

@@ -148,12 +148,14 @@ describe.each(deployments)('time $where', ({ testNode }) => {
     await expectNothingWritten(node)
   })
 
-  test('connections are bounded', async () => {
+  test('beyond max-clients, only health checks are served', async () => {
     const { node } = await testNode({ maxClients: 2 })
     const sockets = [0, 1].map(() => connect(node.http.port, '127.0.0.1'))
     await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.once('connect', resolve))))
-    const dropped = await rawExchange(node.http.port, 'GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n')
-    expect(dropped).toBe('')
+    const get = (path: string) => rawExchange(node.http.port, `GET ${path} HTTP/1.1\r\nhost: localhost\r\n\r\n`)
+    expect(await get('/api/v1/kv/a')).toMatch(/^HTTP\/1.1 503 .*CASKADE_OVERLOADED.*--max-clients/s)
+    expect(await get('/livez')).toMatch(/^HTTP\/1.1 200 .*connection: close/s)
+    await pollMetric(node.http.port, 'caskade_http_connections_dropped_total').toBe(1)
     for (const socket of sockets) socket.destroy()
   })
 })

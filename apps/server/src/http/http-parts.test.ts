@@ -73,6 +73,11 @@ describe('authorization', () => {
 describe('errors', () => {
   test('have known codes; messages of unexpected ones are hidden', () => {
     expect(errorResponse(new RequestError('CASKADE_NOT_FOUND', 'no'))).toMatchObject({ status: 404, message: 'no' })
+    for (const code of ['EMFILE', 'ENFILE'])
+      expect(errorResponse(Object.assign(new Error('open'), { code }))).toMatchObject({
+        status: 503,
+        code: 'CASKADE_EXHAUSTED',
+      })
     expect(errorResponse(Object.assign(new Error('full'), { code: 'CASKADE_DISK_FULL' }))).toMatchObject({
       status: 507,
     })

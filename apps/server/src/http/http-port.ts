@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 import { promisify } from 'node:util'
@@ -7,11 +7,13 @@ import { leakCheck } from '@caskade/engine/internal'
 import { HttpCounters } from '../admin/metrics/http-counters.js'
 import { type HttpLimits, httpLimits } from '../config/http-limits.js'
 import { listenBacklog } from '../config/listen-backlog.js'
+import type { ConnectionBudget, ExcessConnection } from '../connections/connection-budget.js'
 import { isNode } from '../node-flags.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
 import type { DirectRoute } from './direct-route.js'
+import { isHealthCheck, refusalText, refuseRequest } from './excess-requests.js'
 import { IncomingRequest } from './incoming-request.js'
 import { SocketBridge } from './socket/socket-bridge.js'
 import { SocketPath } from './socket/socket-path.js'
@@ -25,6 +27,7 @@ export interface HttpRouter {
 export interface HttpPortOptions {
   limits: Partial<HttpLimits> | undefined
   bodyBytesMax: number
+  connectionBudget?: ConnectionBudget | undefined
   /** Creates the request handlers. Called once. */
   createRouter: () => Promise<HttpRouter>
   onError: (error: unknown) => void
@@ -73,8 +76,12 @@ export class HttpPort {
     const limits = this.#limits
     const onRequest: RequestListener = (request, response) => {
       const { socket } = request
-      this.openConnections.queue(request, response, () => this.#route(request, response))
-      if (!(socket instanceof SocketBridge)) return
+      const isBridged = socket instanceof SocketBridge
+      const excess = isBridged ? undefined : this.excessOf(socket)
+      this.openConnections.queue(request, response, () =>
+        excess === undefined ? this.#route(request, response) : this.#serveExcess(excess, request, response),
+      )
+      if (!isBridged) return
       if (socket.request !== undefined) this.counters.delegations.pipelined++
       socket.track(request, response)
     }
@@ -105,15 +112,47 @@ export class HttpPort {
     server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) =>
       this.openConnections.fail(socket as Socket, code ?? ''),
     )
-    server.on('drop', () => this.counters.connectionsDropped++)
     // Replace Node's implementation, which cuts off partly sent responses and keeps connections that never sent a byte.
     server.closeIdleConnections = () => {
       socketPath?.closeIdle()
       this.openConnections.closeIdle()
     }
     server.setTimeout(limits.idleTimeoutMs)
-    server.maxConnections = limits.connectionsMax
+    this.#limitConnections(server, event)
     return server
+  }
+
+  #limitConnections(server: Server, event: 'connection' | 'secureConnection'): void {
+    const { connectionBudget } = this.#options
+    // The HTTP servers of Bun and Deno do not report their sockets, so they can only drop connections.
+    if (connectionBudget === undefined || !isNode) {
+      server.maxConnections = this.#limits.connectionsMax
+      server.on('drop', () => this.counters.connectionsDropped++)
+      return
+    }
+    connectionBudget.watch(server, this.#limits.connectionsMax)
+    server.on(event, (socket: Socket) => {
+      const excess = this.excessOf(socket)
+      if (excess === undefined) return
+      excess.beforeClose = () => {
+        if (socket.writable && socket.bytesWritten === 0) socket.write(refusalText(excess))
+      }
+      socket.once('close', () => {
+        if (!excess.isServed) this.counters.connectionsDropped++
+      })
+    })
+  }
+
+  /** Returns `undefined` unless the connection exceeds a limit. Only node:http may serve such a connection. */
+  excessOf(socket: Socket): ExcessConnection | undefined {
+    return this.#options.connectionBudget?.excessOf(socket)
+  }
+
+  #serveExcess(excess: ExcessConnection, request: IncomingMessage, response: ServerResponse): void {
+    if (isHealthCheck(request)) {
+      excess.isServed = true
+      this.#route(request, response.setHeader('connection', 'close'))
+    } else refuseRequest(excess, request, response)
   }
 
   /** Creates the router, once. If this is not called in advance, the first request triggers it and waits. */

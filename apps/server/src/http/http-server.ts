@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { lazyImport } from '@caskade/engine/internal'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
@@ -9,6 +10,7 @@ import type { Scrub } from '../admin/scrub/scrub.js'
 import type { Backups } from '../backup/backups.js'
 import type { HttpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
+import type { ConnectionBudget } from '../connections/connection-budget.js'
 import { encodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Users } from '../redis/users/users.js'
@@ -47,6 +49,8 @@ import { upgradeRoutes } from './upgrade-routes.js'
 import { userRoutes } from './user-routes.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
 
+const loadOpenApi = lazyImport(() => import('./open-api.js'))
+
 export interface HttpServerOptions extends PageOptions, CheckOptions {
   router: Router
   users: Users
@@ -62,6 +66,7 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   compaction: Pick<ManualCompaction, 'request'>
   giveUpCoordinator?: GiveUpCoordinator | undefined
   limits?: Partial<HttpLimits>
+  connectionBudget: ConnectionBudget
   /**
    * Defers building the routes until the first request, because that takes longer than the rest of a node's startup.
    */
@@ -79,6 +84,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
   const jsonBytesMax = jsonBytesMaxOf(options.valueBytesMax)
   const port: HttpPort = new HttpPort({
     limits: options.limits,
+    connectionBudget: options.connectionBudget,
     bodyBytesMax: jsonBytesMax,
     createRouter: () => createRouter(options, port, jsonBytesMax),
     onError: (error) => options.onFailure(error, 'CASKADE_IO', { method: '-', route: '-' }),
@@ -217,7 +223,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   let document: { needsLogin: boolean; text: string } | undefined
   app.get('/openapi.json', async (_request, reply) => {
     // Load the OpenAPI module on first use, so that the node starts faster.
-    const { openApi } = await import('./open-api.js')
+    const { openApi } = await loadOpenApi()
     const needsLogin = options.users.needsLogin || options.users.hasOthers
     if (document?.needsLogin !== needsLogin)
       document = { needsLogin, text: await openApi(documented, options.version, needsLogin) }

@@ -5,7 +5,9 @@ import { httpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
 import type { NodeConfig } from '../config/node-config.js'
 import { portsToOpen } from '../config/tls-config.js'
+import type { ConnectionBudget } from '../connections/connection-budget.js'
 import type { Logger } from '../log.js'
+import { isNode } from '../node-flags.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { closeLingering } from './lingering-close.js'
@@ -29,10 +31,12 @@ export class StartProbes {
   readonly #cancelOpening: Cancel
   readonly #cancelWarning: Cancel
   readonly #certificate: NodeCertificate | undefined
+  readonly #budget: ConnectionBudget | undefined
   readonly #servers: Server[] = []
   #reason = 'it opens its data directory'
 
-  constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate) {
+  constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate, budget?: ConnectionBudget) {
+    this.#budget = budget
     this.#config = config
     this.#certificate = certificate
     this.#log = log
@@ -56,6 +60,8 @@ export class StartProbes {
   #listenAt(port: number, server: Server): void {
     this.#servers.push(server)
     server.maxConnections = this.#config.maxClients
+    // Admit no connection for long, because it is not yet known how many files the store needs.
+    if (isNode) this.#budget?.watch(server, 0)
     server.on('request', (request, response) => this.#respond(request, response))
     // Ignore listen errors. The node reports an unavailable port later, when it opens the real server.
     server.on('error', () => {}).listen(port, this.#config.httpHost)

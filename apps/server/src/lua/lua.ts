@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { LimitError, SliceCopier } from '@caskade/engine'
+import { requireSpareFiles } from '@caskade/engine/internal'
 import { withLoopChecks } from './loop-checks.js'
 import { blackBit, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
 import { withLongerHashes } from './string-hash.js'
@@ -114,6 +115,7 @@ function instantiate(interpreter: object, imports: Record<string, unknown>): unk
 function compileModules() {
   if (typeof WebAssembly === 'undefined')
     throw new RangeError('Lua needs WebAssembly: start the node without --jitless')
+  requireSpareFiles('load the Lua interpreter')
   const require = createRequire(import.meta.url)
   const path = require.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
   return {

@@ -9,6 +9,7 @@ import type { CommandStats } from '../admin/port-stats.js'
 import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
 import { listenBacklog } from '../config/listen-backlog.js'
+import type { ConnectionBudget } from '../connections/connection-budget.js'
 import { collectionDeps } from '../redis/collections/collection-deps.js'
 import { LeaderContext } from '../redis/command-context.js'
 import { CommandTable } from '../redis/commands/command-table.js'
@@ -83,6 +84,8 @@ export interface RespServerOptions {
   /** Size of the cache for the B-tree pages of collections. Default: 64 MiB. */
   collectionCacheBytes?: number
   limits?: Partial<RespLimits>
+  /** The limit that the node's client ports share. Without it, only `limits.clientsMax` applies. */
+  connectionBudget?: ConnectionBudget
   /** The enabled event classes, in the letters of Redis's `notify-keyspace-events`. Default: none. */
   keyspaceEvents?: string
   /** The master name that Redis Sentinel clients ask for. Default: `mymaster`. */
@@ -109,6 +112,7 @@ export class RespServer {
   readonly #servers: Server[] = []
   readonly #out: ReplyWriter
   readonly #connections = new Map<number, RespConnection>()
+  readonly #connectionBudget: ConnectionBudget | undefined
   readonly #ownsRouter: boolean
   readonly #largeRunner: ThreadRunner
   #nextId = 1
@@ -119,6 +123,7 @@ export class RespServer {
     const onWarning = (event: string, { message }: Error) => options.onEvent?.('warn', event, { reason: message })
     const { store, password, router = new Router({ store, onWarning }) } = options
     const { partitions } = router
+    this.#connectionBudget = options.connectionBudget
     const valueBytesMax = options.valueBytesMax ?? 8 * 1024 * 1024
     if (!(valueBytesMax > keyBytesMax && valueBytesMax <= storeValueBytesMax))
       throw new RangeError(`valueBytesMax is ${keyBytesMax + 1} to ${storeValueBytesMax}, not ${valueBytesMax}`)
@@ -343,6 +348,7 @@ export class RespServer {
     const server =
       tls?.serve((options) => createTlsServer(options, connected)) ??
       createServer({ noDelay: true, allowHalfOpen: true }, connected)
+    this.#connectionBudget?.watch(server)
     await once(server.listen({ port, host, backlog: listenBacklog }), 'listening')
     server.on('error', (error) => this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message }))
     this.#servers.push(server)
@@ -395,7 +401,7 @@ export class RespServer {
   #connected(socket: Socket, isClusterClient: boolean): void {
     const { limits, counters, sessions } = this.#node
     counters.connectionsAccepted++
-    if (sessions.size >= limits.clientsMax) {
+    if (sessions.size >= limits.clientsMax || this.#connectionBudget?.excessOf(socket) !== undefined) {
       counters.connectionsRejected++
       socket.on('error', () => {})
       socket.end('-ERR max number of clients reached\r\n')

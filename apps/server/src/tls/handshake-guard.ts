@@ -23,7 +23,7 @@ const reasons: readonly (readonly [RegExp, string])[] = [
 const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code))?.[1] ?? 'a TLS handshake has failed'
 
 /** Returns the underlying TCP socket, which the server's 'connection' event delivered. */
-const tcpOf = (socket: TLSSocket): Socket => (socket as { _parent?: Socket })._parent ?? socket
+export const tcpOf = (socket: Socket): Socket => (socket as { _parent?: Socket })._parent ?? socket
 
 /**
  * Manages the connections of a TLS port until their handshakes complete. It closes the oldest pending connection when

@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs'
 import { mkdir, open, readdir, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Store } from '@caskade/engine'
-import { type Runtime, sleepUnless } from '@caskade/engine/internal'
+import { lazyImport, type Runtime, sleepUnless } from '@caskade/engine/internal'
 import { storedIdentity, wasWiped } from '../node/identity-store.js'
 import { canRunWithout } from '../node/node-info.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -15,6 +15,8 @@ import { discoverNodes } from './join-list.js'
 import { timeName } from './kept-records.js'
 import { type MemberMarker, readMemberMarker, writeMemberMarker } from './member-marker.js'
 import { noopSink, PeerTransport, type PeerTransportOptions } from './peer-transport.js'
+
+const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
 
 /*
  * A member whose state store (its identity, votes and multi-master data) is corrupt has forgotten its votes and
@@ -77,7 +79,7 @@ export async function checkState(
 
 async function isOnlyMember(marker: MemberMarker | undefined, state: ReplicaStore): Promise<boolean> {
   if (storedIdentity(state) === undefined || (marker?.addresses.length ?? 0) > 0) return false
-  const { storedTopology } = await import('../coordination/topology-exchange.js')
+  const { storedTopology } = await loadTopologyExchange()
   return storedTopology(state)?.members.filter((member) => member.state !== 'removed').length === 1
 }
 

@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
+import { lazyImport } from '@caskade/engine/internal'
 import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { storedIdentity } from '../node/identity-store.js'
@@ -16,6 +17,8 @@ import { type MemberMarker, MemberMarkerWriter } from './member-marker.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskDeps } from './open-strong-disk.js'
 import type { RunningNodeOptions } from './running-node-options.js'
 import { endStoredTransactions } from './stored-transactions.js'
+
+const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
 
 export interface StoresNode {
   readonly runtime: Runtime
@@ -194,7 +197,7 @@ export class NodeStores {
   }
 
   async #memberDiskDeps(): Promise<Partial<StrongDiskDeps>> {
-    const { storedTopology } = await import('../coordination/topology-exchange.js')
+    const { storedTopology } = await loadTopologyExchange()
     const state = this.state!
     return memberDiskDeps(
       join(this.#options.directory, 'journal'),

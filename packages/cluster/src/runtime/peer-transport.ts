@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import { type Runtime, realRuntime } from '@caskade/engine/internal'
+import { measureOpenFiles, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { NodeInfo } from '../node/node-info.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { lowestProtocol } from '../port/protocol.js'
@@ -101,7 +101,10 @@ export interface PeerTransportOptions extends Omit<OwnHello, 'lowest' | 'secret'
 
 /** Timeout for connecting and completing the handshake. */
 const handshakeTimeoutMs = 3000
-/** Maximum number of incoming connections that are not authenticated yet. A further one closes the oldest. */
+/**
+ * Maximum number of incoming connections that are not authenticated yet. A further one closes the oldest. Under a low
+ * limit of open files, the maximum is a sixteenth of that limit.
+ */
 const unauthenticatedMax = 64
 /**
  * If a peer's existing connection has delivered no byte for this long, a new connection from that peer is accepted as
@@ -159,6 +162,7 @@ export class PeerTransport {
   /** All open sockets. */
   readonly #sockets = new Set<Socket>()
   readonly #unauthenticated = new Set<Socket>()
+  readonly #unauthenticatedMax = Math.min(unauthenticatedMax, Math.ceil(measureOpenFiles().limit / 16))
   #protocol: number
   #isClosed = false
 
@@ -428,7 +432,8 @@ export class PeerTransport {
     this.#track(socket)
     const { remoteAddress: address = '' } = socket
     const [oldest] = this.#unauthenticated
-    if (this.#unauthenticated.size >= unauthenticatedMax) oldest!.destroy()
+    if (this.#unauthenticated.size >= this.#unauthenticatedMax && this.#unauthenticated.delete(oldest!))
+      oldest!.destroy()
     this.#unauthenticated.add(socket)
     let isTls = false
     const secrets = (caller?: Hello): string[] =>

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
-import { envOf, type InvariantError, onBrokenInvariant, realRuntime, until } from '@caskade/engine/internal'
+import { envOf, type InvariantError, lazyImport, onBrokenInvariant, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
 import { dropIdentity, storedIdentity, storedPromise, storePromise, wasWiped } from '../node/identity-store.js'
@@ -47,6 +47,10 @@ import { PeerTransport } from './peer-transport.js'
 import { checkRestart, haltMessages } from './restart-checks.js'
 import type { RunningNodeOptions } from './running-node-options.js'
 import { StallTracker } from './stall-tracker.js'
+
+const loadCoordinatedNode = lazyImport(() => import('../node/coordinated-node.js'))
+const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
+const loadCreateTopology = lazyImport(() => import('../coordination/create-topology.js'))
 
 const earlyFramesMax = 16
 /** Interval at which `open`, `catchUp` and `handOver` check whether they can finish. */
@@ -304,8 +308,7 @@ export class RunningNode extends NodeRequests {
     this.#isBootstrapping = !this.#hasRestarted && (members.length > 0 || (identity ?? promise) !== undefined)
     this.#etcd = await openEtcd(this.#options.etcd, this.#stores.state)
     if (this.#etcd !== undefined) this.#stores.add(this.#etcd)
-    this.#stored =
-      identity && (await import('../coordination/topology-exchange.js')).storedTopology(this.#stores.state!)
+    this.#stored = identity && (await loadTopologyExchange()).storedTopology(this.#stores.state!)
     const mismatch = partitionsRefusal(this.#options.partitions, this.#stored?.partitions)
     if (mismatch !== undefined) throw new RangeError(mismatch)
     if (this.#isBootstrapping || (this.#stored !== undefined && canBeOutvoted(this.#stored, identity!.member)))
@@ -461,8 +464,8 @@ export class RunningNode extends NodeRequests {
 
   async #startMember(first?: Topology): Promise<void> {
     // Import lazily, so that a standalone node starts without loading most of this package.
-    const { CoordinatedNode, defaultCoordinatedNodeConfig } = await import('../node/coordinated-node.js')
-    const { createTopology } = await import('../coordination/create-topology.js')
+    const { CoordinatedNode, defaultCoordinatedNodeConfig } = await loadCoordinatedNode()
+    const { createTopology } = await loadCreateTopology()
     if (this.#stores.state === undefined) await this.#openState()
     const { partitions, isDurable, run, tell, sink } = this.#options
     const { passBytesPerSecond = defaultStrongConfig.passBytesPerSecond, moveLatencyMs } = this.#options
@@ -610,7 +613,7 @@ export class RunningNode extends NodeRequests {
   async beginCluster(): Promise<void> {
     // Load the cluster modules in advance, because clients are blocked while the node switches from standalone to
     // cluster mode.
-    await import('../node/coordinated-node.js')
+    await loadCoordinatedNode()
     if (this.#isStandalone && !this.isClosed && this.aloneReason === undefined) this.#leaveStandalone()
     await this.#leavingStandalone
   }
@@ -730,7 +733,11 @@ export class RunningNode extends NodeRequests {
     const reason = this.aloneReason
     if (reason !== undefined) return void this.#options.sink.event('cluster-not-begun', { reason })
     // A standalone node receives frames only from a node that wants to join it, so a frame makes it start a cluster.
-    if (this.#isStandalone) void this.beginCluster()
+    if (this.#isStandalone)
+      this.beginCluster().catch((error: unknown) => {
+        this.#options.sink.event('cluster-not-begun', { reason: String(error) })
+        this.#earlyFrames = []
+      })
     if (this.core !== undefined) this.core.receive(from, frame, this.now)
     else if (this.#earlyFrames.length < earlyFramesMax) this.#earlyFrames.push([from, Buffer.from(frame)])
     this.wake()

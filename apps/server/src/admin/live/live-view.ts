@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import type { Store } from '@caskade/engine'
-import { type Cancel, type DatabaseEnv, sleepUnless } from '@caskade/engine/internal'
+import { type Cancel, type DatabaseEnv, lazyImport, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
@@ -13,6 +13,9 @@ import type { NodeSample, NodeSampler } from './node-sampler.js'
 import type { RecentWarnings } from './recent-warnings.js'
 import type { Ring } from './update.js'
 import type { UpdateBuilder } from './update-builder.js'
+
+const loadUpdateBuilder = lazyImport(() => import('./update-builder.js'))
+const loadNodeSampler = lazyImport(() => import('./node-sampler.js'))
 
 export interface LiveSources {
   config: NodeConfig
@@ -83,7 +86,7 @@ export class LiveView {
     this.#isSending = true
     const pause = () => sleepUnless(this.#sources.env.runtime, updateIntervalMs, this.#closing.signal)
     try {
-      const { UpdateBuilder } = await import('./update-builder.js')
+      const { UpdateBuilder } = await loadUpdateBuilder()
       const builder = new UpdateBuilder(this.#sources)
       await this.#keepSampling()
       for (let isFirst = true; this.#viewers.size > 0; isFirst = false) {
@@ -126,7 +129,7 @@ export class LiveView {
 
   async #keepSampling(): Promise<void> {
     if (this.#sampler === undefined) {
-      const { NodeSampler } = await import('./node-sampler.js')
+      const { NodeSampler } = await loadNodeSampler()
       if (this.#closing.signal.aborted) return
       this.#sampler ??= new NodeSampler(this.#sources)
       this.#sources.traffic.isWatched = true

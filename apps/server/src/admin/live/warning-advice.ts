@@ -44,9 +44,14 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Free some space, or delete keys. Reads and deletes still work.',
   ],
   [
+    /^(few-open-files|clients-refused|clients-closed)$/,
+    'The limit of open files allows too few client connections.',
+    'Raise it (ulimit -n, or LimitNOFILE with systemd), or look for a program that leaks connections.',
+  ],
+  [
     /^out-of-descriptors$|CASKADE_EXHAUSTED/,
     'The process may open no more files.',
-    'Raise its limit (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.',
+    'Raise its limit (ulimit -n, or LimitNOFILE with systemd).',
   ],
   [
     /^read-only$|CASKADE_READ_ONLY|may not be durable/,

@@ -2,7 +2,7 @@ import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluste
 import type { Copying } from '@caskade/cluster/changes'
 import { gates, replicationFactorRefusal } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
-import { until } from '@caskade/engine/internal'
+import { lazyImport, until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../../routing/deferrable-request.js'
@@ -32,6 +32,8 @@ import {
   standaloneMessage,
 } from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
+
+const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
 const changeTimeoutMs = 15_000
 const maintenanceMaxMs = 30 * 86_400_000
@@ -79,7 +81,7 @@ export class Members {
    * Plans the requested changes, and commits them unless `dryRun` is set. If the plan rejects any change, none is made.
    */
   async change(request: MemberChange): Promise<Plan> {
-    const { joinsOf, loneTopology } = await import('@caskade/cluster/changes')
+    const { joinsOf, loneTopology } = await loadChanges()
     const { dryRun = false, join = [], replaces } = request
     if (!dryRun && (join.length > 0 || replaces !== undefined))
       throw refusal('"join" and "replaces" need "dryRun": a new node joins with its own /api/v1/cluster/join')
@@ -142,7 +144,7 @@ export class Members {
   }
 
   async #plan(topology: Topology, changes: readonly TopologyChange[]): Promise<{ plan: Plan; next: Topology }> {
-    const { planChanges } = await import('@caskade/cluster/changes')
+    const { planChanges } = await loadChanges()
     const plan = planChanges(topology, changes, this.#dead)
     if (plan.status === 'refused') throw refusal(plan.message)
     const copies = sum(plan.members.map(({ gets }) => gets))
@@ -197,7 +199,7 @@ export class Members {
     const partitions = this.#optionalPartitions
     if (partitions?.node.topology === undefined)
       return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
-    const { bucketMovesLeft, copiesLeft, hasWantedOwners, moveBlockers } = await import('@caskade/cluster/changes')
+    const { bucketMovesLeft, copiesLeft, hasWantedOwners, moveBlockers } = await loadChanges()
     const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)

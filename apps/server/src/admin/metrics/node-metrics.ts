@@ -1,10 +1,13 @@
+import { getHeapStatistics } from 'node:v8'
 import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
 import { unfitReasons } from '@caskade/cluster/internal'
 import type { StoreStats } from '@caskade/engine'
 import type { TaskStatus } from '@caskade/engine/internal'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import type { Backups } from '../../backup/backups.js'
+import type { ConnectionStats } from '../../connections/connection-budget.js'
 import type { RespCounters } from '../../redis/statistics/resp-counters.js'
+import { residentMemoryBytes } from '../../resident-memory.js'
 import type { NodeEviction } from '../../routing/node-eviction.js'
 import type { NodeHistoryStats } from '../../routing/node-history.js'
 import type { CommandStats, HttpStats, RespStats } from '../port-stats.js'
@@ -32,6 +35,7 @@ const respTotals = [
 ] as const satisfies readonly (readonly [keyof RespCounters, string, string])[]
 
 export interface MetricSources {
+  connections: ConnectionStats
   version: string
   /** Seconds since the epoch. */
   startedAtSeconds: number
@@ -129,8 +133,8 @@ export function createMetrics(sources: MetricSources): Metrics {
     () => sources.startedAtSeconds,
   )
   gauge('caskade_ready', '1 if a load balancer should send requests to the node.', () => Number(sources.ready()))
-  gauge('caskade_process_resident_memory_bytes', 'Memory of the process in RAM.', () => process.memoryUsage.rss())
-  gauge('caskade_process_heap_used_bytes', 'JavaScript heap in use.', () => process.memoryUsage().heapUsed)
+  gauge('caskade_process_resident_memory_bytes', 'Memory of the process in RAM.', residentMemoryBytes)
+  gauge('caskade_process_heap_used_bytes', 'JavaScript heap in use.', () => getHeapStatistics().used_heap_size)
   counter('caskade_process_cpu_seconds_total', 'Processor time of the process, in user and system mode.', () => {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1e6
@@ -284,10 +288,28 @@ export function createMetrics(sources: MetricSources): Metrics {
     () => sources.certificateExpiresAt() / 1000,
   )
 
+  const { connections } = sources
+  gauge('caskade_client_connections', 'Admitted connections on all client ports.', () => connections.open)
+  gauge(
+    'caskade_client_connections_max',
+    'Connections that the limit of open files allows on all client ports together.',
+    () => connections.share.clients,
+  )
+  counter(
+    'caskade_client_connections_refused_total',
+    'Connections refused because clients had used up their share of the open files.',
+    () => connections.refused,
+  )
+  counter(
+    'caskade_client_connections_closed_total',
+    'Connections closed because the node needed their files.',
+    () => connections.closed,
+  )
+
   gauge('caskade_http_connections', 'Open HTTP connections.', () => sources.http.connections())
   counter(
     'caskade_http_connections_dropped_total',
-    'HTTP connections dropped because too many were open.',
+    'HTTP connections refused because too many were open.',
     () => sources.http.counters.connectionsDropped,
   )
   counter(

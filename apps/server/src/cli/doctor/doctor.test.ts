@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type Checkup, checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import type { ClusterView } from '../../admin/cluster-view.js'
+import { shareOf } from '../../connections/share-policy.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { testNode } from '../../testing/test-node.js'
@@ -74,7 +75,10 @@ test('wrong addresses and a wrong clock are found', async () => {
 test('a node tries the addresses of the others', async () => {
   const { node } = await testNode({ peerPort: 0 })
   const members = [1, node.peers!.port, 1].map((port, i) => ({ number: i + 1, address: `127.0.0.1:${port}` }))
-  const found = await checkup(node.config, node.store, { overview: { self: 1, members } } as unknown as ClusterView)
+  const view = { overview: { self: 1, members } } as unknown as ClusterView
+  const connections = { open: 3, refused: 0, closed: 0, share: shareOf({ limit: 1024, open: 43 }, 3) }
+  const found = await checkup(node.config, node.store, view, connections)
+  expect(found).toMatchObject({ openFilesMax: 1024, connections: { open: 3, max: 696, ownFiles: 40 } })
   expect(found.unreached).toEqual([{ node: 3, reason: 'ECONNREFUSED' }])
 })
 
@@ -100,6 +104,9 @@ test.each<[Partial<Checkup>, RegExp]>([
   [{ fileSystem: 'memory' }, /^warning.*in memory/],
   [{ syncMs: 250 }, /^warning.*250 ms/],
   [{ openFilesMax: 1024 }, /^warning.*1,024 files/],
+  [{ openFilesMax: 11_000, connections: { open: 9, max: 10_000, ownFiles: 424 } }, /^$/],
+  [{ openFilesMax: 11_000, connections: { open: 9, max: 9999, ownFiles: 425 } }, /^warning.*11,000 files/],
+  [{ openFilesMax: 1024, connections: { open: 700, max: 700, ownFiles: 36 } }, /^problem.*refuses new clients: 700 /],
   [{ cores: 0 }, /^warning.*cores/],
   [{ usedMemoryBytes: 900 }, /^warning.*of memory/],
 ])('a checkup with %j gives %s', (found, expected) => {

@@ -6,6 +6,7 @@ import { unfitMessages } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
 import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
+import { limitFor } from '../../connections/share-policy.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
 import { bucketFindings } from './bucket-findings.js'
@@ -128,7 +129,9 @@ function* addressFindings(
     if (failures[listener] !== undefined)
       yield problem(
         `The ${name} address of node ${node}, ${ports[listener] ?? 'unknown'}, does not work from here: ${failures[listener]}.`,
-        addressAdvice(flag + suffix),
+        failures[listener].includes('max number of clients')
+          ? 'Close idle connections, or raise --max-clients and the limit of open files.'
+          : addressAdvice(flag + suffix),
       )
   const failed = checkups.flatMap(({ node: from, unreached }) =>
     unreached.filter((each) => each.node === node).map(({ reason }) => ({ from, reason })),
@@ -186,11 +189,17 @@ function* diskFindings({
     )
 }
 
-function* openFileFindings({ node, openFilesMax, maxClients }: Checkup): Generator<Finding> {
-  const needed = maxClients + filesBesidesClients
-  if (openFilesMax !== undefined && openFilesMax < needed)
+function* openFileFindings({ node, openFilesMax, maxClients, connections }: Checkup): Generator<Finding> {
+  if (openFilesMax === undefined) return
+  const needed = Math.max(maxClients + filesBesidesClients, limitFor(maxClients, connections?.ownFiles ?? 0))
+  if (connections !== undefined && connections.open >= connections.max)
+    yield problem(
+      `Node ${node} refuses new clients: ${countText(connections.open)} connections have used up their share of its ${countText(openFilesMax)} open files.`,
+      'Look for a program that leaks connections, or raise the limit (ulimit -n, or LimitNOFILE with systemd).',
+    )
+  else if (openFilesMax < needed)
     yield warning(
-      `Node ${node} may open ${countText(openFilesMax)} files, and accepts ${countText(maxClients)} clients.`,
+      `Node ${node} may open ${countText(openFilesMax)} files, which may be too few for its store and ${countText(maxClients)} clients.`,
       `Raise the limit to ${needed} or more (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.`,
     )
 }

@@ -145,7 +145,12 @@ test('an import into a siblings bucket goes on when the node at --url dies', { t
   const flags = ['--batch-records', '5', '--url', seed!.url]
   expect(await caskade(['import', '-', ...flags], { input })).toMatchObject({ code: 0 })
   expect(failedBodies).toHaveLength(2)
-  const records = (text: string) => text.trim().split('\n').sort().map((line) => JSON.parse(line))
+  const records = (text: string) =>
+    text
+      .trim()
+      .split('\n')
+      .sort()
+      .map((line) => JSON.parse(line))
   expect(records(await exported(other!.url))).toEqual(records(input))
 })
 

@@ -39,6 +39,7 @@ export class SocketPath {
     }
     server.off(event, listener).on(event, (socket: Socket) => {
       if (socket.destroyed) return
+      if (port.excessOf(socket) !== undefined) return this.accept(socket)
       const connection = new SocketConnection(this, socket)
       this.#connections.add(connection)
       socket.once('close', () => this.#connections.delete(connection))

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
+import { requireSpareFiles } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { mayGroup } from '../collections/write-group.js'
 import type { CommandContext, ScriptKind, ScriptRunner } from '../command-context.js'
@@ -182,6 +183,7 @@ export class Scripts implements ScriptRunner {
     if (this.#interpreter === undefined) {
       const node = this.#node()
       const start = node.monotonic()
+      if (loaded === undefined) requireSpareFiles('load the Lua interpreter')
       loaded ??= require(interpreterPath) as typeof import('./interpreter.js')
       this.#interpreter = new loaded.Interpreter(node, this, () => {
         node.collections.cache.loads.recordWork()

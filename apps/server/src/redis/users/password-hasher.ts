@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
+import { requireSpareFiles } from '@caskade/engine/internal'
 
 const waitingMax = 256
 const waitingInQueueMax = 4
@@ -62,6 +63,7 @@ export class PasswordHasher {
 
   async #compute({ salt, digest }: Job): Promise<string> {
     try {
+      if (this.#worker === undefined) requireSpareFiles('start the thread that checks passwords')
       this.#worker ??= new Worker(new URL('./password-worker.js', import.meta.url), { execArgv: [] })
       this.#worker.ref()
       this.#worker.postMessage({ salt, digest })

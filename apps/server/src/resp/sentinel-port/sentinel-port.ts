@@ -6,6 +6,7 @@ import { addressFrom, addressText, type ClientAddresses, isTls } from '@caskade/
 import { type Cancel, every } from '@caskade/engine/internal'
 import { listenBacklog } from '../../config/listen-backlog.js'
 import { type NodeConfig, peerAddress } from '../../config/node-config.js'
+import type { ConnectionBudget } from '../../connections/connection-budget.js'
 import type { limitRepeats } from '../../log.js'
 import { defaultLimits } from '../../redis/resp-limits.js'
 import type { Sentinel } from '../../redis/sentinel/sentinel.js'
@@ -35,13 +36,15 @@ export class SentinelPort {
   readonly #config: NodeConfig
   readonly #sentinel: Sentinel
   readonly #log: ReturnType<typeof limitRepeats>
+  readonly #budget: ConnectionBudget
   readonly #servers: Server[] = []
   readonly #connections = new Set<SentinelConnection>()
   readonly #stopSweeping: Cancel
   #others: SentinelAddressExchange | undefined
   #nextId = 1
 
-  constructor(config: NodeConfig, sentinel: Sentinel, log: ReturnType<typeof limitRepeats>) {
+  constructor(config: NodeConfig, sentinel: Sentinel, log: ReturnType<typeof limitRepeats>, budget: ConnectionBudget) {
+    this.#budget = budget
     this.#config = config
     this.#sentinel = sentinel
     this.#log = log
@@ -91,6 +94,7 @@ export class SentinelPort {
     }
     const server: Server =
       certificate?.serve((options) => createTlsServer(options, accept)) ?? createServer({ noDelay: true }, accept)
+    this.#budget.watch(server)
     await once(server.listen({ port, host: this.#config.respHost, backlog: listenBacklog }), 'listening')
     server.on('error', ({ message }) => this.#log('warn', { reason: message }, 'error on the Sentinel port'))
     this.#servers.push(server)
@@ -100,8 +104,9 @@ export class SentinelPort {
   #accept(socket: Socket): void {
     const { maxClients, memoryLimitBytes, runtime, sentinelPassword } = this.#config
     const client = addressText({ host: socket.remoteAddress!, port: socket.remotePort! })
-    if (this.#connections.size >= Math.min(maxClients, memoryLimitBytes / memoryBytesPerConnection)) {
-      this.#log('warn', { client }, 'the Sentinel port has too many connections')
+    const isFull = this.#connections.size >= Math.min(maxClients, memoryLimitBytes / memoryBytesPerConnection)
+    if (isFull || this.#budget.excessOf(socket) !== undefined) {
+      if (isFull) this.#log('warn', { client }, 'the Sentinel port has too many connections')
       socket.end('-ERR max number of clients reached\r\n')
       socket.destroySoon()
       return

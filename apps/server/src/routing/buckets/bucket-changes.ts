@@ -1,5 +1,5 @@
 import { type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
-import { type Cancel, firstIn, inTurns } from '@caskade/engine/internal'
+import { type Cancel, firstIn, inTurns, lazyImport } from '@caskade/engine/internal'
 import {
   bucketChangingError,
   bucketLabel,
@@ -13,6 +13,8 @@ import { RequestError, type RequestErrorCode } from '../../keyspace/request-erro
 import type { Partitions } from '../partitions.js'
 import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './bucket-settings.js'
+
+const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
 /**
  * Asks whether a node has applied the topology of `epoch` or a later one. With `bucket`, the topology must also be
@@ -147,7 +149,7 @@ export class BucketChanges {
 
   /** Changes a bucket's `n`, `r` or `w`, unless dead nodes would keep the change from finishing. */
   async #changeQuorums(change: TopologyChange): Promise<void> {
-    const { planChanges } = await import('@caskade/cluster/changes')
+    const { planChanges } = await loadChanges()
     const { topology, strong } = this.#partitions.node
     const plan = planChanges(topology!, [change], strong?.dead ?? [])
     if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)

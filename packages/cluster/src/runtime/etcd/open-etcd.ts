@@ -1,6 +1,10 @@
+import { lazyImport } from '@caskade/engine/internal'
 import { registerMismatchMessage } from '../../coordination/etcd-key.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import type { EtcdClient, EtcdOptions } from './etcd-client.js'
+
+const loadTopologyExchange = lazyImport(() => import('../../coordination/topology-exchange.js'))
+const loadEtcdClient = lazyImport(() => import('./etcd-client.js'))
 
 /**
  * Creates the etcd client of a starting node, or returns `undefined` if the node uses no etcd. A member starts even
@@ -12,11 +16,11 @@ export async function openEtcd(
   options: EtcdOptions | undefined,
   state: ReplicaStore | undefined,
 ): Promise<EtcdClient | undefined> {
-  const topology = state && (await import('../../coordination/topology-exchange.js')).storedTopology(state)
+  const topology = state && (await loadTopologyExchange()).storedTopology(state)
   if (topology !== undefined && (topology.etcd === undefined) !== (options === undefined))
     throw new RangeError(registerMismatchMessage(topology.etcd, undefined))
   if (options === undefined) return undefined
-  const { EtcdClient } = await import('./etcd-client.js')
+  const { EtcdClient } = await loadEtcdClient()
   const client = new EtcdClient(options)
   client.name = topology?.etcd
   try {

@@ -214,7 +214,7 @@ export class LargeAttempt implements LongAttempt {
       })
       this.#advancedAtMs = steps.now.monotonicMs
       if (event.kind === 'done') return event
-      response = event.kind === 'too long' ? this.#fail(event.kind) : yield* this.#serveRequest(event)
+      response = 'keys' in event ? yield* this.#serveRequest(event) : this.#fail(event.kind)
     }
     return undefined
   }

@@ -70,7 +70,8 @@ export interface LargeResult {
   readonly parts: readonly PartitionWrites[]
 }
 
-export type LargeRunEvent = RecordRequest | LargeResult | { readonly kind: 'too long' }
+/** `exhausted` means that the worker thread could not start for lack of file descriptors or threads. */
+export type LargeRunEvent = RecordRequest | LargeResult | { readonly kind: 'too long' } | { readonly kind: 'exhausted' }
 
 export interface LargeRun {
   supply(response: RecordResponse): void

@@ -1,6 +1,6 @@
 import { listedFraction } from '@caskade/backup/node-side'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
-import { withoutUsers } from '@caskade/engine/internal'
+import { lazyImport, withoutUsers } from '@caskade/engine/internal'
 import {
   bucketKeysPage,
   bucketPage,
@@ -21,6 +21,8 @@ import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
+
+const loadSchemaChecks = lazyImport(() => import('typebox/value'))
 
 /* The commands that `@caskade/backup` uses. See docs/server/client-commands.md#backups. */
 
@@ -142,7 +144,7 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
       'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
     )
   const settings = tryParseJson(json)
-  const { Check } = await import('typebox/value')
+  const { Check } = await loadSchemaChecks()
   if (!Check(BucketSettings, settings)) throw new RangeError('these are not the settings of a bucket')
   await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
 }

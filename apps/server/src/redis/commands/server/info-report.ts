@@ -1,6 +1,8 @@
 import { totalmem } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
 import { evicts, type Steps, withWorkBudget } from '@caskade/engine/internal'
 import { type DatabaseSize, databaseSizes, mayHaveDatabases, withExpiries } from '../../../keyspace/database-sizes.js'
+import { residentMemoryBytes } from '../../../resident-memory.js'
 import { storeStats } from '../../../routing/store-stats.js'
 import { redisVersion } from '../../redis-version.js'
 import type { RespNode, Session } from '../../sessions/session.js'
@@ -67,7 +69,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     clients_held_bytes: node.clientBytes,
   }),
   memory: (node) => {
-    const { rss, heapUsed } = process.memoryUsage()
+    const [rss, heapUsed] = [residentMemoryBytes(), getHeapStatistics().used_heap_size]
     const { memoryBytes } = storeStats(node.store, node.router.partitions)
     const { settings, bytes } = node.router.eviction
     // With eviction enabled, report the size that eviction limits, because monitoring tools compare `used_memory` with

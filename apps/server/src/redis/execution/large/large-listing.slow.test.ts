@@ -1,3 +1,5 @@
+import fs from 'node:fs'
+import { devNull } from 'node:os'
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../../node.js'
@@ -38,6 +40,23 @@ async function filled(node: Node) {
   )
   return send
 }
+
+// This test comes first, because the thread must not be running yet.
+test('a large command is refused while its thread cannot start, and runs afterwards', async () => {
+  const send = await connect(follower())
+  await send(['CONFIG', 'SET', 'script-timeout-ms', '60000'], script('return 0'))
+  for (let i = 0; i < 20; i++) await send(['RPUSH', 'list', ...new Array(10).fill('x'.repeat(600))])
+  const { openSync } = fs
+  const spy = vi.spyOn(fs, 'openSync').mockImplementation((path, ...rest) => {
+    if (path === devNull) throw Object.assign(new Error('too many open files'), { code: 'EMFILE' })
+    return openSync(path, ...rest)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const command = script(`${beLarge} return 1`)
+  expect(await send(command)).toEqual([expect.stringMatching(/^-MISCONF CASKADE_EXHAUSTED/)])
+  spy.mockRestore()
+  expect(await send(command)).toEqual([':1\r\n'])
+})
 
 test('large scripts and EXECs list keys, with the replies of a node alone', async () => {
   const commands = [

@@ -1,5 +1,5 @@
 import { MessageChannel, Worker } from 'node:worker_threads'
-import { type Cancel, realRuntime } from '@caskade/engine/internal'
+import { type Cancel, realRuntime, requireSpareFiles } from '@caskade/engine/internal'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
 /** Idle time after which the thread is stopped to free its memory. Starting it again takes up to a second. */
@@ -31,6 +31,7 @@ export class LargeThread {
   }
 
   #start(): ThreadData & { readonly worker: Worker } {
+    requireSpareFiles('start the thread for large commands')
     const { port1, port2 } = new MessageChannel()
     const workerData: ThreadData = { port: port2, responseFlag: new Int32Array(new SharedArrayBuffer(4)) }
     const options = { execArgv: [], workerData, transferList: [port2] }

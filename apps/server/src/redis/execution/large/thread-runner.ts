@@ -106,9 +106,9 @@ class ThreadRun implements LargeRun, ThreadListener {
     }
   }
 
-  onError({ message, stack }: Error): void {
+  onError({ message, stack, code }: NodeJS.ErrnoException): void {
     this.#node.onEvent('warn', 'a large command failed', { reason: message, stack })
-    this.#finish({ kind: 'too long' })
+    this.#finish({ kind: code === 'CASKADE_EXHAUSTED' || code === 'ERR_WORKER_INIT_FAILED' ? 'exhausted' : 'too long' })
   }
 
   #stop(last: LargeRunEvent): void {
