@@ -357,6 +357,11 @@ export interface Store extends AsyncDisposable {
    */
   keepMargin?(): (checksNow?: boolean) => Error | undefined
   /**
+   * Free disk space above which `keepMargin` gives no warning, even while a full memtable is flushed and the next one
+   * fills up. LSM only.
+   */
+  readonly marginBytes?: number
+  /**
    * Puts a value under the key `source[start, end)` even on a full disk, using the space reserved for deletions. It is
    * meant for small records, such as metadata and the application's tombstones under `softDeletes`. LSM only.
    */

@@ -308,6 +308,11 @@ export abstract class LogStore<S extends SegmentWriter> {
     else this.#space.reserve(false)
   }
 
+  /** Whether `keepMargin` has been called. */
+  protected get hasMargin(): boolean {
+    return this.#space.hasMargin
+  }
+
   keepMargin(): (checksNow?: boolean) => CaskadeError | undefined {
     this.#space.hasMargin = true
     return (checksNow) => {

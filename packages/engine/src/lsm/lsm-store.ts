@@ -253,6 +253,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       snapshots: this.#snapshots,
       loader: this.loader,
       sampler: this.runners.builder,
+      freeBytes: () => (this.hasMargin ? storage.space(directory).free : Number.POSITIVE_INFINITY),
       isSpaceShort: () => this.isSpaceShort,
       clock: this.clock.now,
       background: this.background,
@@ -639,6 +640,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected override backgroundBytes(): number {
     const memtableBytes = [...this.log.sealed, this.log.active].reduce((sum, { end }) => sum + end, 0)
     return memtableBytes + 2 * this.#options.tableBytes
+  }
+
+  get marginBytes(): number {
+    return 2 * Math.max(this.backgroundBytes(), 2 * (this.#sizes.memtableBytes + this.#options.tableBytes))
   }
 
   /**

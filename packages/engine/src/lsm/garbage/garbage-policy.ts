@@ -20,6 +20,11 @@ export interface SizedRange extends KeyInterval {
  * Fraction of garbage above which a range is compacted. The compaction then writes at most twice as much as it drops.
  */
 const garbageShareMin = 1 / 3
+/**
+ * The fraction instead, once all garbage together exceeds `scarceShare` of the free disk space. The partitions that a
+ * cluster member gives away are spread over all its keys, and are often less than a third of them.
+ */
+const [scarceGarbageShareMin, scarceShare] = [1 / 10, 1 / 16]
 
 /**
  * Each deleted or expired key that a scan skips counts as this many bytes of garbage. A range is compacted once a third
@@ -53,10 +58,12 @@ export function chooseGarbageRanges(
   ranges: readonly SizedRange[],
   samples: readonly GarbageSample[],
   garbageBytesMin: number,
+  freeBytes: number = Number.POSITIVE_INFINITY,
 ): SizedRange[] {
   const garbage = ranges.map(() => 0)
   for (const { key, bytes } of samples) garbage[rangeOf(ranges, key)]! += bytes
-  const isDue = (_: unknown, i: number): boolean => garbage[i]! > garbageShareMin * ranges[i]!.bytes
+  const shareMin = garbageBytesOf(samples) > scarceShare * freeBytes ? scarceGarbageShareMin : garbageShareMin
+  const isDue = (_: unknown, i: number): boolean => garbage[i]! > shareMin * ranges[i]!.bytes
   const dueBytes = garbage.filter(isDue).reduce((sum, bytes) => sum + bytes, 0)
   return dueBytes >= garbageBytesMin ? ranges.filter(isDue) : []
 }

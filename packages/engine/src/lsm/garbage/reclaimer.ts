@@ -17,6 +17,8 @@ export interface ReclaimerDeps extends TableGarbageDeps {
   readonly background: LsmBackground
   readonly skipped: SkippedKeys
   readonly garbageBytesMin: number
+  /** Returns the free disk space if a shortage should lower the threshold for garbage, and otherwise Infinity. */
+  readonly freeBytes: () => number
   /** Flushes the memtables. */
   readonly flush: (signal: AbortSignal) => Promise<void>
   readonly onEvent: (event: StoreEvent) => void
@@ -134,7 +136,8 @@ export class Reclaimer {
       ...range,
       bytes: versionSet.version.approximateSize(range),
     }))
-    return chooseGarbageRanges(ranges, samples, garbageBytesMin).filter((range) => !background.hasDamageIn(range))
+    const due = chooseGarbageRanges(ranges, samples, garbageBytesMin, this.#deps.freeBytes())
+    return due.filter((range) => !background.hasDamageIn(range))
   }
 
   async #compact(ranges: readonly KeyInterval[], signal: AbortSignal): Promise<void> {
