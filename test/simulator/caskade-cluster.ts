@@ -130,6 +130,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
         // Later nodes must join, and so must a node that has lost its disk.
         ...(index < plan.nodes && isFirstDisk ? { create: topology } : {}),
         health: host.clock && { clock: host.clock, warmupBytesLeft: host.warmupBytesLeft },
+        diskSpace: () => strongDisk.space?.(),
         merges: new Map([['union', mergeUnion]]),
         ...(plan.strong === undefined
           ? {}

@@ -1,3 +1,4 @@
+import type { DiskSpace } from '@caskade/cluster/internal'
 import { type Entry, ModelJournalStorage, ModelStrongStore } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { After } from './disk.js'
@@ -12,6 +13,8 @@ export class StrongDisk {
   wasHarmed = false
   /** Whose syncs do not end. Those of the store also wait for the journal. */
   hangs = { journal: false, store: false }
+  /** What the node measures as its space for copies. Absent: it is unlimited. */
+  space: (() => DiskSpace) | undefined
   readonly #random: SeededRandom
   readonly #syncMs: readonly [min: number, max: number]
   readonly #after: After

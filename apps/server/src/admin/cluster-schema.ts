@@ -1,6 +1,7 @@
 import type { Static } from 'typebox'
 import { BucketResponse, Quorums } from '../routing/buckets/bucket-schema.js'
 import { Type } from '../schema-type.js'
+import { DiskSpace, PausedCopies } from './space-schema.js'
 
 const NodeNumber = Type.Integer({ description: 'The number of a node. A node that has lost its data gets a new one.' })
 const Summary = Type.Array(Type.String(), { description: 'The same in sentences, for people.' })
@@ -39,6 +40,7 @@ const selfReportFields = {
   ...addresses,
   residentMemoryBytes: Type.Optional(Type.Integer()),
   refusesWrites: Type.Optional(Type.Boolean({ description: 'Its disk is full, or has failed.' })),
+  disk: Type.Optional(DiskSpace),
   stalledPartitions: Type.Optional(
     Type.Array(Type.Integer(), {
       description: 'Partitions in which it has seen writes wait for 10 seconds, and none end.',
@@ -64,7 +66,7 @@ const selfReportFields = {
   tasks: Type.Optional(Type.Array(Task, { description: 'Its background tasks.' })),
 }
 type PartialSelfReport = Static<ReturnType<typeof Type.Object<typeof selfReportFields>>>
-export type NodeSelfReport = Required<Omit<PartialSelfReport, 'tls'>> & Pick<PartialSelfReport, 'tls'>
+export type NodeSelfReport = Required<Omit<PartialSelfReport, 'tls' | 'disk'>> & Pick<PartialSelfReport, 'tls' | 'disk'>
 
 const Recopy = Type.Object(
   {
@@ -147,6 +149,7 @@ export const ClusterResponse = Type.Object({
   withFewerCopies: Type.Integer({ description: 'Partitions with fewer copies on living nodes.' }),
   fewestCopies: Type.Integer({ description: 'Copies of the partition that has the fewest.' }),
   copyingTo: Type.Array(NodeNumber, { description: 'Nodes that are getting copies.' }),
+  pausedCopies: PausedCopies,
   spareNodes: Type.Integer({ description: 'Whichever so many nodes end, the others go on with all keys.' }),
   spareMachines: Type.Optional(Type.Integer({ description: 'The same for whole machines.' })),
   spareZones: Type.Optional(Type.Integer({ description: 'The same for whole zones.' })),

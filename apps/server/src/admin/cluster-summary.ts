@@ -7,6 +7,7 @@ import { nodeNames } from './node-names.js'
 import { recopyMessages } from './recopy-summary.js'
 import { linkMessages, noRedundancyMessages, toleranceMessages } from './redundancy-summary.js'
 import { lossMessages, missingDataMessages } from './scrub/damage-summary.js'
+import { pauseSummary } from './space-summary.js'
 
 const copiesText = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies'}`
 
@@ -44,7 +45,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     const isHeld = recopyPhases.includes('held') && !recopyPhases.includes('copying')
     const reason =
       copyingTo.length > 0 && !isHeld
-        ? `: they are being copied to ${nodeNames(copyingTo)}`
+        ? `: ${copyingText(report)}`
         : dead.length > 0
           ? `, because ${nodeNames(dead)} ${dead.length === 1 ? 'is' : 'are'} dead`
           : ''
@@ -66,11 +67,17 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...fewerCopiesMessages(report),
     ...linkMessages(nodes),
     ...recopyMessages(nodes),
+    ...pauseSummary(report.pausedCopies),
     ...losses,
     ...pairMessages(report.pair),
     ...nodes.flatMap(clockMessages),
     ...nodes.flatMap(warmupMessages),
   ]
+}
+
+function copyingText({ copyingTo, pausedCopies = [] }: Omit<ClusterReport, 'summary'>): string {
+  const active = copyingTo.filter((node) => !pausedCopies.some((paused) => paused.node === node))
+  return active.length > 0 ? `they are being copied to ${nodeNames(active)}` : 'their copies are paused'
 }
 
 const namedPartitionsMax = 8

@@ -43,9 +43,11 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
 /** Builds this node's entry in the cluster status. */
 export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): NodeSelfReport {
   const { health, router, partitions, clusterClock } = node
+  const disk = partitions?.node.diskSpace
   return {
     version,
     ...addresses,
+    ...(disk && { disk }),
     clockOffsetMs: partitions?.node.clockOffsetMs ?? 0,
     isClockCorrected: clusterClock.correctionMs !== 0,
     tasks: taskStatuses(router),

@@ -72,8 +72,9 @@ async function run(context: CommandContext, request: ChangeRequest) {
   const connect: Connect = (address) =>
     clients[clients.push(new NodeClient({ ...options, newNodePassword, url: urlOf(address, options.tls) })) - 1]!
   try {
-    const { nodes } = await cluster.json<ClusterReport>('/api/v1/cluster')
-    const { change, newNodes } = await resolve(request, nodes, connect)
+    const report = await cluster.json<ClusterReport>('/api/v1/cluster')
+    const { nodes } = report
+    const { change, newNodes } = await resolve(request, report, connect)
     const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
     if (Object.keys(request).length > 0) print(planText(plan))
     if (nodes.length === 1 && change.join?.length) await warnBeforeFirstJoin(cluster, context)
@@ -82,8 +83,10 @@ async function run(context: CommandContext, request: ChangeRequest) {
       const { join: _, replaces, ...memberChange } = change
       const liveNodes = nodes.filter(({ state }) => state === 'alive')
       const members = liveNodes.map(({ peers }) => peers)
-      for (const newNode of newNodes) {
-        const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces })
+      for (const [i, newNode] of newNodes.entries()) {
+        // A node of release 0.4.0 reports no disk, and rejects the field.
+        const isPlanned = change.join![i]!.disk && true
+        const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces, isPlanned })
         print(`${newNode.url.host} has joined as node ${node}.\n`)
       }
       // Send the remaining changes to the node that joined last, because it knows all topology changes so far.
@@ -103,7 +106,13 @@ async function run(context: CommandContext, request: ChangeRequest) {
  * Asks each new node for its machine and zone, and builds the membership change. Nodes that have already joined are
  * skipped, so the command can be repeated.
  */
-async function resolve({ addresses = [], ...request }: ChangeRequest, nodes: ClusterReport['nodes'], connect: Connect) {
+async function resolve(
+  { addresses = [], ...request }: ChangeRequest,
+  { node: asked, nodes }: ClusterReport,
+  connect: Connect,
+) {
+  // A node of release 0.4.0 reports no disk, and rejects a plan that has one.
+  const checksDisks = nodes.some(({ node, disk }) => node === asked && disk !== undefined)
   const join = [...(request.join ?? [])]
   const newNodes: NodeClient[] = []
   for (const client of [...new Set(addresses)].map(connect)) {
@@ -115,7 +124,7 @@ async function resolve({ addresses = [], ...request }: ChangeRequest, nodes: Clu
     if (isMember && report.nodes.length > 1 && report.node !== request.replaces) continue
     if (self === undefined || report.nodes.length > 1)
       throw new CliError(exitCode.failed, `${client.url.host} is in a cluster already, or is joining one`)
-    join.push({ machine: self.machine, zone: self.zone })
+    join.push({ machine: self.machine, zone: self.zone, ...(checksDisks && self.disk && { disk: self.disk }) })
     newNodes.push(client)
   }
   const change: MemberChange =

@@ -3,6 +3,7 @@ import { bucketNames } from '../admin/bucket-status.js'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import type { MovesReport } from '../admin/members/member-schema.js'
 import { nodeNames } from '../admin/node-names.js'
+import { pauseSummary } from '../admin/space-summary.js'
 import { countOf, countText, durationText } from '../number-text.js'
 import type { CommandContext } from './command-context.js'
 import type { NodeClient } from './node-client.js'
@@ -22,12 +23,15 @@ export async function waitForMoves(nodes: NodeClient[], { err }: CommandContext)
   const startedAtMs = performance.now()
   let total = 0
   let shownAtMs = 0
+  let wasPaused = false
   for (let pauseMs = pauseMinMs; ; await sleep(pauseMs), pauseMs = Math.min(pauseMaxMs, pauseMs * 1.2)) {
     const { moves, summary } = await fetchMoves(nodes)
     const elapsedMs = performance.now() - startedAtMs
     if (err.isTTY === true) err.write('\r\x1b[K')
     if (moves.done) return `Done after ${durationText(elapsedMs)}.\n${summary.join('\n')}\n`
     total = Math.max(total, moves.copiesLeft)
+    if (moves.pausedCopies !== undefined && !wasPaused) err.write(`${pauseSummary(moves.pausedCopies).join('\n')}\n`)
+    wasPaused = moves.pausedCopies !== undefined
     if (err.isTTY === true) err.write(progressText(moves, total, elapsedMs))
     else if (elapsedMs - shownAtMs >= lineEveryMs) {
       err.write(`${progressText(moves, total, elapsedMs)}\n`)
@@ -50,7 +54,7 @@ async function fetchMoves(nodes: NodeClient[]): Promise<{ moves: MovesReport; su
 }
 
 export function progressText(
-  { copiesLeft, surplusCopies, bucketMovesLeft, waitsFor, needsGiveUp }: MovesReport,
+  { copiesLeft, surplusCopies, bucketMovesLeft, waitsFor, needsGiveUp, pausedCopies }: MovesReport,
   total: number,
   elapsedMs: number,
 ): string {
@@ -60,6 +64,8 @@ export function progressText(
     return `Waiting for dead ${nodeNames(nodes)}, which may have the only copies of writes in ${where}. If lost, see "caskade node give-up ${nodes.join(' ')}".`
   }
   if (waitsFor.length > 0) return `Waiting for dead ${nodeNames(waitsFor)} to be started again, or to be removed.`
+  if (pausedCopies !== undefined)
+    return `Paused: waiting for disk space at ${nodeNames(pausedCopies.map(({ node }) => node))}.`
   if (copiesLeft === 0 && surplusCopies !== undefined)
     return `Dropping surplus copies of partitions: ${countText(surplusCopies)} left.`
   if (copiesLeft === 0 && bucketMovesLeft !== undefined)

@@ -200,6 +200,7 @@ const warningEvents = [
   'collection-stopped',
   'away-too-long',
   'recopy-held',
+  'copies-paused',
   'node-unfit',
   'link-broken',
   'clock-differs',

@@ -42,6 +42,7 @@ import { partitionError } from './partition-error.js'
 import { batchVersion } from './published-message-format.js'
 import { ReplyLanes } from './reply-lanes.js'
 import type { KeyObserver } from './route.js'
+import { SpaceCheck } from './space-check.js'
 
 export interface LeaderResponse {
   readonly reply: Uint8Array
@@ -128,6 +129,7 @@ export class Partitions {
   readonly bucketKeys: BucketKeys = new BucketKeys(this)
   readonly bucketPages: BucketPages = new BucketPages(this)
   readonly bucketChanges: BucketChanges = new BucketChanges(this)
+  readonly space: SpaceCheck = new SpaceCheck(this)
   /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   readonly clock: () => number
   readonly runtime: Runtime

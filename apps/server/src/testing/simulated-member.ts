@@ -61,6 +61,10 @@ export class SimulatedMember extends NodeRequests {
 
   async beginCluster(): Promise<void> {}
 
+  spaceReport(): object {
+    return {}
+  }
+
   heldUpMs(): number {
     return 0
   }

@@ -12,6 +12,7 @@ import { Membership } from '../membership/membership.js'
 import { defaultMembershipConfig, type MembershipConfig } from '../membership/membership-config.js'
 import { membershipType } from '../membership/membership-format.js'
 import type { MergeFunction } from '../multi-master/replication/key-result.js'
+import type { DiskSpace } from '../placement/space-policy.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { NodeId } from '../port/identity.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
@@ -20,6 +21,8 @@ import type { Now } from '../port/now.js'
 import { protocolOf } from '../port/protocol.js'
 import { type ClientAddresses, presentMembers, type Topology } from '../port/topology.js'
 import { type ClusterOverview, withRecopy } from '../rebalance/cluster-overview.js'
+import { CopyPause } from '../rebalance/copy-pause.js'
+import { copyPauseType } from '../rebalance/copy-pause-format.js'
 import { Recopy } from '../rebalance/recopy.js'
 import { type DiskUse, recopyType } from '../rebalance/recopy-format.js'
 import { type BrokenLink, Relay } from '../relay/relay.js'
@@ -91,6 +94,8 @@ export interface CoordinatedNodeOptions {
   readonly isGivenUp?: (id: NodeId) => boolean
   /** Reports disk usage. Without it, the disk counts as having unlimited space. */
   readonly diskUse?: () => DiskUse
+  /** Measures the space for copies of partitions. Without it, they never pause. */
+  readonly diskSpace?: () => DiskSpace | undefined
   /** Estimates the number of records in the store of the strong partitions, for reporting re-replication progress. */
   readonly recordCount?: () => number
 }
@@ -128,6 +133,7 @@ export class CoordinatedNode {
   #coordination: Coordination | undefined
   #strong: StrongPartitions | undefined
   #recopy: Recopy | undefined
+  #copyPause: CopyPause | undefined
   #health: Health | undefined
   #relay: Relay | undefined
   /** Multi-master requests that wait until the other members have confirmed or corrected this node's clock. */
@@ -226,9 +232,11 @@ export class CoordinatedNode {
     const [overview, etcdProblem] = [this.strong?.overview(), this.etcdProblem]
     if (overview === undefined) return undefined
     const members = overview.members.map((member) => withRecopy(member, this.#recopy!.statuses))
+    const pausedCopies = this.#copyPause!.members
     return {
       ...overview,
       members,
+      ...(pausedCopies.length > 0 && { pausedCopies }),
       ...(etcdProblem !== undefined && { etcdProblem, spareNodes: 0, spareMachines: 0, spareZones: 0 }),
     }
   }
@@ -278,6 +286,7 @@ export class CoordinatedNode {
       this.#membership?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#coordination?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#recopy?.wakeAtMs ?? Number.POSITIVE_INFINITY,
+      this.#copyPause?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#options.strong === undefined || this.#awaitsTime
         ? Number.POSITIVE_INFINITY
         : (this.#strong?.wakeAtMs ?? this.#strongAtMs),
@@ -404,6 +413,7 @@ export class CoordinatedNode {
       this.#membership?.onTimer(now)
       this.#relay?.onTimer(now)
       this.#recopy?.onTimer(now)
+      this.#copyPause?.onTimer(now)
       this.#coordination?.onTimer(now)
       this.#coordination?.onDurable(now)
       this.#tickStrong(now)
@@ -484,10 +494,21 @@ export class CoordinatedNode {
     })
     if (relay !== undefined) node.register(Object.values(relayType), relay)
     this.#relay = relay
+    this.#copyPause = this.#makeCopyPause(node)
     const clock = this.#options.health?.clock
     if (clock !== undefined) node.holdWritesWhile((now) => this.#health?.awaitsTime(now) === true || !clock.isKnown)
     sink.adopted(topology)
     return node
+  }
+
+  #makeCopyPause(node: MultiMasterNode): CopyPause {
+    const { diskSpace: space = () => undefined, sink } = this.#options
+    const self = this.#identity.member
+    const pause = new CopyPause({ self, topology: () => node.topology, space, send: node.send, event: sink.event })
+    node.register(Object.values(copyPauseType), pause)
+    node.rebalance.isPaused = pause.isPaused
+    node.repair.pulls.admitsFill = pause.admitsBucket
+    return pause
   }
 
   #makeRelay(): Relay {
@@ -707,6 +728,7 @@ export class CoordinatedNode {
       multiMasterRequests: () => node.requestCount,
       filledBytes: () => node.repair.pulls.filledBytes,
       isRecopying: () => this.#recopy!.isCopying,
+      copyPause: this.#copyPause!,
       event: sink.event,
       now,
     })

@@ -60,6 +60,8 @@ export interface MemberNodeInfo {
   readonly hasMajority: boolean
   /** Whether every partition has a leader. Absent if unknown. */
   readonly hasLeaders?: boolean
+  /** A rough estimate of the bytes on disk that one more member would receive. Absent if unknown. */
+  readonly newMemberBytes?: number
   /** The cluster's bootstrap plan, if the node is one of those that bootstrapped it. */
   readonly founding?: FoundingPlan | undefined
   /**

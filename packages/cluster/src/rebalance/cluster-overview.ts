@@ -7,6 +7,7 @@ import type { MemberNumber } from '../port/identity.js'
 import { majorityOf, type PartitionConfigs } from '../port/partition-config.js'
 import type { Bucket, Member, Topology } from '../port/topology.js'
 import { type BucketOverview, bucketOverviews } from './bucket-overview.js'
+import type { PausedMember } from './copy-pause.js'
 import { isAlive, isAvailable, type LivenessView } from './partition-config-policy.js'
 import type { RecopyStatus } from './recopy-policy.js'
 
@@ -63,6 +64,8 @@ export interface ClusterOverview {
   readonly buckets?: readonly BucketOverview[]
   /** In a two-node cluster: which node votes, and which node only keeps a non-voting replica. */
   readonly pair?: NodePair
+  /** The members that have paused the copies of partitions to their disks. Absent if there are none. */
+  readonly pausedCopies?: PausedMember[]
   /** Name of the etcd that stores the topology, if any. See `Topology.etcd`. */
   readonly etcd?: string
   /** Why this node currently cannot use etcd. */

@@ -207,3 +207,14 @@ test('lost members are dead and have no place, and a removed member never drives
   expect([...lostMembersOf(topology, aliveIn({ dead: '34' }))]).toEqual([3])
   expect(['', '45', '2345'].map((dead) => driverOf(topology, aliveIn({ dead })))).toEqual([4, 2, undefined])
 })
+
+test('no move starts towards a paused member, and a paused move gives its place to a waiting one', () => {
+  const pausing = (partition: number): MoveView => ({ ...view(), isPaused: (each) => each === partition })
+  const moving = { ...wanted, moves: [moveOf('124', 'readOld')] }
+  const limited = { ...moving, settings: { ...wanted.settings, movesMax: 1 } }
+  expect(nextMoveStep(wanted, pausing(0))).toEqual({ type: 'moves', step: 'start', partitions: [1] })
+  expect(nextMoveStep(moving, pausing(0), 256)).toEqual({ type: 'moves', step: 'start', partitions: [1] })
+  expect(nextMoveStep(limited, pausing(0))).toEqual({ type: 'moves', step: 'abort', partitions: [0] })
+  expect(nextMoveStep(limited, { ...view(), isPaused: () => true })).toBeUndefined()
+  expect(nextMoveStep({ ...limited, moves: [moveOf('124', 'readNew')] }, pausing(0))).toBeUndefined()
+})

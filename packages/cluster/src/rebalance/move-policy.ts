@@ -9,6 +9,8 @@ import { isPlaced } from '../port/topology.js'
 /** What the member that coordinates replica moves knows locally, in addition to the topology. */
 export interface MoveView {
   readonly isAlive: (member: MemberNumber) => boolean
+  /** Whether the partition needs a copy on a member that has paused the copies to its disk. */
+  readonly isPaused?: (partition: number) => boolean
   /** Returns the members that are ready for the next phase of this partition's replica move. */
   readonly ready: (partition: number) => ReadonlySet<MemberNumber>
 }
@@ -30,6 +32,7 @@ export interface MoveView {
  */
 export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor = 1): TopologyChange | undefined {
   const { moves, target, settings } = topology
+  const { isPaused = () => false } = view
   const stranded = isChangeStranded(topology) && topology.buckets.find(({ change }) => change !== undefined)
   if (stranded) return { type: 'alterBucket', name: stranded.name, options: {} }
   const areAlive = (replicas: readonly MemberNumber[]): boolean => usedReplicas(topology, replicas).every(view.isAlive)
@@ -39,16 +42,22 @@ export function nextMoveStep(topology: Topology, view: MoveView, intervalFactor 
   if (finished.length > 0) return { ...step('finish', finished), readyAt: topology.epoch }
   const advanced = moves.filter((move) => move.phase === 'readOld' && isReady(topology, move, view))
   if (advanced.length > 0) return { ...step('advance', advanced), readyAt: topology.epoch }
-  const running = moves.filter(({ partition, to }) => areAlive(to) && areAlive(topology.claim[partition]!))
+  const running = moves.filter(
+    ({ partition, to }) => areAlive(to) && areAlive(topology.claim[partition]!) && !isPaused(partition),
+  )
   const pacedFreeSlots = Math.ceil(settings.movesMax / intervalFactor) - running.length
   // Start no moves while a bucket's quorums are being changed, because that change completes only when no move is left.
   const freeSlots = isAltering(topology) ? 0 : settings.movesMax - moves.length
   const liveCounts = topology.claim.map((replicas) => replicas.filter(view.isAlive).length)
   const wanted = movesWanted(topology)
     .filter((partition) => areAlive(target[partition]!) && !awaitsOutReplica(topology, partition, view.isAlive))
+    .filter((partition) => !isPaused(partition))
     .sort((a, b) => liveCounts[a]! - liveCounts[b]!)
-    .slice(0, Math.max(0, Math.min(freeSlots, pacedFreeSlots)))
-  return wanted.length > 0 ? { type: 'moves', step: 'start', partitions: wanted } : undefined
+  // Paused moves give way to waiting ones, which may even free the space that the paused ones need.
+  const paused = moves.filter(({ partition, phase }) => phase === 'readOld' && isPaused(partition))
+  if (wanted.length > 0 && paused.length > 0 && freeSlots <= 0 && !isAltering(topology)) return step('abort', paused)
+  const started = wanted.slice(0, Math.max(0, Math.min(freeSlots, pacedFreeSlots)))
+  return started.length > 0 ? { type: 'moves', step: 'start', partitions: started } : undefined
 }
 
 /**

@@ -4,6 +4,7 @@ import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { PullScheduler, PullSource } from '../multi-master/convergence/pull-scheduler.js'
 import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import { isAlive } from '../multi-master/replication/multi-master-deps.js'
+import { gainsAnyBucket } from '../placement/space-policy.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -65,6 +66,8 @@ export class Rebalance implements ColdReceiver {
   intervalFactor = (): number => 1
   /** Whether the member cannot store writes. Moves treat such a member as dead, because it would never become ready. */
   cannotStore = (_member: MemberNumber): boolean => false
+  /** Whether the member has paused the copies to its disk. See `CopyPause`. */
+  isPaused = (_member: MemberNumber): boolean => false
   readonly #deps: MultiMasterDeps
   readonly #pulls: PullScheduler
   readonly #send: SendCold
@@ -138,7 +141,7 @@ export class Rebalance implements ColdReceiver {
       this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
-    if (!to.includes(self)) return false
+    if (!to.includes(self) || this.#pausesCopy(partition, self)) return false
     const from = this.#sourcesOf(move)
     if (from === undefined || !from.every(({ member }) => isAlive(this.#deps, member))) return false
     const begun: MoveProgress = { replicaEpoch, lsn: Number.POSITIVE_INFINITY }
@@ -177,6 +180,10 @@ export class Rebalance implements ColdReceiver {
 
   readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#deps, member) && !this.cannotStore(member)
 
+  #pausesCopy(partition: number, member: MemberNumber): boolean {
+    return this.isPaused(member) && gainsAnyBucket(this.#topology, partition, member)
+  }
+
   #sendReady(driver: MemberNumber, moves: readonly ReadyMove[]): void {
     const { self, peers } = this.#deps
     const id = peers.of(driver)?.queue.id
@@ -200,6 +207,7 @@ export class Rebalance implements ColdReceiver {
       topology,
       {
         isAlive: this.#isAlive,
+        isPaused: (partition) => topology.target[partition]!.some((member) => this.#pausesCopy(partition, member)),
         ready: (partition) => {
           const report = this.#readyReports.get(partition)
           return report?.replicaEpoch === this.#deps.routes.replicaEpochOf(partition) ? report.members : new Set()

@@ -29,6 +29,7 @@ export interface FinderNode {
   /** The members that are considered dead, or `undefined` if the node is not active in its cluster yet. */
   dead(): readonly MemberNumber[] | undefined
   hasLeaders(): boolean
+  newMemberBytes(): number
   /**
    * Whether this node's records keep other nodes from joining it: it has one that is too large to replicate, or is
    * still checking for such records (see `LongRecordCheck`).
@@ -72,7 +73,12 @@ export class ClusterFinder {
       listener.onNodeInfo(nodeInfo)
       const own = this.nodeInfo
       if (own.state !== 'member') return own
-      return { ...own, hasLeaders: this.#node.hasLeaders(), ...(own.members.length <= 1 && this.#node.joinObstacle()) }
+      return {
+        ...own,
+        hasLeaders: this.#node.hasLeaders(),
+        newMemberBytes: this.#node.newMemberBytes(),
+        ...(own.members.length <= 1 && this.#node.joinObstacle()),
+      }
     },
     calledWithoutCard: (...call) => this.#watch.onLegacyCall(...call),
     metStranger: (id, address) => this.#search?.metStranger(id, address),

@@ -24,5 +24,5 @@ export function combinedStats(records: StoreStats, state: StoreStats, hasBuckets
   }
 }
 
-const tableBytesOf = ({ details }: StoreStats): number =>
+export const tableBytesOf = ({ details }: StoreStats): number =>
   Object.entries(details).reduce((sum, [name, bytes]) => (/^lsm\.level\d+\.bytes$/.test(name) ? sum + bytes : sum), 0)

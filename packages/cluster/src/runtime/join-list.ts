@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { partitionsRefusal } from '../node/node-info.js'
+import { type MemberNodeInfo, partitionsRefusal } from '../node/node-info.js'
 import type { DiscoveryResult } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { type Address, addressText } from './address.js'
@@ -71,7 +71,7 @@ export async function findSeed(
   self: NodeId,
   members: readonly Address[],
   partitions: number,
-): Promise<{ clusterId: string; seeds: Map<NodeId, Address> }> {
+): Promise<{ clusterId: string; seeds: Map<NodeId, Address>; nodeInfo: MemberNodeInfo }> {
   const failures = new Set<string>()
   // Try each address three times, because a busy node may miss the handshake timeout.
   for (const address of [...members, ...members, ...members]) {
@@ -96,7 +96,7 @@ export async function findSeed(
       throw new RangeError(
         'the first node still checks that its records fit into a cluster: repeat the command in a minute',
       )
-    else return { clusterId: nodeInfo.clusterId, seeds: new Map([[id, address]]) }
+    else return { clusterId: nodeInfo.clusterId, seeds: new Map([[id, address]]), nodeInfo }
   }
   throw new RangeError(`the new node reaches no node of the cluster (${[...failures].join('; ')})`)
 }

@@ -10,12 +10,14 @@ import { dropIdentity, storedIdentity, storedPromise, storePromise, wasWiped } f
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import { partitionsRefusal } from '../node/node-info.js'
 import { clusterIdOf } from '../node/start-policy.js'
+import type { DiskSpace } from '../placement/space-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
 import { gates, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
 import { replicationFactorRefusal } from '../port/replication-factor.js'
 import { type ClientAddresses, defaultSettings, firstSettings, type Settings, type Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
+import type { SpaceReport } from '../rebalance/space-plan.js'
 import type { BrokenLink } from '../relay/relay.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
@@ -46,6 +48,7 @@ import { NodeTurns } from './node-turns.js'
 import { PeerTransport } from './peer-transport.js'
 import { checkRestart, haltMessages } from './restart-checks.js'
 import type { RunningNodeOptions } from './running-node-options.js'
+import { bucketBytesOf, diskSpaceOf, newMemberBytesOf } from './space-report.js'
 import { StallTracker } from './stall-tracker.js'
 
 const loadCoordinatedNode = lazyImport(() => import('../node/coordinated-node.js'))
@@ -172,6 +175,7 @@ export class RunningNode extends NodeRequests {
       topology: () => this.topology ?? this.#stored,
       dead: () => this.strong?.dead,
       hasLeaders: () => this.overview?.withoutLeader === 0,
+      newMemberBytes: () => newMemberBytesOf(this.topology, this.member, this.settings.replicas, this.#openStores),
       joinObstacle: () =>
         this.#stores.records === undefined ? { isChecking: true } : this.#longRecordCheck.joinObstacle,
       found: (id, address) => {
@@ -213,6 +217,29 @@ export class RunningNode extends NodeRequests {
    */
   get replicaStore(): ReplicaStore | undefined {
     return this.#stores.state
+  }
+
+  get #openStores(): Store[] {
+    return [this.#stores.records, this.#stores.stateStore].filter((store) => store !== undefined)
+  }
+
+  /** The free space of this node's disk and its headroom, or `undefined` if the file system reports no size. */
+  get diskSpace(): DiskSpace | undefined {
+    return diskSpaceOf(this.#openStores)
+  }
+
+  /**
+   * Measures the disk and both stores for `planSpace`. With `canWait`, returns `null` if that would block clients: call
+   * it again in a later event loop turn.
+   */
+  spaceReport(canWait: boolean): SpaceReport | null {
+    if (canWait && !this.#openStores.every((store) => store.prepareScan())) return null
+    const { topology, member, records } = this
+    return {
+      disk: this.diskSpace,
+      strongBytes: records.approximateSize({}),
+      ...(topology && { bucketBytes: bucketBytesOf(topology, member, this.#stores.stateStore!) }),
+    }
   }
 
   /** Fsyncs all writes in `replicaStore`, regardless of the durability setting. */
@@ -516,6 +543,7 @@ export class RunningNode extends NodeRequests {
       },
       isGivenUp: (id) => this.givenUp!.has(id),
       diskUse: () => diskUseOf(this.#options.directory, [this.records, this.#stores.stateStore!]),
+      diskSpace: () => this.diskSpace,
       recordCount: () => this.records.stats().keysEstimate,
       ...(this.#seeds.size === 0 && {
         create:
@@ -674,12 +702,20 @@ export class RunningNode extends NodeRequests {
    * @throws RangeError if this node is already in a cluster, or has records or users.
    * @throws RangeError if no member responds, the number of partitions differs, or the contacted node cannot accept
    * joins.
+   * @throws what `checkSpace` throws. It gets a rough estimate of the bytes that this node would receive, unless the
+   * node replaces a dead one.
    */
-  async join(members: readonly Address[], replaces?: MemberNumber): Promise<void> {
-    const { clusterId, seeds } = await findSeed(this.#transport, this.#id, members, this.#options.partitions)
+  async join(
+    members: readonly Address[],
+    replaces?: MemberNumber,
+    checkSpace?: (bytes: number) => void,
+  ): Promise<void> {
+    const { clusterId, seeds, nodeInfo } = await findSeed(this.#transport, this.#id, members, this.#options.partitions)
     if (!this.#isStandalone) throw new RangeError('this node is in a cluster already')
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)
     if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsersMessage)
+    const replacesDead = nodeInfo.members.some(({ number, isDead }) => number === replaces && isDead)
+    if (nodeInfo.newMemberBytes && !replacesDead) checkSpace?.(nodeInfo.newMemberBytes)
     this.#seeds = seeds
     this.#replaces = replaces
     this.clusterClock.distrust()

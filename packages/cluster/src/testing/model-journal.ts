@@ -331,6 +331,13 @@ export class ModelStrongStore implements StrongStore {
     this.#storage = storage
   }
 
+  /** Size of all keys and values. */
+  get bytes(): number {
+    let bytes = 0
+    for (const [key, { value }] of this.#records) bytes += key.length + value.length
+    return bytes
+  }
+
   fullError(): Error | undefined {
     return this.isNearlyFull ? new StoreError('CASKADE_DISK_FULL', 'the disk is nearly full') : undefined
   }

@@ -81,6 +81,15 @@ export class ModelReplicaStore implements ReplicaStore {
     return this.#lostUnsynced
   }
 
+  /** Size of all keys and records, without metadata. */
+  get bytes(): number {
+    let bytes = 0
+    for (const [partition, records] of this.#partitions)
+      if (partition !== metaPartition)
+        for (const { key, record } of records.values()) bytes += key.length + record.length
+    return bytes
+  }
+
   /** The LSN up to which a sync was requested. */
   get syncWantedLsn(): number {
     return this.#syncWanted

@@ -7,7 +7,9 @@ import { lossMessages } from '../scrub/damage-summary.js'
 import { transferText } from './transfer-tracker.js'
 import type { Change, Health, LiveNode, Transfer } from './update.js'
 
-type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies' | 'buckets'> & { nodes: LiveNode[] }
+type Report = Pick<ClusterReport, 'summary' | 'withoutLeader' | 'withFewerCopies' | 'buckets' | 'pausedCopies'> & {
+  nodes: LiveNode[]
+}
 
 const changesMax = 20
 
@@ -41,7 +43,7 @@ export class HealthTracker {
   }
 
   #health(
-    { nodes, summary, withoutLeader, withFewerCopies, buckets = [] }: Report,
+    { nodes, summary, withoutLeader, withFewerCopies, buckets = [], pausedCopies = [] }: Report,
     transfers: readonly Transfer[],
     at: number,
   ): Health {
@@ -72,7 +74,8 @@ export class HealthTracker {
       nodes.length === 0 ||
       nodes.some((node) => node.lastingDamage)
     const warningCount =
-      [...dead, ...silent, ...behind, ...nodes.flatMap(lossMessages), ...linkMessages(nodes)].length + withFewerCopies
+      [...dead, ...silent, ...behind, ...pausedCopies, ...nodes.flatMap(lossMessages), ...linkMessages(nodes)].length +
+      withFewerCopies
     const level = isBad ? 'bad' : warningCount > 0 ? 'warning' : 'good'
     return { level, sentences: [...refusing, ...dead, ...silent, ...behind, ...summary] }
   }

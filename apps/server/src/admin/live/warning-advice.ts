@@ -150,6 +150,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     '"caskade status" says why. Start the node, or replace it.',
   ],
   [
+    /^copies-paused$/,
+    "The disk is nearly full, so the node takes no more copies of partitions. Clients' writes go on.",
+    'Free space or enlarge the disk, and the copies resume by themselves.',
+  ],
+  [
     /^away-too-long$/,
     'A node was away for longer than --away-max-seconds, and is being removed.',
     'Add a node with an empty data directory in its place.',

@@ -1,5 +1,6 @@
 import type { Static } from 'typebox'
 import { Type } from '../../schema-type.js'
+import { DiskSpace, PausedCopies } from '../space-schema.js'
 
 const closed = { additionalProperties: false }
 const Nodes = (description: string) => Type.Optional(Type.Array(Type.Integer({ minimum: 1 }), { description }))
@@ -12,7 +13,7 @@ export const ChangeBody = Type.Object(
     remove: Nodes('Nodes, dead or alive, whose partitions go to others. Then they leave the cluster for good.'),
     dryRun: Type.Optional(Type.Boolean({ description: 'Only tell what would move.' })),
     join: Type.Optional(
-      Type.Array(Type.Object({ machine: Type.String(), zone: Type.String() }, closed), {
+      Type.Array(Type.Object({ machine: Type.String(), zone: Type.String(), disk: Type.Optional(DiskSpace) }, closed), {
         description: 'Only with dryRun: new nodes.',
       }),
     ),
@@ -28,7 +29,7 @@ export const PlanResponse = Type.Object({
   bucketCopies: Type.Optional(
     Type.Integer({ description: 'Further copies of only the multi-master records of a partition. Absent: none.' }),
   ),
-  bytes: Type.Integer({ description: 'Of their keys and values: an estimate.' }),
+  bytes: Type.Integer({ description: 'Of their strong and multi-master records: an estimate.' }),
   nodes: Type.Array(
     Type.Object({ node: Type.Integer(), before: Type.Integer(), gets: Type.Integer(), after: Type.Integer() }),
     { description: 'Numbers of partitions.' },
@@ -97,6 +98,7 @@ export const MovesResponse = Type.Object({
       },
     ),
   ),
+  pausedCopies: PausedCopies,
   sentBytes: Type.Integer({ description: 'Of all copies that the living nodes have sent since they started.' }),
 })
 export type MovesReport = Static<typeof MovesResponse>
@@ -104,6 +106,9 @@ export type MovesReport = Static<typeof MovesResponse>
 export const JoinBody = Type.Object(
   {
     members: Type.Array(Type.String(), { description: 'Nodes of the cluster, as HOST:PORT with their peer ports.' }),
+    isPlanned: Type.Optional(
+      Type.Boolean({ description: 'A dry run with all new nodes has checked the disk space: do not check it again.' }),
+    ),
     replaces: Replaces,
   },
   closed,

@@ -1,6 +1,6 @@
 import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
-import { gates, replicationFactorRefusal } from '@caskade/cluster/internal'
+import { type DiskSpace, gates, replicationFactorRefusal, spaceNeededFor } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { lazyImport, until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
@@ -9,8 +9,10 @@ import { type DeferrableRequest, retryUntilSorted } from '../../routing/deferrab
 import { becomingMemberError } from '../../routing/partition-error.js'
 import type { Partitions } from '../../routing/partitions.js'
 import { requireGate } from '../../routing/protocol-gate.js'
+import { shortageText, spaceRefusal } from '../../routing/space-check.js'
 import { pairMessages } from '../cluster-summary.js'
 import { maintenanceMessage } from '../recopy-summary.js'
+import { spaceMessages } from '../space-summary.js'
 import type {
   JoinRequest,
   MaintenanceReport,
@@ -92,7 +94,11 @@ export class Members {
       join.map(({ machine, zone }) => ({ host: machine, zone })),
       replaces,
     )
-    const { plan } = await this.#plan(topology, [...joins, ...changes])
+    const { plan } = await this.#plan(
+      topology,
+      [...joins, ...changes],
+      join.map(({ disk }) => disk),
+    )
     if (!dryRun && !node.isAlone) for (const change of changes) await this.#commitChange(change)
     return plan
   }
@@ -143,18 +149,29 @@ export class Members {
     return { ...plan, summary, before, replicas }
   }
 
-  async #plan(topology: Topology, changes: readonly TopologyChange[]): Promise<{ plan: Plan; next: Topology }> {
+  async #plan(
+    topology: Topology,
+    changes: readonly TopologyChange[],
+    newDisks?: (DiskSpace | undefined)[],
+  ): Promise<{ plan: Plan; next: Topology }> {
     const { planChanges } = await loadChanges()
     const plan = planChanges(topology, changes, this.#dead)
     if (plan.status === 'refused') throw refusal(plan.message)
     const copies = sum(plan.members.map(({ gets }) => gets))
-    const bytes = Math.round(copies * (await this.#bytesPerPartition()))
+    const [space, bytesPerPartition] = await Promise.all([
+      this.#partitions.space.check(topology, changes, newDisks),
+      this.#bytesPerPartition(),
+    ])
+    // The sampled records tell the size before compression, but may be smaller than the others.
+    const sampledBytes = Math.round(copies * bytesPerPartition)
+    const bytes = Math.max(sampledBytes, space.strongBytes) + space.bucketBytes
     const { bucketCopies, next } = plan
     const summary = [
       ...copiesMessages(copies, bytes, bucketCopies),
       replicasAfterMessage(plan.copies, plan.members.filter(({ after }) => after > 0).length),
       ...pairMessages(plan.pair),
       ...singleCopyMessages(next, this.#dead),
+      ...spaceMessages(space),
     ]
     const nodes = plan.members.map(({ number, ...counts }) => ({ node: number, ...counts }))
     return { plan: { summary, copies, ...(bucketCopies > 0 && { bucketCopies }), bytes, nodes }, next }
@@ -203,6 +220,7 @@ export class Members {
     const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
+    const pausedCopies = partitions.node.overview?.pausedCopies
     const surplusCopies = sum(
       topology.rows.map((configs) => Math.max(0, configs.at(-1)!.owners.length - topology.settings.replicas)),
     )
@@ -215,15 +233,17 @@ export class Members {
       ...(movesLeft > 0 && { bucketMovesLeft: movesLeft }),
       waitsFor: this.#dead.filter((node) => left.has(node) || awaited.includes(node)),
       ...(irreplaceable.length > 0 && { needsGiveUp: { nodes: [...irreplaceable], buckets: [...buckets] } }),
+      ...(pausedCopies && { pausedCopies }),
       sentBytes: sum(leaders.map(({ sentBytes }) => sentBytes)),
     }
   }
 
-  async join({ members, replaces }: JoinRequest): Promise<{ node: number }> {
+  async join({ members, replaces, isPlanned = false }: JoinRequest): Promise<{ node: number }> {
     const { node } = this.#partitions
     const addresses = members.flatMap((text) => addressFrom(text) ?? [])
     if (addresses.length === 0 || addresses.length < members.length) throw refusal('"members" is a list of HOST:PORT')
-    await node.join(addresses, replaces).catch((error: unknown) => {
+    const checkSpace = isPlanned ? undefined : (bytes: number) => requireSpace(node.diskSpace, bytes)
+    await node.join(addresses, replaces, checkSpace).catch((error: unknown) => {
       throw error instanceof RangeError ? refusal(error.message) : error
     })
     this.#partitions.onJoining?.()
@@ -270,6 +290,14 @@ function estimatedBytes(store: Store, { canWait }: SizeRequest): number | null {
   for (const { keyStart, keyEnd, valueStart, valueEnd } of store.borrowRange({ limit: sampledRecords }))
     lengths.push(keyEnd - keyStart + valueEnd - valueStart)
   return sum(lengths) * (lengths.length < sampledRecords ? 1 : store.stats().keysEstimate / sampledRecords)
+}
+
+/** Throws if a new node's disk cannot take `copyBytes`. */
+function requireSpace(disk: DiskSpace | undefined, copyBytes: number): void {
+  if (disk === undefined) return
+  const neededBytes = spaceNeededFor(copyBytes, disk.headroomBytes)
+  if (neededBytes > disk.freeBytes)
+    throw spaceRefusal([shortageText({ ...disk, copyBytes, neededBytes }, 'the new node')])
 }
 
 /** Creates a bad-request error. It rewrites "member N" to "node N", which is the term that operators know. */

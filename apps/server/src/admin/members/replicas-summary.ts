@@ -52,13 +52,17 @@ export function singleCopyMessages(topology: Topology, dead: readonly number[]):
   return [`In ${bucketNames(prefixes)}, acknowledged writes may be lost with dead ${nodeNames(departing)}.`]
 }
 
-/** Says how many copies a change needs. `bytes` is the size of the whole partitions among them. */
+/** Says how many copies a change needs. `bytes` is the size of them all. */
 export function copiesMessages(copies: number, bytes: number, bucketCopies: number): string[] {
   if (copies + bucketCopies === 0) return ['This needs no new copies.']
+  const size = bucketCopies === 0 ? `, about ${bytesText(bytes)}` : ''
   return [
-    ...(copies > 0 ? [`This needs ${countText(copies)} new copies of partitions, about ${bytesText(bytes)}.`] : []),
+    ...(copies > 0 ? [`This needs ${countText(copies)} new copies of partitions${size}.`] : []),
     ...(bucketCopies > 0
-      ? [`Multi-master buckets need ${countText(bucketCopies)} new copies on nodes that already hold the partition.`]
+      ? [
+          `Multi-master buckets need ${countText(bucketCopies)} new copies on nodes that already hold the partition.`,
+          `All copies have about ${bytesText(bytes)}.`,
+        ]
       : []),
   ]
 }

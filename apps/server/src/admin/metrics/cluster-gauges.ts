@@ -47,6 +47,11 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
     ({ buckets = [] }) => buckets.filter(({ change }) => change !== undefined).length,
   ],
   [
+    'nodes_with_paused_copies',
+    'Nodes that take no copies of partitions, for lack of disk space.',
+    ({ pausedCopies = [] }) => pausedCopies.length,
+  ],
+  [
     'recopy_wait_seconds',
     'Until the partitions of a dead node get new copies. 0: none is waited for.',
     (overview) => {

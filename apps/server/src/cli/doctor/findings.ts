@@ -6,6 +6,7 @@ import { unfitMessages } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
 import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
+import { pauseAdvice, pauseMessages } from '../../admin/space-summary.js'
 import { limitFor } from '../../connections/share-policy.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
@@ -48,7 +49,11 @@ export function findingsOf(
     tls: tlsFindings(checkups),
     users: userFindings(checkups),
     clocks: inspections.flatMap((inspection) => [...clockFindings(inspection)]),
-    disks: [...checkups.flatMap((checkup) => [...diskFindings(checkup)]), ...encryptionFindings(checkups)],
+    disks: [
+      ...pauseMessages(report.pausedCopies).map((text) => problem(text, pauseAdvice)),
+      ...checkups.flatMap((checkup) => [...diskFindings(checkup)]),
+      ...encryptionFindings(checkups),
+    ],
     limits: [
       ...checkups.flatMap((checkup) => [...openFileFindings(checkup)]),
       ...machines.flatMap((machine) => [...machineFindings(machine, inspections)]),

@@ -142,17 +142,18 @@ export class BucketChanges {
     const isRequested = (name: 'n' | 'r' | 'w') =>
       options![name] !== current![name] || (bucket.replication!.change !== undefined && name in requested)
     if (options !== undefined && (['n', 'r', 'w'] as const).some(isRequested))
-      await this.#changeQuorums({ type: 'alterBucket', name: bucket.multiMaster, options })
+      await this.#changeQuorums({ type: 'alterBucket', name: bucket.multiMaster, options }, options.n > current!.n)
     const ttlMs = ttlMsOf(settings)
     if (ttlMs !== bucket.ttlMs) await this.#step({ step: 'expire', prefix: bucket.prefix, ttlMs })
   }
 
-  /** Changes a bucket's `n`, `r` or `w`, unless dead nodes would keep the change from finishing. */
-  async #changeQuorums(change: TopologyChange): Promise<void> {
+  /** Changes a bucket's `n`, `r` or `w`, unless dead nodes or full disks would keep the change from finishing. */
+  async #changeQuorums(change: TopologyChange, raisesN: boolean): Promise<void> {
     const { planChanges } = await loadChanges()
     const { topology, strong } = this.#partitions.node
     const plan = planChanges(topology!, [change], strong?.dead ?? [])
     if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)
+    if (raisesN) await this.#partitions.space.check(topology!, [change])
     await this.#change(change)
   }
 

@@ -1,3 +1,4 @@
+import { dropsBucket } from '../../placement/space-policy.js'
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
@@ -102,6 +103,8 @@ export class PullScheduler {
    * Returns the factor by which transfers for partition moves and corruption recovery may exceed the repair rate limit.
    */
   boost = (): number => 1
+  /** Whether the disk has space for these bytes of a partition move. If not, the exchange ends as incomplete. */
+  admitsFill = (_partition: number, _bucket: Bucket, _bytes: number, _now: Now): boolean => true
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #deps: MultiMasterDeps
   readonly #trees: PartitionTrees
@@ -230,7 +233,11 @@ export class PullScheduler {
     const isUsable = response.status === replyStatus.damaged && pass.purpose === 'refetch'
     if (isUsable) pass.findings.incomplete.add(from)
     if (response.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
-    else if ((response.status === replyStatus.ok || isUsable) && !this.#isOutdated(pass))
+    else if (
+      (response.status === replyStatus.ok || isUsable) &&
+      !this.#isOutdated(pass) &&
+      this.#fits(pass, response, now)
+    )
       this.#applyResponse(pass, response, now)
     else this.#end(pass, false)
   }
@@ -249,7 +256,9 @@ export class PullScheduler {
       pass.wakeAtMs = nowMs + busyRetryMs
       const tree = this.#trees.of(partition)?.of(n)
       if (tree === undefined) return
-      const buckets = routes.topology.buckets.filter((bucket) => bucket.n === n).map(({ number }) => number)
+      const isWanted = (bucket: Bucket): boolean =>
+        bucket.n === n && !(pass.purpose === 'fill' && dropsBucket(routes.topology, bucket, partition, this.#deps.self))
+      const buckets = routes.topology.buckets.filter(isWanted).map(({ number }) => number)
       pass.steps = pullPass(tree, buckets)
       this.#advance(pass, pass.steps.next())
     } else {
@@ -266,6 +275,13 @@ export class PullScheduler {
     pass.deadlineMs = undefined
     if (step.done) this.#end(pass, pass.isPartial !== true)
     else pass.query = step.value
+  }
+
+  #fits({ purpose, partition, query }: PassState, { records }: PullResponse, now: Now): boolean {
+    const bucket = this.#deps.routes.bucketByNumber(query!.bucket)
+    if (purpose !== 'fill' || records.length === 0 || bucket === undefined) return true
+    const bytes = records.reduce((sum, { key, record }) => sum + key.length + record.length, 0)
+    return this.admitsFill(partition, bucket, bytes, now)
   }
 
   #isOutdated({ partition, replicaEpoch }: PassState): boolean {

@@ -260,6 +260,7 @@ export class ReplicaScheduler {
     this.stepDown(replica)
     this.#data.promise(replica, term, leader)
     this.#followerRole.discardState(replica)
+    replica.wasCaughtUp = false
     this.#data.setLogIntact(replica, true)
   }
 }

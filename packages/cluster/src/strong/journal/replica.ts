@@ -47,7 +47,7 @@ export class Replica {
   lastSynced: EntryId = noEntry
   /** False if the replica may have lost entries that it acknowledged, for example in a power loss. */
   hasIntactLog = true
-  /** Whether the replica has had all of a leader's entries at some point since the node started. */
+  /** Whether the replica has had all of a leader's entries at some point since the node started or dropped it. */
   wasCaughtUp = false
   /** True from startup until this node has led the partition or caught up with its leader. */
   isRejoining = false

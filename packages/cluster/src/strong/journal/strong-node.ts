@@ -10,7 +10,7 @@ import { BlockReceiver } from './block-receiver.js'
 import { BlockSender } from './block-sender.js'
 import { ClosedTimeTracker, entriesFrom } from './closed-time-tracker.js'
 import { CommandView, type RecordView } from './command-view.js'
-import type { Entry } from './entry.js'
+import { type Entry, writesLength } from './entry.js'
 import { FollowerRole } from './follower-role.js'
 import { Healing, isHealing } from './healing.js'
 import { Heartbeats } from './heartbeats.js'
@@ -42,7 +42,7 @@ import {
   type StrongDeps,
   type StrongSink,
 } from './strong-deps.js'
-import type { Append, AppendAck, Block, PartitionMessage, StrongMessage } from './strong-message.js'
+import type { Append, AppendAck, Block, PartitionMessage, SnapshotChunk, StrongMessage } from './strong-message.js'
 import type { AttemptId } from './transaction-format.js'
 
 export interface StrongNodeOptions {
@@ -107,6 +107,8 @@ const noTransactions: readonly OpenTransaction[] = []
  * docs/cluster/strong.md explains the protocol and numbers its rules.
  */
 export class StrongNode {
+  /** Whether the disk has space for these bytes of a learner's copy. See `CopyPause.admitsStrong`. */
+  admitsCopy = (_bytes: number, _hasRecords: boolean, _now: Now): boolean => true
   /** Total number of commands that have run here or whose writes have arrived here. See `Activity`. */
   commands = 0
   readonly closedTime: ClosedTimeTracker
@@ -729,7 +731,9 @@ export class StrongNode {
     const progress = replica?.leaderState?.progressOf(member)
     if (this.refusals.refuses(member) || this.repair.isRepairing(partition, member)) return false
     if (progress === undefined || progress.snapshot !== undefined) return false
-    const { commit, journal } = replica!
+    const { commit, journal, learners } = replica!
+    // A learner that has paused its copy would have to take the rest as a voting replica.
+    if (progress.timeouts > 0 && progress.matchIndex < commit && learners.includes(member)) return false
     // Check `matchIndex` too, because `nextIndex` is also at the end of the journal while the leader probes an
     // unresponsive follower.
     return progress.nextIndex > commit && progress.matchIndex >= Math.min(commit, Math.max(1, journal.base))
@@ -808,9 +812,23 @@ export class StrongNode {
     this.commands += this.#blockReceiver.acceptedEntries - acceptedEntries
   }
 
+  /**
+   * Whether to ignore entries or a snapshot chunk, because they belong to a learner's copy and the disk has no space
+   * for copies. The leader then treats the learner as unresponsive, and probes it until it responds again.
+   */
+  #pausesCopy({ isInConfig, partial, commit, wasCaughtUp }: Replica, message: Append | SnapshotChunk): boolean {
+    if (isInConfig) return false
+    const hasRecords = !partial && commit > 0 && message.kind === 'append'
+    if (hasRecords && wasCaughtUp) return false
+    let bytes = message.kind === 'append' ? 0 : message.writes.length
+    for (const entry of message.entries) bytes += writesLength(entry)
+    return !this.admitsCopy(bytes, hasRecords, this.#deps.now)
+  }
+
   #onAppend(from: MemberNumber, message: Append): void {
     if (!this.#acceptsEntries) return
     const replica = this.#replicaOf(message.partition)
+    if (this.#pausesCopy(replica, message)) return
     // Ignore the append while the store is removing corruption. It would make the damaged replica delete all its
     // records, although the store may soon report that only a few keys are affected.
     if (replica.damaged && this.isHealing) return
@@ -832,6 +850,7 @@ export class StrongNode {
     if (this.isHealing && (message.kind === 'snapshotChunk' || !this.refusals.attempt(() => this.#healing.work())))
       return
     const replica = this.#replicaOf(message.partition)
+    if (message.kind === 'snapshotChunk' && this.#pausesCopy(replica, message)) return
     this.#scheduler.markDirty(replica)
     if (message.kind === 'appendReject') this.#leaderRole.onAppendReject(replica, from, message)
     else if (message.kind === 'prepare') this.#leaderRecovery.onPrepare(replica, from, message)

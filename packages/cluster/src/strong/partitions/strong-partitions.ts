@@ -200,6 +200,7 @@ export class StrongPartitions implements ColdReceiver {
         backlogDropped: (reason) => event('backlog-dropped', { reason }),
       },
     })
+    if (options.copyPause !== undefined) this.#node.admitsCopy = options.copyPause.admitsStrong
     this.#router = new CommandRouter(self, boot, this.#node, run, now, {
       sendCommands: (to, body) => sender.commands(to, body),
       sendResponses: (to, body) => sender.commandResponses(to, body),

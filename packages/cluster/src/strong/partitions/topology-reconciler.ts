@@ -4,6 +4,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { isReplicaIn } from '../../port/partition-config.js'
 import type { Topology } from '../../port/topology.js'
+import type { CopyPause } from '../../rebalance/copy-pause.js'
 import {
   type ConfigPolicyView,
   hasMissingReplicas,
@@ -52,6 +53,7 @@ export interface ReconcilerOptions {
   readonly filledBytes?: () => number
   /** Whether the cluster is re-replicating the partitions of a member that has been down for too long. */
   readonly isRecopying?: () => boolean
+  readonly copyPause?: Pick<CopyPause, 'admitsStrong' | 'isPaused'>
   readonly now: Now
 }
 
@@ -263,7 +265,10 @@ export class TopologyReconciler {
   #postpone(now: Now): void {
     const before = this.#postponed
     if (!this.#isRecopying && before.size === 0) return
-    this.#postponed = this.#isRecopying ? postponedBy(this.#topology, this.view) : new Set()
+    // No partition waits for a learner that has paused its copies.
+    const refuses = (member: MemberNumber) =>
+      this.view.refuses(member) || this.#options.copyPause?.isPaused(member) === true
+    this.#postponed = this.#isRecopying ? postponedBy(this.#topology, { ...this.view, refuses }) : new Set()
     for (const partition of before) if (!this.#postponed.has(partition)) this.#deferredLearnerPartitions.add(partition)
     for (const partition of this.#postponed) if (!before.has(partition)) this.#adoptPartition(partition, now)
   }
