@@ -46,7 +46,7 @@ export const multiMasterBugs = {
   'chosen-by-new-voters-only': inFile('proposer.js')('[base.voters, value.voters]', '[value.voters]'),
   'life-not-new': inFile('coordinated-node.js')('member?.life ?? this.#randomId()', "'0'.repeat(16)"),
   'bucket-altered-at-once': inFile('bucket-changes.js')(
-    'return markReplicasChanged({ ...topology, buckets, moves })',
+    'return restartMoves({ ...topology, buckets })',
     'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
   ),
   'repair-never-removes': removalPolicy('if (confirmations === 0)', 'if (true)'),

@@ -153,7 +153,8 @@ export class BucketChanges {
     const { topology, strong } = this.#partitions.node
     const plan = planChanges(topology!, [change], strong?.dead ?? [])
     if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)
-    if (raisesN) await this.#partitions.space.check(topology!, [change])
+    // Taking back a lowering raises `n` too, but ends the change and copies nothing.
+    if (raisesN && plan.next.moves.length > 0) await this.#partitions.space.check(topology!, [change])
     await this.#change(change)
   }
 
